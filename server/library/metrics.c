@@ -134,6 +134,8 @@ static const struct row rows[] = {
      "Peers with an identity mismatch."},
     {"members", gauge, "raft_members", 1, "Number of cluster members."},
     {"feature_level", gauge, "raft_feature_level", 1, "Feature level in effect in the cluster."},
+    {"feature_level_max", gauge, "raft_feature_level_max", 1,
+     "Highest feature level that this server supports."},
     {"keys", gauge, "machine_keys", 1, "Keys in the store."},
     {"state_bytes", gauge, "raft_state_bytes", 1, "Size of the data, as counted against quotas."},
     {"maxmemory_bytes", gauge, "raft_memory_quota_bytes", 1,

@@ -150,6 +150,7 @@ enum status_part {
     X(HEX, raft_incarnation, STATUS_PLAIN, STATUS_SERVER)                 \
     X(FLAG, raft_blank, STATUS_PLAIN, STATUS_SERVER)                      \
     X(GAUGE, raft_feature_level, STATUS_PLAIN, STATUS_SERVER)             \
+    X(GAUGE, raft_feature_level_max, STATUS_PLAIN, STATUS_SERVER)         \
     X(GAUGE, raft_readmitted, STATUS_PLAIN, STATUS_SERVER)                \
     X(GAUGE, raft_session, STATUS_PLAIN, STATUS_SERVER)                   \
     X(GAUGE, raft_follower_reads, STATUS_PLAIN, STATUS_SERVER)            \

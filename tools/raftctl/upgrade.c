@@ -29,7 +29,7 @@ static enum error_code get_hold(const struct raftctl *raftctl, const struct targ
     enum error_code code = ask_one(server, raftctl->timeout_ns, 3, words, &reply, error);
     if (code != ERROR_NONE)
         return error_add(error, "server %u", server->answered_id);
-    if (reply->count == 2)
+    if (reply->count == 2 && info_number(server, "raft_feature_level_max") >= FEATURE_NEWEST)
         *holds = strcmp(reply->items[1].text, "yes") == 0;
     else
         code = error_set(error, ERROR_UNAVAILABLE,

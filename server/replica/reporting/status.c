@@ -318,6 +318,7 @@ static void take_trust(const struct raft *raft, struct server_status *status)
     status->raft_incarnation = trust->own.incarnation;
     status->raft_blank = trust->own.blank;
     status->raft_feature_level = raft->configuration.feature;
+    status->raft_feature_level_max = raft->trust.own.feature;
     status->raft_readmitted = trust_may_vote(raft) ? trust->own.readmitted : 0;
     status->raft_session = raft_own_session(raft);
     status->raft_may_vote = trust_may_vote(raft);
