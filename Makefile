@@ -433,7 +433,7 @@ examples: all ## the clients of tools/examples in all languages, while servers a
 	@EXAMPLES="py js go" test/run-process $(B) test_sessions
 
 # The released builds that must keep working with this one.
-RELEASE := 63c6b6f 79b07cd
+RELEASE := $(shell awk '/^[1-9]/ && $$3 != "-" { print $$2 }' test/compat/releases)
 .PHONY: previous rolling released-scenarios abi $(RELEASE:%=previous-%) $(RELEASE:%=rolling-%)
 previous: $(RELEASE:%=previous-%)
 $(RELEASE:%=previous-%): previous-%:

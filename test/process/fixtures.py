@@ -30,7 +30,7 @@ LEVELS = {name: int(number) for name, number in
           re.findall(r"FEATURE_(\w+) = (\d+)", Path(TOP, "common", "feature.h").read_text())}
 LEVEL_EXPIRY, LEVEL_USERS, LEVEL_COLLECTIONS = LEVELS["LIVES"], LEVELS["USERS"], LEVELS["QUOTAS"]
 LEVEL_GROUPS = LEVELS["REFUSALS"]
-LEVEL_RELEASED = LEVELS["REFUSALS"]  # of the last release
+LEVEL_RELEASED = int(Path(FIXTURES, "releases").read_text().splitlines()[-1].split()[0])
 # "@" stands for the key prefix.
 WRITES = """MSET @a 1 @b 2 @c 3 @d 4 @e 5 @f 6 @g 7 @h 8 @i 9 @watched 1; INCR @a; INCRBY @a 41; DECR @b; DECRBY @b 7;
     APPEND @c tail; CAS @d 4 10; CAS @d 4 11; DEL @1; GETDEL @2; SET @a 0 NX; SET @absent 0 XX; GETSET @e 9;

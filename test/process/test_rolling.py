@@ -22,6 +22,9 @@ from wire import Wire, alternate, logged_reads
 PREVIOUS = os.environ.get("PREVIOUS_RAFTD")
 # 0.1.0 has no collections, scripts or quotas.
 FROM_0_1 = bool(PREVIOUS) and " 0.1." in run(PREVIOUS, "--version")[1]
+# 0.3.0 has the commands, error texts, readmission and disputes of level 9.
+FROM_BEFORE_0_3 = FROM_0_1 or bool(PREVIOUS) and " 0.2." in run(PREVIOUS, "--version")[1]
+FROM_0_2 = FROM_BEFORE_0_3 and not FROM_0_1
 # Snapshots all the time; and files so small that who was away lacks what the others' logs have let go.
 SMALL_LOGS = "snapshot-log-bytes 64KiB\nsnapshot-ratio 0\ntrailing-entries 20\n"
 SMALL_FILES = ("segment-bytes 1MiB\nclient-input-bytes 512KiB\nmax-value-bytes 256KiB\n"
@@ -145,6 +148,8 @@ class Rolling(SmallDisks):
         self.assertEqual(Wire(self, cluster[3]).pipeline(*newer), list(newer.values()))
         cluster.wait_until_equal()
 
+    test_bitmaps_and_conditions_wait_for_the_last_server.__test__ = FROM_BEFORE_0_3
+
     def test_stored_errors_keep_their_text_while_mixed(self):
         """A script stores each error in a key, and a session caches those of writes."""
         cluster = self.old_cluster()
@@ -176,7 +181,7 @@ class Rolling(SmallDisks):
         self.assertIn("has expired, was closed", app("RAFT.DO", own, 4, "RAFT.BIND", "k256", 2 ** 40))
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
-    test_stored_errors_keep_their_text_while_mixed.__test__ = not FROM_0_1  # it has no scripts
+    test_stored_errors_keep_their_text_while_mixed.__test__ = FROM_0_2  # 0.1.0 has no scripts
 
     def check_collections_work(self, cluster):
         for server in cluster.running():
@@ -223,9 +228,10 @@ class Rolling(SmallDisks):
                         pipeline.append("order", "%d," % number)
                     pipeline.get("order")
                     self.assertEqual(pipeline.execute()[-1], "".join("%d," % n for n in range(300)))
-            self.assertEqual(server.info().get("raft_follower_reads", 0), 0)
+            if FROM_BEFORE_0_3:
+                self.assertEqual(server.info().get("raft_follower_reads", 0), 0)
             alternate(self, Wire(self, server), "pairs", 20)
-            self.assertEqual(logged_reads(server), 0)
+            self.assertEqual(logged_reads(server) == 0, FROM_BEFORE_0_3)
 
     def test_server_by_server_under_load(self):
         cluster = self.old_cluster(CALM + SMALL_LOGS)
@@ -310,7 +316,7 @@ class Rolling(SmallDisks):
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
         self.assertEqual(Wire(self, cluster[3])("XPENDING s g"), [1, "3-1", "3-1", [["c", "1"]]])
 
-    test_an_old_stream_gets_groups_once_all_are_upgraded.__test__ = not FROM_0_1  # it has no streams
+    test_an_old_stream_gets_groups_once_all_are_upgraded.__test__ = FROM_0_2  # 0.1.0 has no streams
 
     def test_command_rules_wait_for_the_last_server(self):
         cluster = self.old_cluster()
@@ -326,6 +332,8 @@ class Rolling(SmallDisks):
         cluster.wait_until_equal()
         replies = Wire(self, cluster[3], "app", "pw").pipeline("PING", ["EVAL", "return 1", 0], "FLUSHALL")
         self.assertEqual([str(reply).split()[0] for reply in replies], ["+PONG", "1", "-NOPERM"])
+
+    test_command_rules_wait_for_the_last_server.__test__ = FROM_BEFORE_0_3
 
     def test_no_way_back_costs_no_data(self):
         """All are started on the old build by mistake: they refuse a newer level, and what they hold stays."""
@@ -358,7 +366,7 @@ class Rolling(SmallDisks):
             wait_until("identity mismatch", lambda: cluster[3].info().get("raft_may_vote") == 0)
             cluster.wait_until_equal()
             code, text = run(RAFTCTL, "member", "-c", cluster.config, "readmit", "3")
-            if leader is cluster[1]:
+            if leader is cluster[1] and FROM_BEFORE_0_3:
                 self.assertEqual(code, 69, text)
                 self.assertIn("can be readmitted when all servers run this version", text)
                 self.assertIn("run raftctl upgrade", text)
@@ -492,10 +500,10 @@ class Rolling(SmallDisks):
         cluster.wait_until_equal()
         return cluster, leader, wrong, away
 
-    def check_dispute_goes_on(self, cluster, intact, wrong, away):
+    def check_dispute_goes_on(self, cluster, intact, wrong, away, **options):
         """The intact servers commit without the third, and only its removal ends their alarm."""
         wrong.kill()
-        away.start()
+        away.start(**options)
         with intact.client() as client:
             self.assertTrue(client.set("after", 1))
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
@@ -519,6 +527,9 @@ class Rolling(SmallDisks):
             self.change(server)
             self.lead(cluster, intact)
         wait_until("both are in dispute", lambda: is_disputed(intact) and is_disputed(wrong))
+        if not FROM_BEFORE_0_3:
+            self.check_dispute_goes_on(cluster, intact, wrong, away, binary=PREVIOUS)
+            return
         # The previous release would count its copy as a witness, so it gets none.
         wrong.kill()
         away.start(binary=PREVIOUS)

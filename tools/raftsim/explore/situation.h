@@ -47,7 +47,7 @@ struct host {
     bool up; /* the moves have left it running, and no full disk has stopped it */
     bool full;
     bool corrupt;
-    bool old;           /* it runs the previous feature level */
+    bool old;           /* it runs feature level 8 */
     u32 failed_starts;  /* since it last ran */
     u32 pending;        /* bit for each class of command that awaits its reply */
     cluster_set doubts; /* the peers whose votes it does not count */

@@ -22,7 +22,7 @@ const struct start explore_starts[STARTS] = {
      false},
     {"new", "three servers, of which one has not started yet", "cluster 3\nspares 1\nfounded now\n",
      "kill 3\nrun 1s\n", false},
-    {"old", "three servers of the previous feature level", "cluster 3\nspares 1\n", ELECTED, true},
+    {"old", "three servers of feature level 8", "cluster 3\nspares 1\n", ELECTED, true},
     {"slow", "three servers whose election timeout outlasts several moves",
      "cluster 3\nspares 1\nelection-timeout 8s..9s\nheartbeat 300ms\n", "run 100ms\n" ELECTED,
      false},

@@ -11,7 +11,7 @@ struct start {
     const char *description;
     const char *header;
     const char *statements;
-    bool previous_level; /* its servers run the feature level before the newest */
+    bool previous_level; /* its servers run the last feature level without voter IDs */
 };
 
 extern const struct start explore_starts[STARTS];

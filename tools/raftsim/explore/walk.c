@@ -56,7 +56,7 @@ void walk_begin(struct walk *walk, const struct walk_options *options, u32 start
     script_add(script, "%sdesign %s\nseed %" PRIu64 "\n%s", from->header,
                play_design_word(options->design), options->seed, start_options);
     if (from->previous_level)
-        script_add(script, "feature %d\n", FEATURE_NEWEST - 1);
+        script_add(script, "feature %d\n", FEATURE_LIBRARIES);
     script_add(script, "\n%s", from->statements);
     walk->played = script->size;
     const struct scenario *scenario = walk->start = parse(script->text, script->size);
