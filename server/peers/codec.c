@@ -133,6 +133,7 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .lua_fingerprint = reply->capacity.lua_fingerprint,
         .date_ms = reply->date_ms,
         .sync_ns = reply->sync_ns,
+        .unapplied_ns = reply->unapplied_ns,
         .busy_ns = reply->busy_ns,
         .readmitted = reply->readmitted,
     };
@@ -365,6 +366,7 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
         .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes, wire->lua_fingerprint},
         .date_ms = wire->date_ms,
         .sync_ns = wire->sync_ns,
+        .unapplied_ns = wire->unapplied_ns,
         .busy_ns = wire->busy_ns,
         .full = wire->full,
         .shortage = wire->shortage <= SHORTAGE_DESCRIPTORS ? (enum log_shortage)wire->shortage

@@ -1,5 +1,6 @@
 /* append.c - the follower's end of replication: Figure 2, "AppendEntries RPC, Receiver
  * implementation", step by step. See replication.h. */
+#include "server/rules/backlog.h"
 #include "server/rules/divergence.h"
 #include "server/rules/lineage.h"
 #include "server/rules/lost_commit.h"
@@ -185,6 +186,7 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     answer->capacity = raft->capacity;
     answer->date_ms = raft->date_ms;
     answer->sync_ns = slow_disk_report(raft, now_ns);
+    answer->unapplied_ns = backlog_report(raft);
     answer->non_voter = raft->trust.own.non_voter;
     answer->readmitted = raft->trust.own.readmitted;
     divergence_answer(raft, request, &answer->digest);

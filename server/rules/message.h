@@ -107,6 +107,7 @@ struct append_reply {
     struct capacity capacity; /* the sender's (quota.h) */
     u64 date_ms;              /* the sender's raft->date_ms */
     u64 sync_ns;              /* the sender's slow_disk_report; 0: an older release */
+    u64 unapplied_ns;         /* log time of its oldest committed, unapplied entry; 0: none */
     struct digest_report digest;
     struct entry_id committed; /* the sender's last committed entry; {0, 0}: not reported */
     u64 busy_ns;               /* not 0: a keep-alive (keep_alive.h), which answers no request */

@@ -1,6 +1,7 @@
 /* replicate.c - see replicate.h. */
 #include "server/rules/replicate.h"
 
+#include "server/rules/backlog.h"
 #include "server/rules/dates.h"
 #include "server/rules/divergence.h"
 #include "server/rules/install.h"
@@ -94,6 +95,7 @@ struct meeting replicate_take_reply(struct raft *raft, struct leadership *leader
     struct progress *progress = leadership_peer(leadership, reply->from);
     if (progress == NULL || trust_is_unverified(raft, reply->from))
         return (struct meeting){0};
+    backlog_take_reply(raft, leadership, progress, &reply->as.append_reply);
     if (reply->as.append_reply.busy_ns != 0) {
         keep_alive_take(progress, now_ns);
         keep_alive_relay(leadership, progress, reply->as.append_reply.busy_ns);

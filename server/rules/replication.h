@@ -113,6 +113,7 @@ struct progress {
     /* An entry that it has committed and this log lacks (lost_commit.h); {0, 0}: none. Its replies
      * are then ignored until replicate_anew. */
     struct entry_id ahead;
+    u64 backlog_ns; /* how far it lags in applying (backlog.h); 0: little, or unknown */
     struct catch_up catch_up;
     struct digest_progress digests;
     u64 repair_index;  /* a repair needs a snapshot through at least here; 0: no repair */
@@ -149,6 +150,7 @@ struct leadership {
     u64 base_time_ns; /* of the last entry that the log held then */
     u64 tick_index;   /* of the newest tick (ticks.h); 0: there was none */
     u64 tick_date_ms; /* the date in that tick; 0: none */
+    u64 stamp_us;     /* the date in the newest command (dates.h); 0: none */
     struct date_mark date_mark;
     u64 next_mark_ms;      /* the date for the no-op that is about to be appended */
     u64 quota_index;       /* of the newest quota entry (quota.h); 0: none */

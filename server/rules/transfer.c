@@ -153,6 +153,20 @@ static enum transfer_result judge(const struct raft *raft, const struct leadersh
     return can_catch_up(raft, progress) ? TRANSFER_BEGUN : TRANSFER_LAGS;
 }
 
+static bool is_better(const struct progress *one, const struct progress *other)
+{
+    if (one->backlog_ns != other->backlog_ns)
+        return one->backlog_ns < other->backlog_ns;
+    return one->match_index > other->match_index;
+}
+
+/* A leader that can still serve waits for such a successor. */
+static bool can_serve_at_once(const struct leadership *leadership, server_id id)
+{
+    const struct progress *progress = find_peer(leadership, id);
+    return progress != NULL && progress->backlog_ns == 0;
+}
+
 /* Considers only peers whose syncs take at most `sync_ns_max`. */
 static server_id choose(const struct raft *raft, const struct leadership *leadership,
                         u64 sync_ns_max, u64 now_ns)
@@ -163,7 +177,7 @@ static server_id choose(const struct raft *raft, const struct leadership *leader
         if (progress->id == raft->self || progress->sync_ns > sync_ns_max ||
             judge(raft, leadership, progress->id, now_ns) != TRANSFER_BEGUN)
             continue;
-        if (best == NULL || progress->match_index > best->match_index)
+        if (best == NULL || is_better(progress, best))
             best = progress;
     }
     return best != NULL ? best->id : SERVER_NONE;
@@ -253,7 +267,7 @@ bool transfer_without_room(const struct raft *raft, const struct leadership *lea
         return false;
     u64 settled_ns = leadership->began_ns + YOUNG_TIMEOUTS * raft->election_timeout_ns_min;
     if (transfer_goes_on(transfer) || now_ns < u64_max(transfer->rests_ns, settled_ns) ||
-        transfer_choose(raft, leadership, now_ns) == SERVER_NONE)
+        !can_serve_at_once(leadership, transfer_choose(raft, leadership, now_ns)))
         return false;
     transfer->rests_ns = now_ns + REST_TIMEOUTS * raft->election_timeout_ns_min;
     return transfer_begin(raft, leadership, transfer, SERVER_NONE, now_ns, &who) == TRANSFER_BEGUN;
@@ -264,11 +278,12 @@ bool transfer_from_slow_disk(const struct raft *raft, const struct leadership *l
 {
     u64 rest_ns = REST_TIMEOUTS * raft->election_timeout_ns_min;
     bool rests = now_ns < u64_max(transfer->rests_ns, leadership->began_ns + rest_ns);
-    if (transfer_goes_on(transfer) || (rests && !slow_disk_is_stalled(raft, leadership, now_ns)))
+    bool is_stalled = slow_disk_is_stalled(raft, leadership, now_ns);
+    if (transfer_goes_on(transfer) || (rests && !is_stalled))
         return false;
     u64 sync_ns_max = slow_disk_successor_ns(raft, leadership, now_ns);
     server_id who = sync_ns_max != 0 ? choose(raft, leadership, sync_ns_max, now_ns) : SERVER_NONE;
-    if (who == SERVER_NONE)
+    if (who == SERVER_NONE || (!is_stalled && !can_serve_at_once(leadership, who)))
         return false;
     transfer->rests_ns = now_ns + rest_ns;
     return transfer_begin(raft, leadership, transfer, who, now_ns, &who) == TRANSFER_BEGUN;
@@ -285,7 +300,7 @@ static bool transfer_without_supply(const struct raft *raft, const struct leader
     u32 after = (u32)(configuration_position(&raft->configuration, raft->self) + 1);
     for (u32 i = 0; i < leadership->count; i++) {
         server_id who = leadership->peers[(after + i) % leadership->count].id;
-        if (who != raft->self &&
+        if (who != raft->self && can_serve_at_once(leadership, who) &&
             transfer_begin(raft, leadership, transfer, who, now_ns, &who) == TRANSFER_BEGUN) {
             transfer->rests_ns = now_ns + REST_TIMEOUTS * raft->election_timeout_ns_min;
             return true;

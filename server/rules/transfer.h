@@ -98,7 +98,7 @@ bool transfer_goes_on(const struct transfer *transfer);
 bool transfer_is_told(const struct transfer *transfer);
 
 /* The voter that would take over soonest: heard of lately, with room on its disk, and of those the
- * one that is known to hold most of the log. SERVER_NONE: nobody could. */
+ * one with the least backlog (backlog.h), then the longest log. SERVER_NONE: nobody could. */
 server_id transfer_choose(const struct raft *raft, const struct leadership *leadership, u64 now_ns);
 
 /* Begins to hand over to `target`, not this server itself; SERVER_NONE: to whom transfer_choose

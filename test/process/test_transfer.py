@@ -1,9 +1,10 @@
 """Leadership handed over by order, and by a server that is told to end."""
 import signal
+import time
 
 import redis
 
-from cluster import CALM, RAFTCTL, Case, Load, run, wait_until
+from cluster import CALM, RAFTCTL, SLOW, Case, Load, run, wait_until
 
 
 def transfer(cluster, *words):
@@ -34,6 +35,27 @@ class Transfer(Case):
         load.wait_for_more()
         load.stop()
         self.assertEqual((load.unknown, load.refused), ({}, {}))
+
+    def test_avoids_a_follower_with_a_backlog(self):
+        cluster = self.cluster(settings=CALM).start()
+        leader = cluster.wait_for_leader()
+        cluster.wait_until_equal()
+        lagging = cluster.others(leader)[0]  # it would win a tie
+        lagging.signal(signal.SIGSTOP)
+        client = leader.client()
+        deadline = time.monotonic() + 1.5
+        while time.monotonic() < deadline:
+            client.eval("for i = 1, 3e5 do end", 0)
+        last_script = leader.info()["raft_last_index"]
+        time.sleep(max(1.5, 0.3 * SLOW))  # a backlog counts once it is as old as the election timeout
+        lagging.signal(signal.SIGCONT)
+        for _ in range(3):  # its replies to these report the backlog
+            client.incr("n")
+            last = leader.info()["raft_last_index"]
+            wait_until("it has stored the log", lambda: lagging.info().get("raft_durable_index", 0) >= last)
+        code, text = transfer(cluster)
+        self.assertEqual(code, 0, text)
+        self.assertGreaterEqual(cluster[int(text.split()[1])].info()["raft_last_applied"], last_script)
 
     def test_by_order_under_load(self):
         cluster = self.cluster(settings=CALM).start()

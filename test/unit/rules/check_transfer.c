@@ -1,4 +1,5 @@
 /* check_transfer.c - a leadership handed over, by the leader's side of it (thesis §3.10). */
+#include "server/rules/backlog.h"
 #include "server/rules/transfer.h"
 #include "test/unit/support/leader_unit.h"
 
@@ -57,6 +58,53 @@ START_TEST(transfer_choose__who_holds_most)
     peer(4)->match_index = 1;
     ck_assert_uint_eq(transfer_choose(&raft, &leadership, T_BEGIN), 3);
     release();
+}
+END_TEST
+
+static void reports_backlog(server_id id, u64 age_ns, u64 busy_ns)
+{
+    leadership.base_time_ns = 100 * NS_PER_S;
+    const struct append_reply reply = {
+        .unapplied_ns = age_ns != 0 ? leadership_time_ns(&leadership) - age_ns : 0,
+        .busy_ns = busy_ns};
+    backlog_take_reply(&raft, &leadership, peer(id), &reply);
+}
+
+START_TEST(transfer_choose__the_least_backlog_before_the_longest_log)
+{
+    lead_in_peace(3);
+    append_commands(1);
+    catch_up(2);
+    reports_backlog(2, raft.election_timeout_ns_min - 1, 0);
+    ck_assert_uint_eq(transfer_choose(&raft, &leadership, T_BEGIN), 2);
+    reports_backlog(2, 5 * NS_PER_S, 0);
+    reports_backlog(2, 0, T_MS);
+    ck_assert_uint_eq(transfer_choose(&raft, &leadership, T_BEGIN), 3);
+    reports_backlog(3, 0, 6 * NS_PER_S);
+    ck_assert_uint_eq(transfer_choose(&raft, &leadership, T_BEGIN), 2);
+    ck_assert_int_eq(begin(3, T_BEGIN), TRANSFER_BEGUN);
+    release();
+}
+END_TEST
+
+START_TEST(transfer_advance__a_full_or_slow_disk_waits_for_a_backlog)
+{
+    const u64 now_ns = T_BEGIN + 60 * NS_PER_S;
+    for (int is_full = 0; is_full <= 1; is_full++) {
+        lead_in_peace(3);
+        raft.sync_ns = is_full ? 0 : 50 * T_MS;
+        for (server_id id = 2; id <= 3; id++) {
+            peer(id)->contact_ns = now_ns;
+            peer(id)->sync_ns = T_MS;
+            reports_backlog(id, NS_PER_S, 0);
+        }
+        (void)transfer_advance(&raft, &leadership, &transfer, is_full, now_ns, &message);
+        ck_assert(!transfer_goes_on(&transfer));
+        reports_backlog(3, 0, 0);
+        (void)transfer_advance(&raft, &leadership, &transfer, is_full, now_ns, &message);
+        ck_assert_uint_eq(transfer.target, 3);
+        release();
+    }
 }
 END_TEST
 
