@@ -6,10 +6,9 @@
 #define WINDOW_NS NS_PER_S
 
 enum {
-    /* Reports have whole milliseconds, so an accurate clock can appear this far ahead. */
-    AHEAD_MS_MAX = 1,
-    /* A command takes time to reach the leader. A late clock only defers expiry to a tick. */
-    BEHIND_MS_MAX = 50,
+    US_PER_MS = 1000,
+    /* How far a stamp may run ahead of the majority's date. */
+    AHEAD_MS_MAX = 2,
     /* Smaller offsets cannot be told from network delay. */
     OFFSET_MS_MIN = 250
 };
@@ -73,15 +72,29 @@ u64 dates_majority_ms(const struct raft *raft, const struct leadership *leadersh
     return trust_quorum_value(raft, dates);
 }
 
-u64 dates_correct_us(const struct raft *raft, const struct leadership *leadership, u64 wall_us)
+/* The clocks were set back if the date has fallen by more than a change of delay explains. */
+static u64 next_stamp_us(const struct leadership *leadership, u64 majority_ms)
 {
-    const u64 us_per_ms = NS_PER_MS / NS_PER_US;
+    u64 date_us = majority_ms * US_PER_MS;
+    bool was_set_back = leadership->stamp_us >= (majority_ms + OFFSET_MS_MIN) * US_PER_MS;
+    return was_set_back ? date_us : u64_max(date_us, leadership->stamp_us + 1);
+}
+
+bool dates_can_stamp(const struct raft *raft, const struct leadership *leadership)
+{
     u64 majority_ms = dates_majority_ms(raft, leadership);
-    u64 wall_ms = wall_us / us_per_ms;
-    if (majority_ms == 0 ||
-        (wall_ms <= majority_ms + AHEAD_MS_MAX && wall_ms + BEHIND_MS_MAX >= majority_ms))
-        return wall_us;
-    return majority_ms * us_per_ms;
+    if (majority_ms == 0)
+        return raft->configuration.feature < FEATURE_REFUSALS;
+    return next_stamp_us(leadership, majority_ms) < (majority_ms + AHEAD_MS_MAX) * US_PER_MS;
+}
+
+u64 dates_stamp_us(const struct raft *raft, struct leadership *leadership)
+{
+    u64 majority_ms = dates_majority_ms(raft, leadership);
+    if (majority_ms == 0)
+        return 0;
+    leadership->stamp_us = next_stamp_us(leadership, majority_ms);
+    return leadership->stamp_us;
 }
 
 struct clock_offset dates_own_offset(const struct raft *raft, const struct leadership *leadership)

@@ -5,6 +5,10 @@
  * clock. That is a lower bound of the follower's clock. Ticks and reads use the majority's date,
  * and the leader stamps it into commands, so a minority of wrong clocks expires nothing early.
  *
+ * Scripts use TIME as a unique ID, so each stamp of a term is at least a microsecond after the
+ * previous one. Stamps get ahead of the date in a burst, and when slower replies lower the
+ * estimate. Commands then wait for the date. Stamps step back only if it falls by 250 ms or more.
+ *
  * Thread: as raft.h. Never blocks. */
 #ifndef MAILRAFT_RULES_DATES_H
 #define MAILRAFT_RULES_DATES_H
@@ -18,8 +22,13 @@ void dates_note_report(const struct raft *raft, struct leadership *leadership,
 /* In milliseconds since 1970; 0: too few voters have reported. */
 u64 dates_majority_ms(const struct raft *raft, const struct leadership *leadership);
 
-/* The clock that a command must carry instead of `wall_us`, or that value if it is accurate. */
-u64 dates_correct_us(const struct raft *raft, const struct leadership *leadership, u64 wall_us);
+/* Whether a command that carries a date may be appended now. It waits for a new leader's first
+ * round trip, and while its stamp would be 2 ms ahead of the majority's date. */
+bool dates_can_stamp(const struct raft *raft, const struct leadership *leadership);
+
+/* Takes the next stamp, in microseconds since 1970. Returns 0 if the command must keep its origin's
+ * clock, because servers of older releases do not report theirs. */
+u64 dates_stamp_us(const struct raft *raft, struct leadership *leadership);
 
 /* The offset of this server's clock. `leadership` is NULL unless it leads. */
 struct clock_offset dates_own_offset(const struct raft *raft, const struct leadership *leadership);

@@ -64,6 +64,7 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->tick_index = 0;
     leadership->lacks_space = false;
     leadership->tick_date_ms = 0;
+    leadership->stamp_us = 0;
     leadership->date_mark = (struct date_mark){0};
     leadership->next_mark_ms = raft_date_ms(raft, now_ns); /* no peer has reported yet */
     leadership->quota_index = 0;

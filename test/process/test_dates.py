@@ -27,6 +27,26 @@ class Dates(Case):
             client.config_set("fault", "clock-jump=-1h")
             wait_until("the offset is gone", lambda: server.info()["raft_clock_ahead_ms"] == 0)
 
+    def test_time_rises_in_log_order(self):
+        cluster = self.cluster(settings=CALM).start("--allow-faults")
+        leader = cluster.wait_for_leader()
+        for server, jump in zip(cluster.others(leader), ("10ms", "-40ms")):
+            server.client().config_set("fault", "clock-jump=" + jump)
+        clients = [server.client() for server in cluster.servers]
+        script = "local t = redis.call('time') return t[1] * 1e6 + t[2]"
+
+        def times_of_one_term():
+            term, found = leader.info()["raft_term"], []
+            for count in 1, 1, 300:
+                for client in clients:
+                    pipeline = client.pipeline(transaction=False)
+                    for _ in range(count):
+                        pipeline.eval(script, 0)
+                    found += pipeline.execute()
+            return found if leader.info()["raft_term"] == term else None
+        times = wait_until("the leader stays", times_of_one_term)
+        self.assertEqual([pair for pair in zip(times, times[1:]) if pair[0] >= pair[1]][:3], [])
+
     def test_a_restore_can_subtract_the_age_of_the_backup(self):
         old = self.cluster(1, name="old").start()
         client = old[1].client()

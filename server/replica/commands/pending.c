@@ -66,28 +66,28 @@ static u64 clock_of(const struct leader_pending *lead, const struct command *com
     return lead->get_clock(command->body.data, command->body.size);
 }
 
-/* A new leader knows the majority's date after one round trip, which a commit needs anyway.
- * Servers of older releases may never report their clocks. */
 static bool awaits_date(const struct raft *raft, const struct leader_pending *lead,
                         const struct command *command)
 {
-    return raft->configuration.feature >= FEATURE_REFUSALS && clock_of(lead, command) != 0 &&
-           dates_majority_ms(raft, &lead->leadership) == 0;
+    return clock_of(lead, command) != 0 && !dates_can_stamp(raft, &lead->leadership);
 }
 
-/* Stamps a copy, because an earlier entry or a blocked client may share the body. */
-static void stamp_date(const struct raft *raft, const struct leader_pending *lead,
+/* Stamps a copy, because an earlier entry or a blocked client may share the body. The log keeps a
+ * large copy, and packs small ones together. */
+static void stamp_date(const struct raft *raft, struct leader_pending *lead,
                        struct command *command)
 {
-    u64 origin_us = clock_of(lead, command);
-    u64 wall_us = origin_us != 0 ? dates_correct_us(raft, &lead->leadership, origin_us) : 0;
-    if (wall_us == origin_us)
+    u64 wall_us = clock_of(lead, command) != 0 ? dates_stamp_us(raft, &lead->leadership) : 0;
+    if (wall_us == 0)
         return;
-    struct block *block = block_create_copy(command->body.data, command->body.size);
-    lead->set_clock(block->data, block->size, wall_us);
+    u32 size = command->body.size;
+    struct block *block = block_create(RECORD_HEADER_SIZE + size);
+    u8 *copy = memcpy(block->data + RECORD_HEADER_SIZE, command->body.data, size);
+    record_room_clear(block->data);
+    lead->set_clock(copy, size, wall_us);
     span_release(&command->body);
-    command->body = (struct span){block, block->data, block->size};
-    command->record_room = false;
+    command->body = (struct span){block, copy, size};
+    command->record_room = size >= 64 * KIB;
 }
 
 /* The body is the log's from now on: where it stands, if there is room for the record's header. Of

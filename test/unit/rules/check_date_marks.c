@@ -60,7 +60,7 @@ START_TEST(date_marks__the_first_includes_a_slow_sync_of_the_vote)
     adopt_term(&raft, 2);
     leadership_begin(&raft, &leadership, T_BEGIN + 400 * T_MS);
     ck_assert_uint_eq(log_entry(&raft.log, 2).serial, DATE_MS + 400);
-    ck_assert_uint_eq(dates_correct_us(&raft, &leadership, DATE_MS * 1000), (DATE_MS + 400) * 1000);
+    ck_assert_uint_eq(dates_stamp_us(&raft, &leadership), (DATE_MS + 400) * 1000);
     release();
 }
 END_TEST

@@ -230,9 +230,30 @@ START_TEST(dates__a_late_report_does_not_set_the_date_back)
     dates_note_report(&raft, &leadership, peer, 5000, T_BEGIN);
     dates_note_report(&raft, &leadership, peer, 2000, T_BEGIN);
     ck_assert_uint_eq(dates_majority_ms(&raft, &leadership), 5000);
-    ck_assert_uint_eq(dates_correct_us(&raft, &leadership, 5000123), 5000123);
-    ck_assert_uint_eq(dates_correct_us(&raft, &leadership, 5002000), 5000000);
-    ck_assert_uint_eq(dates_correct_us(&raft, &leadership, 4000000), 5000000);
+    ck_assert_uint_eq(dates_stamp_us(&raft, &leadership), 5000000);
+    release();
+}
+END_TEST
+
+START_TEST(dates_stamp_us__rises_unless_the_clocks_are_set_back)
+{
+    lead_from(5000 * T_MS);
+    after(0);
+    dates_note_report(&raft, &leadership, &leadership.peers[1], 999999, T_BEGIN);
+    raft.date_ms = 5000;
+    for (u64 i = 0; i < 2000; i++) {
+        ck_assert(dates_can_stamp(&raft, &leadership));
+        ck_assert_uint_eq(dates_stamp_us(&raft, &leadership), 5000000 + i);
+    }
+    ck_assert(!dates_can_stamp(&raft, &leadership));
+    raft.date_ms = 5001;
+    ck_assert(dates_can_stamp(&raft, &leadership));
+    ck_assert_uint_eq(dates_stamp_us(&raft, &leadership), 5002000);
+    raft.date_ms = 4753;
+    ck_assert(!dates_can_stamp(&raft, &leadership));
+    raft.date_ms = 4752;
+    ck_assert(dates_can_stamp(&raft, &leadership));
+    ck_assert_uint_eq(dates_stamp_us(&raft, &leadership), 4752000);
     release();
 }
 END_TEST

@@ -139,7 +139,7 @@ static void extend(struct sim_server *server, const struct machine_context *cont
     else
         answer = oracle_apply(server, context, command, size);
     if (cluster->config.guest == NULL)
-        checks_date(server, context, kv_clock_get(command, size) * NS_PER_US);
+        checks_stamp(server, context, kv_clock_get(command, size));
     *line_at(acknowledged, id.index) =
         (struct applied_entry){.term = id.term,
                                .previous = acknowledged->last,

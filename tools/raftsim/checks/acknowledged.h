@@ -72,6 +72,8 @@ struct acknowledged {
     u32 sent_count;
     struct applied_connection *connections; /* by number */
     u64 connection_capacity;
+    u64 stamp_us;       /* the date of the last command that had one, */
+    u64 stamp_term;     /* and its term */
     struct model model; /* all through `last` */
 };
 

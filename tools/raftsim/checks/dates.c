@@ -7,6 +7,9 @@
  * for over a minute. Wall clocks jump by up to an hour. */
 #define TOLERANCE_NS (90 * NS_PER_S)
 
+/* The guarantee allows a step back of at least this much. */
+enum { SET_BACK_US_MIN = 250000 };
+
 void checks_date(const struct sim_server *server, const struct machine_context *context,
                  u64 date_ns)
 {
@@ -26,4 +29,20 @@ void checks_date(const struct sim_server *server, const struct machine_context *
         cluster_fail(cluster, "dates follow the majority", cluster_set_of(server->id),
                      "entry " U64 " carries a date that only %u of %u clocks have reached",
                      context->id.index, reached, cluster->config.servers);
+}
+
+void checks_stamp(const struct sim_server *server, const struct machine_context *context,
+                  u64 stamp_us)
+{
+    struct acknowledged *seen = &server->cluster->checks.acknowledged;
+    if (stamp_us == 0 || context->level < FEATURE_REFUSALS || server->stray)
+        return;
+    checks_date(server, context, stamp_us * NS_PER_US);
+    if (context->id.term == seen->stamp_term && stamp_us <= seen->stamp_us &&
+        seen->stamp_us - stamp_us < SET_BACK_US_MIN)
+        cluster_fail(server->cluster, "dates rise in log order", cluster_set_of(server->id),
+                     "entry " U64 " carries a date " U64 " us before the previous one of its term",
+                     context->id.index, seen->stamp_us - stamp_us);
+    seen->stamp_us = stamp_us;
+    seen->stamp_term = context->id.term;
 }

@@ -1,4 +1,5 @@
-/* dates.h - no entry carries a date that only a minority of the wall clocks has reached. */
+/* dates.h - no entry carries a date that only a minority of the wall clocks has reached, and
+ * the dates of commands rise within a term. */
 #ifndef MAILRAFT_SIM_DATES_H
 #define MAILRAFT_SIM_DATES_H
 
@@ -9,5 +10,9 @@ struct sim_server;
 /* The server is the first to apply an entry with this date; 0: it has none. */
 void checks_date(const struct sim_server *server, const struct machine_context *context,
                  u64 date_ns);
+
+/* The same for a command. */
+void checks_stamp(const struct sim_server *server, const struct machine_context *context,
+                  u64 stamp_us);
 
 #endif
