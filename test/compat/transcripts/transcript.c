@@ -171,8 +171,15 @@ static void apply(struct run *run)
 
 /* ---- what an entry did ---- */
 
-/* Keeps only the code of each error. A text that can be stored is hashed in another form: as a
- * script's string, or through the digest of a session. */
+static bool is_cached(const struct run *run)
+{
+    struct kv_answer cached;
+    const struct kv_session *session = kv_sessions_find(&kv_of(run->machine)->sessions, 1);
+    return run->form == IN_SESSION &&
+           kv_answers_find(&session->answers, run->context.id.index - 1, &cached);
+}
+
+/* Keeps only the code of each error. */
 static void drop_error_texts(struct buffer *reply)
 {
     size_t kept = 0;
@@ -239,7 +246,8 @@ static void apply_and_observe(struct run *run, struct words words, bool is_read)
     apply(run);
     if (is_read)
         buffer_clear(&run->reply);
-    drop_error_texts(&run->reply);
+    if (!is_cached(run))
+        drop_error_texts(&run->reply);
     if (run->log != NULL)
         log_entry(run, words);
     observe(run, "entry", (u32)XXH3_64bits(run->entry.data, run->entry.size));
