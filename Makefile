@@ -434,13 +434,16 @@ examples: all ## the clients of tools/examples in all languages, while servers a
 
 # The released builds that must keep working with this one.
 RELEASE := $(shell awk '/^[1-9]/ && $$3 != "-" { print $$2 }' test/compat/releases)
+# With QUICK=yes, a release with this build's rules for identities, disputes and disks gets only these tests.
+QUICK_ROLLING_1cdac18 := $(addprefix test_rolling.Rolling.test_,server_by_server a_held_level snapshots_from directories_of)
 .PHONY: previous rolling released-scenarios abi $(RELEASE:%=previous-%) $(RELEASE:%=rolling-%)
 previous: $(RELEASE:%=previous-%)
 $(RELEASE:%=previous-%): previous-%:
 	@test/build-release $* build/previous/$*
 rolling: $(RELEASE:%=rolling-%) ## rolling upgrades from the releases, under load; from one: RELEASE=79b07cd
 $(RELEASE:%=rolling-%): rolling-%: all previous
-	@PREVIOUS_RAFTD=$(CURDIR)/build/previous/$*/build/release/raftd test/run-process -j $(PROCESS_JOBS) $(B) test_rolling test_rolling_identity
+	@PREVIOUS_RAFTD=$(CURDIR)/build/previous/$*/build/release/raftd test/run-process -j $(PROCESS_JOBS) $(B) \
+	    $(or $(if $(QUICK),$(QUICK_ROLLING_$*)),test_rolling test_rolling_identity)
 released-scenarios: all ## play the scenario files of the releases
 	@test/compat/released-scenarios $(B)
 abi: library previous ## compare the binary interface of the libraries with the releases; no public name is removed

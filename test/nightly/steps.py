@@ -190,6 +190,7 @@ def installations() -> Iterator[Step]:
     yield Step("package/trial", "make -s -o deb trial", Load.ONE_CORE, PACKAGES, lock="containers")
     yield Step("package/test", "make -s -o deb package-test", Load.ONE_CORE, PACKAGES, lock="containers")
     yield Step("kubernetes", "make -s kubernetes-test", Load.ONE_CORE, (*RELEASE, *setup("kubernetes")))
+    yield Step("rolling", "make -s rolling", Load.ONE_CORE, RELEASE)
     yield Step("examples", "make -s examples", Load.ONE_CORE, (*RELEASE, *setup("examples")))
     yield Step("package/reproducible", REPRODUCIBLE, Load.BACKGROUND, PACKAGES)
 
