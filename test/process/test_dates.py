@@ -36,14 +36,14 @@ class Dates(Case):
         script = "local t = redis.call('time') return t[1] * 1e6 + t[2]"
 
         def times_of_one_term():
-            term, found = leader.info()["raft_term"], []
+            term, found = leader.info()["raft_current_term"], []
             for count in 1, 1, 300:
                 for client in clients:
                     pipeline = client.pipeline(transaction=False)
                     for _ in range(count):
                         pipeline.eval(script, 0)
                     found += pipeline.execute()
-            return found if leader.info()["raft_term"] == term else None
+            return found if leader.info()["raft_current_term"] == term else None
         times = wait_until("the leader stays", times_of_one_term)
         self.assertEqual([pair for pair in zip(times, times[1:]) if pair[0] >= pair[1]][:3], [])
 
