@@ -43,9 +43,8 @@ class Transfer(Case):
         lagging = cluster.others(leader)[0]  # it would win a tie
         lagging.signal(signal.SIGSTOP)
         client = leader.client()
-        deadline = time.monotonic() + 1.5
-        while time.monotonic() < deadline:
-            client.eval("for i = 1, 3e5 do end", 0)
+        for _ in range(100):
+            client.eval("for i = 1, 1e6 do end", 0)
         last_script = leader.info()["raft_last_index"]
         time.sleep(max(1.5, 0.3 * SLOW))  # a backlog counts once it is as old as the election timeout
         lagging.signal(signal.SIGCONT)

@@ -21,13 +21,13 @@ enum { LEVEL_BUDGETS = 9, VARIED_WORDS_MAX = 32, LOGGED_BYTES_MAX = 400 };
 /* The circumstances of an entry. A limit of 0 stands for an ample one. */
 struct situation {
     const char *name;
+    struct kv_argument user;
+    struct quota quota;
     u32 key_bytes;
     u32 value_bytes;
     u32 reply_bytes;
     u32 steps;
     u32 memory_bytes;
-    struct quota quota;
-    struct kv_argument user;
     bool has_short_header;
     bool has_no_client;
 };

@@ -8,12 +8,12 @@ enum { LINE_SIZE = 200, HASH_SIZE = 9 /* with its separator */ };
 static size_t comparable_size(const struct kv_command_info *info, const char *line)
 {
 #if defined(__x86_64__)
-    const bool has_same_lua = true;
+    (void)info;
+    return strlen(line);
 #else
-    const bool has_same_lua = false;
-#endif
     size_t skipped = (info->flags & KV_SCRIPTING) != 0 ? 4 : 1;
-    return strlen(line) - (has_same_lua ? 0 : skipped * HASH_SIZE);
+    return strlen(line) - skipped * HASH_SIZE;
+#endif
 }
 
 static bool is_frozen(u32 level)
