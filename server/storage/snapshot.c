@@ -57,6 +57,7 @@
 #include <stdlib.h>
 
 #include "common/crc32c.h"
+#include "common/crc32c_join.h"
 #include "common/memory.h"
 #include "common/sync.h"
 #include "server/storage/remove_file.h"
@@ -151,7 +152,10 @@ static enum error_code end_block(struct snapshot_writer *writer, struct error *e
     store_u32(block->data, size);
     store_u32(block->data + 4, crc32c(0, block->data + SNAPSHOT_BLOCK_HEAD_SIZE, size));
     writer->state_bytes += size;
-    enum error_code code = snapshot_draft_write(&writer->draft, block->data, block->size, error);
+    u32 crc = crc32c_join(crc32c(0, block->data, SNAPSHOT_BLOCK_HEAD_SIZE),
+                          load_u32(block->data + 4), size);
+    enum error_code code =
+        snapshot_draft_write_summed(&writer->draft, block->data, block->size, crc, error);
     begin_block(writer);
     return code;
 }

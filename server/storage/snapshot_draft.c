@@ -3,6 +3,7 @@
 
 #include "common/clock.h"
 #include "common/crc32c.h"
+#include "common/crc32c_join.h"
 #include "common/memory.h"
 
 enum { SYNC_BYTES = 4 * 1024 * 1024 }; /* synced after so many */
@@ -74,9 +75,15 @@ static enum error_code check(const struct snapshot_draft *draft, struct error *e
 enum error_code snapshot_draft_write(struct snapshot_draft *draft, const void *data, size_t size,
                                      struct error *error)
 {
+    return snapshot_draft_write_summed(draft, data, size, crc32c(0, data, size), error);
+}
+
+enum error_code snapshot_draft_write_summed(struct snapshot_draft *draft, const void *data,
+                                            size_t size, u32 crc, struct error *error)
+{
     const u8 *from = data;
     enum error_code code = check(draft, error);
-    draft->crc = crc32c(draft->crc, data, size);
+    draft->crc = crc32c_join(draft->crc, crc, size);
     while (size > 0 && code == ERROR_NONE) {
         size_t taken = draft->part_bytes - draft->part_size;
         if (taken > size)

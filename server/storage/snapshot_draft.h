@@ -44,6 +44,10 @@ WARN_UNUSED enum error_code snapshot_draft_begin(struct snapshot_draft *draft, s
                                                  struct error *error);
 WARN_UNUSED enum error_code snapshot_draft_write(struct snapshot_draft *draft, const void *data,
                                                  size_t size, struct error *error);
+/* The same for bytes whose own checksum is known, which saves a pass over them. */
+WARN_UNUSED enum error_code snapshot_draft_write_summed(struct snapshot_draft *draft,
+                                                        const void *data, size_t size, u32 crc,
+                                                        struct error *error);
 WARN_UNUSED enum error_code snapshot_draft_sync(struct snapshot_draft *draft, struct error *error);
 /* Makes it, synced, the snapshot of that entry. */
 WARN_UNUSED enum error_code snapshot_draft_publish(struct snapshot_draft *draft,
