@@ -131,6 +131,9 @@ $(B)/flags:
 	@mkdir -p $(@D)
 	@printf '%s\n' '$(subst ','\'',$(FLAGS))' >$@
 
+# XXH3's loops over long values are unrolled only at -O3.
+$(B)/server/kv/kv_verify.o: private COMPILE := $(COMPILE:-O2=-O3)
+
 $(B)/proto/raft.pb.c $(B)/proto/raft.pb.h &: proto/raft.proto proto/raft.options
 	@mkdir -p $(B)/proto
 	@echo "  PROTO $@"

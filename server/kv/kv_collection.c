@@ -2,6 +2,7 @@
 #include "server/kv/kv_collection.h"
 
 #include "common/memory.h"
+#include "server/kv/kv_digest.h"
 #include "server/kv/kv_stream.h"
 
 enum { SHORT_KEY_MAX = 128 };
@@ -35,8 +36,9 @@ u64 kv_collection_size(const struct kv_collection *collection)
 
 u64 kv_collection_digest(const struct kv_collection *collection)
 {
-    return kv_tree_digest(&collection->entries) + 3 * kv_tree_digest(&collection->index) +
-           8 * kv_collection_count(collection) + (u64)collection->type;
+    return kv_digest_collection(collection->type, kv_collection_count(collection),
+                                kv_tree_digest(&collection->entries),
+                                kv_tree_digest(&collection->index));
 }
 
 /* The key in a sorted set's index for one of its entries. */
@@ -196,7 +198,7 @@ void kv_collection_set_metadata(struct kv_collection *collection, const struct k
         kv_tree_replace(&collection->index, 0, &entry);
 }
 
-static bool is_well_formed(enum kv_type type, const struct kv_entry *entry)
+bool kv_entry_is_well_formed(enum kv_type type, const struct kv_entry *entry)
 {
     switch (type) {
     case KV_TYPE_LIST:
@@ -216,7 +218,7 @@ static bool is_well_formed(enum kv_type type, const struct kv_entry *entry)
 }
 
 /* The first byte of an ID is a length; that of a key in kv_groups.h is higher. */
-static bool is_group_record(const struct kv_entry *entry)
+bool kv_entry_is_group_record(const struct kv_entry *entry)
 {
     return entry->key.size > 0 && entry->key.data[0] >= KV_STREAM_NUMBER_SIZE_MAX;
 }
@@ -235,9 +237,9 @@ bool kv_collection_restore(struct kv_collection *collection, const struct kv_ent
 {
     u64 count = kv_collection_count(collection);
     struct kv_path path;
-    if (collection->type == KV_TYPE_STREAM && is_group_record(entry))
+    if (collection->type == KV_TYPE_STREAM && kv_entry_is_group_record(entry))
         return restore_group_record(&collection->index, entry);
-    if (!is_well_formed(collection->type, entry))
+    if (!kv_entry_is_well_formed(collection->type, entry))
         return false;
     if (collection->type == KV_TYPE_LIST) {
         kv_tree_insert(&collection->entries, count, entry);

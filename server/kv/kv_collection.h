@@ -70,5 +70,9 @@ u64 kv_collection_groups_rank(const struct kv_collection *collection);
 
 /* Appends an entry read from a snapshot. Returns false if it is out of order or malformed. */
 bool kv_collection_restore(struct kv_collection *collection, const struct kv_entry *entry);
+/* Whether a collection of this type can hold the entry. */
+bool kv_entry_is_well_formed(enum kv_type type, const struct kv_entry *entry);
+/* Whether an entry in a stream's snapshot belongs to its groups. */
+bool kv_entry_is_group_record(const struct kv_entry *entry);
 
 #endif

@@ -5,6 +5,7 @@
 #include "server/kv/kv_group_arguments.h"
 #include "server/kv/kv_snapshot.h"
 #include "server/kv/kv_transaction.h"
+#include "server/kv/kv_verify.h"
 
 enum {
     GARBAGE_EACH_TIDY = 256,
@@ -27,6 +28,7 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
 static void kv_pass_time(struct machine *machine, const struct machine_context *context);
 static u64 kv_due_ns(const struct machine *machine);
 static u64 kv_due_date_ms(const struct machine *machine);
+static void kv_begin_replay(struct machine *machine);
 static void kv_applied(struct machine *machine, u64 index);
 static u64 kv_digest(const struct machine *machine);
 static void kv_destroy(struct machine *machine);
@@ -65,6 +67,8 @@ static const struct machine_ops kv_ops = {.apply = kv_apply,
                                           .restore = kv_restore,
                                           .restore_end = kv_restore_end,
                                           .create_empty = kv_create_empty,
+                                          .create_verifier = kv_create_verifier,
+                                          .begin_replay = kv_begin_replay,
                                           .tidy = kv_tidy,
                                           .replace = kv_replace,
                                           .work = kv_work};
@@ -120,9 +124,28 @@ static void update_view(const struct kv *kv)
     }
 }
 
+static void kv_begin_replay(struct machine *machine)
+{
+    struct kv *kv = kv_of(machine);
+    kv->replay = (struct kv_replay){true, kv->view, kv->board, kv->quota.view};
+    kv->view = NULL;
+    kv->board = NULL;
+    kv->quota.view = NULL;
+}
+
+static void end_replay(struct kv *kv)
+{
+    kv->view = kv->replay.view;
+    kv->board = kv->replay.board;
+    kv->quota.view = kv->replay.quota_view;
+    kv->replay.active = false;
+}
+
 static void kv_applied(struct machine *machine, u64 index)
 {
     struct kv *kv = kv_of(machine);
+    if (kv->replay.active)
+        end_replay(kv);
     kv_users_board_show(kv->board, kv->users);
     kv_quota_publish(&kv->quota);
     update_view(kv);

@@ -6,62 +6,7 @@
  * right.
  *
  * Thread: any; the machine is the caller's alone. */
-#include "server/kv/kv_snapshot.h"
-
-/* Of the state's head, with the sections. */
-static u64 wanted_of_head(const u8 *data, size_t size)
-{
-    if (size < KV_STATE_OLD_HEAD_SIZE || memcmp(data, KV_STATE_MAGIC, KV_STATE_MAGIC_SIZE) != 0)
-        return KV_STATE_OLD_HEAD_SIZE;
-    if (size < KV_STATE_HEAD_SIZE || load_u64(data + 24) > KV_SECTIONS_SIZE_MAX)
-        return KV_STATE_HEAD_SIZE;
-    return KV_STATE_HEAD_SIZE + load_u64(data + 24);
-}
-
-static bool is_retimed(const struct kv *kv, const u8 *data)
-{
-    return kv->restoring.with_lives && (load_u32(data) & KV_RECORD_RETIMED) != 0;
-}
-
-/* Bytes of the database and type before the key. */
-static u32 tag_size(const struct kv *kv, const u8 *data)
-{
-    return kv->restoring.with_quota && (load_u32(data) & KV_RECORD_TAGGED) != 0 ? 2 : 0;
-}
-
-static u32 key_size(const struct kv *kv, const u8 *data)
-{
-    u32 size = is_retimed(kv, data) ? load_u32(data) & ~KV_RECORD_RETIMED : load_u32(data);
-    return tag_size(kv, data) > 0 ? size & ~KV_RECORD_TAGGED : size;
-}
-
-/* What a record has before its key, when its sizes are there. */
-static u32 record_head_size(const struct kv *kv, const u8 *data)
-{
-    if (!kv->restoring.with_lives)
-        return KV_RECORD_SIZES_SIZE;
-    return KV_RECORD_SIZES_SIZE + ((load_u32(data + 4) & KV_RECORD_ENDS) != 0 ? 16U : 8U) +
-           (is_retimed(kv, data) ? 8U : 0U) + tag_size(kv, data);
-}
-
-static u32 value_size(const struct kv *kv, const u8 *data)
-{
-    u32 size = load_u32(data + 4);
-    return kv->restoring.with_lives ? size & ~KV_RECORD_ENDS : size;
-}
-
-/* Bytes of what begins here: the state's head, or a record; of one of which less is there than its
- * size can be told from, as many as are needed for that. */
-static u64 wanted(const struct kv *kv, const u8 *data, size_t size)
-{
-    if (!kv->restoring.head_read)
-        return wanted_of_head(data, size);
-    if (size < KV_RECORD_SIZES_SIZE)
-        return KV_RECORD_SIZES_SIZE;
-    if (kv->restoring.entries_left > 0)
-        return KV_ENTRY_SIZES_SIZE + (u64)load_u32(data) + load_u32(data + 4);
-    return (u64)record_head_size(kv, data) + key_size(kv, data) + value_size(kv, data);
-}
+#include "server/kv/kv_record.h"
 
 static bool read_sections(struct kv *kv, const u8 *data)
 {
@@ -115,13 +60,14 @@ static bool add_key(struct kv *kv, const u8 *data)
 {
     if (kv->count == kv->restoring.count)
         return false;
-    const struct kv_argument key = {data + record_head_size(kv, data), key_size(kv, data)};
-    const struct kv_argument value = {key.data + key.size, value_size(kv, data)};
+    const struct kv_argument key = {data + kv_record_head_size(kv, data),
+                                    kv_record_key_size(kv, data)};
+    const struct kv_argument value = {key.data + key.size, kv_record_value_size(kv, data)};
     u64 due_ms;
     if (value.size > KV_VALUE_SIZE_MAX || key.size > KV_KEY_SIZE_MAX ||
         !read_life(kv, data, &due_ms))
         return false;
-    const u8 *tag = key.data - tag_size(kv, data);
+    const u8 *tag = key.data - kv_record_tag_size(kv, data);
     if (tag != key.data && ((tag[0] == 0 && tag[1] == 0) || tag[0] >= KV_DATABASES))
         return false;
     kv->database = tag != key.data ? tag[0] : 0;
@@ -137,35 +83,23 @@ static bool add_key(struct kv *kv, const u8 *data)
         kv_put_collection(kv, &key, hash, NULL, &kv->restoring.collection, due_ms, "");
     kv->restoring.collection = (struct kv_collection){.type = KV_TYPE_STRING};
     kv->restoring.paged_size = 0;
-    if (!is_retimed(kv, data))
+    if (!kv_record_is_retimed(kv, data))
         return true;
     u64 retimed = load_u64(tag - 8);
     kv_set_life(kv, hash, kv_find(kv, &key, hash), due_ms, retimed);
     return retimed != 0;
 }
 
-/* Checks the value of a record that entries follow. */
-static bool has_valid_counts(u8 type, const u8 *value, u32 size)
-{
-    if (type == KV_RECORD_PAGED)
-        return size == KV_ENTRY_COUNT_SIZE + sizeof(u32) &&
-               load_u32(value + KV_ENTRY_COUNT_SIZE) >= KV_APART_MIN &&
-               load_u32(value + KV_ENTRY_COUNT_SIZE) <= KV_VALUE_SIZE_MAX;
-    if (type == KV_TYPE_STREAM)
-        return size >= KV_ENTRY_COUNT_SIZE;
-    return type < KV_TYPES && size == KV_ENTRY_COUNT_SIZE && load_u64(value) > 0;
-}
-
 static bool read_record(struct kv *kv, const u8 *data)
 {
     struct kv_restoring *restoring = &kv->restoring;
-    const u8 *key = data + record_head_size(kv, data);
-    u8 type = tag_size(kv, data) > 0 ? key[-1] : (u8)KV_TYPE_STRING;
+    const u8 *key = data + kv_record_head_size(kv, data);
+    u8 type = kv_record_tag_size(kv, data) > 0 ? key[-1] : (u8)KV_TYPE_STRING;
     if (type == KV_TYPE_STRING)
         return add_key(kv, data);
-    const u8 *value = key + key_size(kv, data);
-    u32 size = value_size(kv, data);
-    if (!has_valid_counts(type, value, size))
+    const u8 *value = key + kv_record_key_size(kv, data);
+    u32 size = kv_record_value_size(kv, data);
+    if (!kv_record_has_valid_counts(type, value, size))
         return false;
     if (type == KV_RECORD_PAGED) {
         type = KV_TYPE_STRING;
@@ -205,12 +139,12 @@ static bool read_whole(struct kv *kv, const u8 *data)
 static bool complete_pending(struct kv *kv, const u8 **data, size_t *size)
 {
     struct buffer *pending = &kv->restoring.pending;
-    u64 missing = wanted(kv, pending->data, pending->size) - pending->size;
+    u64 missing = kv_state_part_size(kv, pending->data, pending->size) - pending->size;
     size_t count = (size_t)u64_min(missing, *size);
     buffer_append(pending, *data, count);
     *data += count;
     *size -= count;
-    if (pending->size < wanted(kv, pending->data, pending->size))
+    if (pending->size < kv_state_part_size(kv, pending->data, pending->size))
         return true;
     bool right = read_whole(kv, pending->data);
     buffer_clear(pending);
@@ -221,7 +155,7 @@ static bool restore(struct kv *kv, const u8 *data, size_t size)
 {
     struct buffer *pending = &kv->restoring.pending;
     while (size > 0) {
-        u64 whole = wanted(kv, data, size);
+        u64 whole = kv_state_part_size(kv, data, size);
         if (pending->size > 0 || whole > size) {
             if (!complete_pending(kv, &data, &size))
                 return false;

@@ -177,6 +177,25 @@ static bool write_first_record(struct kv_taking *taking, struct piece *piece,
     return write_parts(piece, parts, ARRAY_LENGTH(parts), &taking->first_taken);
 }
 
+/* Continues an entry. Returns whether all of it has been written. */
+static bool write_entry(struct piece *piece, const struct kv_entry *entry, u64 *taken)
+{
+    u8 sizes[KV_ENTRY_SIZES_SIZE];
+    store_u64(sizes, entry->key.size | (u64)entry->value.size << 32U);
+    /* In a tree, the value follows the key. */
+    const struct kv_argument bytes = {entry->key.data, entry->key.size + entry->value.size};
+    u64 size = sizeof(sizes) + (u64)bytes.size;
+    if (*taken > 0 || size > room(piece)) {
+        const struct kv_argument parts[] = {{sizes, sizeof(sizes)}, bytes};
+        return write_parts(piece, parts, ARRAY_LENGTH(parts), taken);
+    }
+    u8 *at = buffer_reserve(piece->to, size);
+    memcpy(at, sizes, sizeof(sizes));
+    memcpy(at + sizeof(sizes), bytes.data, bytes.size);
+    piece->to->size += size;
+    return true;
+}
+
 /* Continues with a tree, from this rank on. */
 static bool write_entries(struct kv_taking *taking, struct piece *piece, const struct kv_tree *tree,
                           u64 rank)
@@ -185,11 +204,7 @@ static bool write_entries(struct kv_taking *taking, struct piece *piece, const s
     struct kv_entry entry;
     kv_cursor_open(&cursor, tree, rank, false);
     while (kv_cursor_next(&cursor, &entry)) {
-        u8 sizes[KV_ENTRY_SIZES_SIZE];
-        store_u32(sizes, entry.key.size);
-        store_u32(sizes + 4, entry.value.size);
-        const struct kv_argument parts[] = {{sizes, sizeof(sizes)}, entry.key, entry.value};
-        if (!write_parts(piece, parts, ARRAY_LENGTH(parts), &taking->entry_taken))
+        if (!write_entry(piece, &entry, &taking->entry_taken))
             return false;
         taking->entry_taken = 0;
         taking->first_entries++;

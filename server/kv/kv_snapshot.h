@@ -1,5 +1,5 @@
 /* kv_snapshot.h - the form of a taken state, for those who know it: kv_snapshot.c, where it is
- * described, kv_sections.c and kv_restore.c. */
+ * described, kv_sections.c, kv_restore.c and kv_verify.c. */
 #ifndef MAILRAFT_MACHINE_KV_SNAPSHOT_H
 #define MAILRAFT_MACHINE_KV_SNAPSHOT_H
 

@@ -4,6 +4,8 @@
 #include "server/kv/kv_groups.h"
 #include "server/kv/kv_store.h"
 
+#include <endian.h>
+
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -33,10 +35,9 @@ u64 kv_hash_here(const struct kv *kv, const struct kv_argument *key)
 
 u64 kv_hash_pair(u64 first, u64 second)
 {
-    u8 bytes[16];
-    store_u64(bytes, first);
-    store_u64(bytes + 8, second);
-    return XXH3_64bits(bytes, sizeof(bytes));
+    /* gcc vectorises two calls of store_u64 into some 80 instructions. */
+    const u64 words[] = {htole64(first), htole64(second)};
+    return XXH3_64bits(words, sizeof(words));
 }
 
 static struct kv_table *table_of(const struct kv *kv, u8 database, u64 hash)
@@ -171,6 +172,13 @@ static u64 digest_of_retimed(u64 key_hash, u64 retimed)
     return retimed == 0 ? 0 : kv_hash_pair(retimed, ~key_hash);
 }
 
+u64 kv_key_digest(u64 key_hash, u64 value_hash, u64 revision, u64 due_ms, u64 retimed)
+{
+    u64 revision_part = (revision - KV_REVISION_OLD) * REVISION_FACTOR;
+    return kv_hash_pair(key_hash, value_hash + revision_part) + digest_of_due(key_hash, due_ms) +
+           digest_of_retimed(key_hash, retimed);
+}
+
 static struct kv_bound *bound_of(const struct kv *kv, u64 due_ms)
 {
     struct kv_session *session = kv_sessions_find(&kv->sessions, due_ms - KV_DUE_BOUND);
@@ -289,9 +297,7 @@ static void note_written(struct kv *kv, const struct kv_item *old, struct kv_ite
     if (item->lives)
         kv_item_life(item)->retimed = 0;
     item->revision = kv->now.level < FEATURE_LIVES ? KV_REVISION_OLD : kv->now.id.index;
-    u64 revision_part = (item->revision - KV_REVISION_OLD) * REVISION_FACTOR;
-    item->digest = kv_hash_pair(key_hash, value_hash + revision_part) +
-                   digest_of_due(key_hash, kv_item_due(item));
+    item->digest = kv_key_digest(key_hash, value_hash, item->revision, kv_item_due(item), 0);
     add_digest(kv, item->database, item->digest - digest_before);
     if (kv_item_has_trees(item))
         return;             /* see note_collection */

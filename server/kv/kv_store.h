@@ -204,6 +204,14 @@ struct kv_quota {
     struct kv_quota_view *view; /* borrowed; may be NULL */
 };
 
+/* What the store shows to the client port, set aside by machine_ops.begin_replay. */
+struct kv_replay {
+    bool active;
+    struct kv_view *view;
+    struct kv_users_board *board;
+    struct kv_quota_view *quota_view;
+};
+
 struct kv {
     struct machine machine;
     struct machine_context now; /* of the entry, or read, that is being executed */
@@ -219,6 +227,7 @@ struct kv {
     struct kv_taking taking;
     struct kv_quota quota;
     struct kv_restoring restoring;
+    struct kv_replay replay;
     struct kv_scripts scripts;
     struct kv_scripting scripting;
     struct kv_journal journal;
@@ -276,6 +285,8 @@ u64 kv_hash(u64 seed, const struct kv_argument *key);
 u64 kv_hash_here(const struct kv *kv, const struct kv_argument *key);
 /* A hash of both numbers, for digests. */
 u64 kv_hash_pair(u64 first, u64 second);
+/* A key's part of digest_sum. `key_hash` is seeded with the number of its database. */
+u64 kv_key_digest(u64 key_hash, u64 value_hash, u64 revision, u64 due_ms, u64 retimed);
 /* The item with this key in the selected database, or NULL. Borrowed until the next change. */
 struct kv_item *kv_find(struct kv *kv, const struct kv_argument *key, u64 hash);
 

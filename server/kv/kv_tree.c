@@ -12,11 +12,12 @@
 #include "server/kv/kv_tree.h"
 
 #include "common/memory.h"
+#include "server/kv/kv_digest.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#define BASE         0x9E3779B97F4A7C15u
+#define BASE         KV_DIGEST_BASE
 #define BASE_INVERSE 0xF1DE83E19937733Du
 _Static_assert(BASE *BASE_INVERSE == 1, "removal divides by the base");
 
@@ -166,7 +167,7 @@ static inline u64 stored_prefix(enum kv_order order, const struct parsed *parsed
 /* The value follows the key in memory. */
 static u64 hash_bytes(const u8 *data, u32 key_size, u64 bytes)
 {
-    return XXH3_64bits(data, bytes) * (2 * (u64)key_size + 1);
+    return kv_digest_entry(XXH3_64bits(data, bytes), key_size);
 }
 
 static void pack(const struct kv_tree *tree, const struct kv_entry *entry, struct packed *packed)

@@ -155,6 +155,12 @@ struct machine_ops {
     bool insists;
     /* A new machine of the same kind, to be restored into. */
     struct machine *(*create_empty)(const struct machine *machine);
+    /* A machine that checks a snapshot without keeping its data. It supports only restore,
+     * restore_end, digest and destroy. May be NULL: snapshots are not verified. Thread: any. */
+    struct machine *(*create_verifier)(void);
+    /* Until the next `applied`, entries are a replay: clients see none of their messages, and none
+     * of the users or quotas on the way. Required with create_verifier. */
+    void (*begin_replay)(struct machine *machine);
 
     /* Does a piece of what commands have put off, so that none of them stalls the server (freeing
      * what they removed), of about 0.1 ms. false: nothing is left. Commands do a little of it

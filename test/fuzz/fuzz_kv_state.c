@@ -2,6 +2,7 @@
  * byte says how the rest is cut into pieces. */
 #include "common/rng.h"
 #include "server/kv/kv_snapshot.h"
+#include "server/kv/kv_verify.h"
 #include "test/fuzz/fuzz.h"
 
 /* A machine from all of the bytes, in pieces whose sizes `rng` draws; NULL: at once. */
@@ -18,6 +19,15 @@ static struct machine *restored(const u8 *data, size_t size, struct rng *rng, bo
     return machine;
 }
 
+static bool verifies(const u8 *data, size_t size)
+{
+    struct machine *verifier = kv_create_verifier();
+    bool right =
+        verifier->ops->restore(verifier, data, size) && verifier->ops->restore_end(verifier);
+    verifier->ops->destroy(verifier);
+    return right;
+}
+
 /* What was restored can be taken, and that restored is the same. */
 static void check_taken(struct machine *machine)
 {
@@ -31,6 +41,7 @@ static void check_taken(struct machine *machine)
     struct machine *again = restored(state.data, state.size, NULL, &right);
     ASSERT(right && again->ops->digest(again) == machine->ops->digest(machine));
     ASSERT(kv_key_count(again) == kv_key_count(machine));
+    ASSERT(verifies(state.data, state.size));
     again->ops->destroy(again);
     buffer_deinit(&state);
 }
@@ -43,6 +54,7 @@ static void run(const u8 *data, size_t size)
     struct machine *whole = restored(data, size, NULL, &right);
     struct machine *pieces = restored(data, size, &rng, &right_in_pieces);
     ASSERT(right == right_in_pieces);
+    (void)verifies(data, size); /* it must survive any input */
     if (right) {
         ASSERT(whole->ops->digest(whole) == pieces->ops->digest(pieces));
         check_taken(whole);

@@ -213,6 +213,11 @@ static void run_during_snapshot(struct rng *rng)
     ck_assert_uint_eq(kv_of(store)->quota.used_bytes, used_bytes);
     store->ops->destroy(store);
 
+    store = leader->ops->create_verifier();
+    ck_assert(store->ops->restore(store, state.data, state.size) && store->ops->restore_end(store));
+    ck_assert_uint_eq(digest_of(store), digest);
+    store->ops->destroy(store);
+
     store = restore_in_pieces(&state, rng_range(rng, 0, state.size - 1), rng);
     ck_assert(!store->ops->restore_end(store));
     store->ops->destroy(store);

@@ -31,6 +31,15 @@ UNIT_HELPER void take_state(struct machine *machine, u64 bytes_max, struct buffe
     take_rest(machine, bytes_max, state);
 }
 
+/* A snapshot that loads must pass verification. */
+UNIT_HELPER void assert_verifies(const struct machine *loaded, const u8 *data, size_t size)
+{
+    struct machine *verifier = loaded->ops->create_verifier();
+    ck_assert(verifier->ops->restore(verifier, data, size) && verifier->ops->restore_end(verifier));
+    ck_assert_uint_eq(verifier->ops->digest(verifier), loaded->ops->digest(loaded));
+    verifier->ops->destroy(verifier);
+}
+
 /* A machine restored from these bytes, in pieces of so many; NULL: they are no state. */
 UNIT_HELPER struct machine *restored(const u8 *data, size_t size, size_t piece_size)
 {
@@ -43,8 +52,10 @@ UNIT_HELPER struct machine *restored(const u8 *data, size_t size, size_t piece_s
         right = machine->ops->restore(machine, data + at, count);
     }
     right = machine->ops->restore_end(machine) && right;
-    if (right)
+    if (right) {
+        assert_verifies(machine, data, size);
         return machine;
+    }
     machine->ops->destroy(machine);
     return NULL;
 }
