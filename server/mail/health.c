@@ -251,6 +251,8 @@ static void judge_digest(const struct server_status *status, struct health *heal
             HEALTH_DIVERGED, (server_id)status->raft_id);
     else if (status->raft_disputed)
         say(health, HEALTH_DIGEST, HEALTH_IS_WARN, "%s", HEALTH_DISPUTED);
+    else if (status->raft_state_corrupt)
+        say(health, HEALTH_DIGEST, HEALTH_IS_WARN, "%s", HEALTH_CORRUPT);
 }
 
 static void judge_history(const struct server_status *status, struct health *health)

@@ -74,6 +74,8 @@ enum {
 #define HEALTH_DIVERGED "its state has diverged from the majority: run raftctl repair %" PRIu32
 #define HEALTH_LOST_COMMIT \
     "a majority has lost data, see \"Volume snapshots\" in backup-recovery.md"
+#define HEALTH_CORRUPT \
+    "its snapshots fail verification, see \"Memory is corrupt\" in backup-recovery.md"
 #define HEALTH_DISPUTED "replicas have diverged: state digests differ and no majority agrees"
 
 struct health_check {

@@ -72,6 +72,7 @@ enum status_part {
     X(HEX, raft_machine_digest, STATUS_PLAIN, STATUS_SERVER)              \
     X(FLAG, raft_diverged, STATUS_PLAIN, STATUS_SERVER)                   \
     X(FLAG, raft_disputed, STATUS_PLAIN, STATUS_SERVER)                   \
+    X(FLAG, raft_state_corrupt, STATUS_PLAIN, STATUS_SERVER)              \
     X(FLAG, raft_state_copied, STATUS_PLAIN, STATUS_SERVER)               \
     X(FLAG, raft_quarantined, STATUS_PLAIN, STATUS_SERVER)                \
     X(WORD, raft_state_repair, STATUS_PLAIN, STATUS_SERVER)               \
@@ -141,6 +142,7 @@ enum status_part {
     X(FLAG, raft_snapshot_going_on, STATUS_PLAIN, STATUS_SERVER)          \
     X(COUNTER, raft_snapshots_taken, STATUS_PLAIN, STATUS_SERVER)         \
     X(COUNTER, raft_snapshots_failed, STATUS_PLAIN, STATUS_SERVER)        \
+    X(COUNTER, raft_snapshot_mismatches, STATUS_PLAIN, STATUS_SERVER)     \
     X(COUNTER, raft_snapshots_received, STATUS_PLAIN, STATUS_SERVER)      \
     X(COUNTER, raft_snapshots_installed, STATUS_PLAIN, STATUS_SERVER)     \
     X(GAUGE, raft_snapshot_incoming_bytes, STATUS_BYTES, STATUS_SERVER)   \

@@ -8,6 +8,7 @@
 #include "server/replica/founding.h"
 #include "server/replica/identity.h"
 #include "server/replica/persist.h"
+#include "server/replica/snapshots/corruption.h"
 #include "server/replica/snapshots/install.h"
 #include "server/rules/replicate.h"
 
@@ -110,7 +111,9 @@ static u64 role_wake_ns(const struct server *server, const struct role *role)
 {
     const struct leader_pending *lead = lead_of(role);
     if (lead != NULL) /* between two batches of reads, a leader only checks for mail */
-        return lead->reads_left ? 0 : pending_next_ns(&server->raft, lead);
+        return lead->reads_left
+                   ? 0
+                   : u64_min(pending_next_ns(&server->raft, lead), corruption_wake_ns(server));
     u64 commands_ns = u64_min(parked_until_ns(&server->parked, server_leader_wait_ns(server)),
                               forwarding_deadline_ns(&server->forwarding));
     return u64_min(*role->deadline_ns, commands_ns);

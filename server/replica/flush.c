@@ -15,6 +15,7 @@
 #include "server/replica/reporting/events.h"
 #include "server/replica/reporting/news.h"
 #include "server/replica/snapshots/compact.h"
+#include "server/replica/snapshots/rebuild.h"
 #include "server/replica/snapshots/repair.h"
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/acknowledge.h"
@@ -44,6 +45,8 @@ static void limit_to_durable(struct server *server)
 void server_maintain(struct server *server, const struct leader_pending *lead)
 {
     server_snapshot_remove_old(server, lead != NULL ? &lead->leadership : NULL);
+    if (!rebuild_work(server, lead))
+        return;
     repair_work(server);
     server_snapshot_work(server);
     news_look(server);

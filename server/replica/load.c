@@ -163,9 +163,12 @@ enum error_code server_load(struct server *server, struct error *error)
     struct recovering recovering = {.server = server};
     struct rng rng; /* one of its own: the timeouts do not depend on it */
     rng_init(&rng, ~server->options.seed);
+    const struct configuration *listed = server->world.initial_members;
     struct storage_options options = {.segment_bytes = server->options.segment_bytes,
                                       .record_bytes_max = server->options.record_bytes_max,
                                       .budgeted = true,
+                                      .guards_gap = true,
+                                      .listed_alone = listed != NULL && listed->count == 1,
                                       .start_id = rng_next(&rng) | 1};
     struct storage_loader loader = {.piece = recover_piece,
                                     .snapshot_end = recover_snapshot_end,

@@ -205,6 +205,13 @@ struct server_repair {
     bool mark_failed;           /* the last attempt to store it did */
 };
 
+/* See corruption.h. */
+struct server_corruption {
+    u64 mismatches; /* snapshots that failed verification since the start */
+    u64 streak;     /* of those, since the last good snapshot */
+    u64 reload_ns;  /* when the reload stops waiting for another leader; 0: none is due */
+};
+
 /* What the program around the server was told last: see news.h. */
 struct server_news {
     enum raft_state state;
@@ -324,6 +331,7 @@ struct server {
     struct server_snapshot snapshot;
     struct server_disk_space disk_space;
     struct server_repair repair;
+    struct server_corruption corruption;
     struct long_work long_work;
     struct pauses pauses;
     struct reply_assembly assembly; /* follower: a reply that arrives in chunks */

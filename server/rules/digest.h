@@ -45,6 +45,7 @@ struct divergence {
     u64 call;             /* and its call: a verdict that it overtook is ignored */
     bool keeps_serving;   /* when diverged */
     bool cannot_snapshot; /* its last attempt failed, so it can repair no follower */
+    bool needs_reload;    /* its memory is corrupt, so another server should lead */
     bool forced;  /* the repair accepts a disputed snapshot, and makes this server a witness */
     bool offered; /* a disputed snapshot waits for `copied` to be stored (repair.h) */
     u64 leavers;  /* lineage.left_count when it became suspect */

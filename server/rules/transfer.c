@@ -24,6 +24,9 @@ const char transfer_words_slow_disk[] =
 static const char words_no_supply[] =
     "transferring leadership to it: the local disk cannot read the data that a follower needs";
 
+static const char words_reload[] =
+    "transferring leadership to it: this server must reload its corrupt state";
+
 const char *transfer_words_no_room(const struct raft *raft)
 {
     return raft->shortage == SHORTAGE_DESCRIPTORS
@@ -309,6 +312,14 @@ static bool transfer_without_supply(const struct raft *raft, const struct leader
     return false;
 }
 
+static bool transfer_for_reload(const struct raft *raft, const struct leadership *leadership,
+                                struct transfer *transfer, u64 now_ns)
+{
+    server_id who;
+    return raft->divergence.needs_reload &&
+           transfer_begin(raft, leadership, transfer, SERVER_NONE, now_ns, &who) == TRANSFER_BEGUN;
+}
+
 bool transfer_must_part(const struct raft *raft, const struct transfer *transfer)
 {
     const struct configuration *newest = &raft->configuration;
@@ -404,6 +415,8 @@ struct transfer_news transfer_advance(struct raft *raft, struct leadership *lead
         news.why_begun = transfer_words_no_room(raft);
     else if (transfer_from_slow_disk(raft, leadership, transfer, now_ns))
         news.why_begun = transfer_words_slow_disk;
+    else if (transfer_for_reload(raft, leadership, transfer, now_ns))
+        news.why_begun = words_reload;
     news.is_trouble = news.why_begun != NULL;
     if (transfer_without_vote(raft, leadership, transfer, now_ns))
         news.why_begun = transfer_words_parting(raft);

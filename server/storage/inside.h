@@ -47,6 +47,7 @@ struct storage {
     struct iovec *pieces; /* of the batch that is being written, */
     u32 piece_capacity;
     u8 header[BATCH_HEADER_SIZE]; /* and its header */
+    size_t skipped_snapshots;     /* so many of the newest were unusable at the start */
     struct batch_in_flight flight;
     struct storage_timing timing;
     struct liveness *liveness; /* borrowed; NULL: nobody cares for when the thread waits */

@@ -12,6 +12,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/storage/budget.h"
+#include "server/storage/gap.h"
 #include "server/storage/init.h"
 #include "server/storage/inside.h"
 #include "server/storage/log_reader.h"
@@ -180,6 +181,19 @@ static enum error_code set_aside(struct vfs *vfs, struct entry_id id, struct err
     return code == ERROR_NONE ? vfs_sync_directory(vfs, "snapshots", error) : code;
 }
 
+static enum error_code set_aside_skipped(struct storage *storage, struct error *error)
+{
+    struct entry_id *ids = NULL;
+    size_t count = 0;
+    if (storage->skipped_snapshots == 0)
+        return ERROR_NONE;
+    enum error_code code = snapshot_list(storage->vfs, &ids, &count, error);
+    for (size_t i = 0; i < storage->skipped_snapshots && i < count && code == ERROR_NONE; i++)
+        code = set_aside(storage->vfs, ids[count - 1 - i], error);
+    memory_free(ids);
+    return code;
+}
+
 static enum error_code refuse_machine(struct entry_id id, struct error *error)
 {
     return error_set(error, ERROR_MISMATCH,
@@ -238,8 +252,7 @@ static enum error_code load_snapshot(struct storage *storage, const struct stora
                "%s; this snapshot is not used: recovering from an older one and the log, or from "
                "the leader event=corruption",
                why.text);
-        if (!storage->read_only)
-            code = set_aside(storage->vfs, id, error);
+        storage->skipped_snapshots++;
     }
     *info = (struct snapshot_info){0};
     memory_free(ids);
@@ -503,6 +516,11 @@ static enum error_code open_contents(struct storage *storage, const struct stora
     if (code == ERROR_NONE)
         code = recovery_run(storage->vfs, storage->directory_id, storage->report, &storage->index,
                             &recovered, error);
+    if (code == ERROR_NONE && options->guards_gap)
+        code = gap_check(storage, &recovered, recovery->snapshot.last.index,
+                         options->listed_alone && recovery->met_count == 0, error);
+    if (code == ERROR_NONE)
+        code = set_aside_skipped(storage, error);
     if (code == ERROR_NONE)
         code = count_start(storage, options->start_id, error);
     if (code != ERROR_NONE)

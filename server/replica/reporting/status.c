@@ -158,6 +158,8 @@ static void take_snapshots(const struct server *server, struct server_status *st
     status->raft_snapshot_checksum = raft->snapshot.checksum;
     status->raft_snapshot_going_on = going_on;
     status->raft_snapshots_taken = self->taken;
+    status->raft_state_corrupt = server->corruption.streak > 0;
+    status->raft_snapshot_mismatches = server->corruption.mismatches;
     status->raft_snapshots_failed = self->failed;
     status->raft_snapshots_received = self->received;
     status->raft_snapshots_installed = self->installed;

@@ -6,6 +6,7 @@
 #include "server/replica/apply.h"
 #include "server/replica/commands/own_writes.h"
 #include "server/replica/reporting/events.h"
+#include "server/replica/snapshots/corruption.h"
 #include "server/replica/snapshots/reload.h"
 #include "server/replica/snapshots/snapshot.h"
 #include "server/storage/budget.h"
@@ -61,6 +62,7 @@ static void swap_machine(struct server *server, struct machine *machine)
     server_snapshot_abandon(server);
     server->machine = machine;
     self->state_freed = false;
+    corruption_clear(server);
     self->log_bytes = 0;
     self->remove_due = true;
     snapshot_thread_destroy_machine(&self->thread, before);

@@ -5,6 +5,7 @@
 #include "common/value.h"
 #include "server/replica/batch.h"
 #include "server/replica/commands/answers.h"
+#include "server/replica/snapshots/corruption.h"
 #include "server/rules/lineage.h"
 
 enum {
@@ -105,6 +106,8 @@ static bool is_due(struct server *server)
     const struct raft *raft = &server->raft;
     if (server_snapshot_is_going_on(server) || !can_take(server) || !has_news(raft))
         return false;
+    if (corruption_awaits_reload(server))
+        return false;
     if (raft->divergence.own.wants_snapshot)
         return false;        /* it could replace the leader's file of the same index */
     if (self->retry_ns != 0) /* the last one failed, whatever has made it due */
@@ -139,7 +142,7 @@ static void begin(struct server *server)
     self->log_bytes = 0;
     self->apply_ns = self->long_ns = self->owed_ns = 0;
     self->order = raft_order(&server->raft);
-    if (!snapshot_thread_begin(&self->thread, self->order, &head)) {
+    if (!snapshot_thread_begin(&self->thread, self->order, &head, server->machine)) {
         server_snapshot_taken(server, self->order, false);
         server_flush_answers(server); /* this pile's have gone out already */
         return;
@@ -162,6 +165,11 @@ static void hand_over_slice(struct server *server)
     const struct machine_ops *ops = server->machine->ops;
     buffer_clear(&self->slice);
     bool more = ops->snapshot_next(server->machine, SNAPSHOT_SLICE_BYTES, &self->slice);
+    /* Small keys make small slices. While no writes arrive, two share one round trip to the thread,
+     * which offsets the cost of verifying them. */
+    if (more && ops->create_verifier != NULL && self->log_bytes == self->pace.log_bytes &&
+        self->slice.size <= SNAPSHOT_SLICE_BYTES / 2)
+        more = ops->snapshot_next(server->machine, SNAPSHOT_SLICE_BYTES / 2, &self->slice);
     /* Even when this piece is empty: what comes back wakes this thread for the next. */
     bool is_awaited = self->awaited || self->waiting.first != NULL;
     u64 rest_ns = snapshot_pace_hand_over(&self->pace, self->slice.size, is_awaited,
@@ -268,6 +276,7 @@ void server_snapshot_taken(struct server *server, u64 order, bool success)
         self->unhindered_ns = self->took_ns - u64_min(self->took_ns, self->long_ns);
         self->taken_ns = self->begun_ns + self->took_ns;
         self->remove_due = true;
+        corruption_clear(server);
         server_snapshot_answer_waiting(server);
         return;
     }
@@ -280,6 +289,10 @@ void server_snapshot_taken(struct server *server, u64 order, bool success)
     self->failed_ns = clock_monotonic_ns();
     self->log_bytes = u64_max(self->log_bytes, enough_log(server)); /* still in no snapshot */
     self->retry_ns = clock_monotonic_ns() + RETRY_NS;
+    if (atomic_load(&self->thread.mismatched) == order)
+        corruption_note_mismatch(server);
+    if (corruption_awaits_reload(server))
+        return; /* clients get the snapshot that follows the reload */
     struct command *command;
     while ((command = command_list_take(&self->waiting)) != NULL)
         server_fail(server, command, COMMAND_NO_SNAPSHOT);

@@ -11,7 +11,7 @@
 #define RECEIVE_REST_NS (1 * NS_PER_S)
 
 enum job_kind {
-    JOB_BEGIN,   /* a file for a snapshot being taken: `head` */
+    JOB_BEGIN,   /* a file for a snapshot being taken: `head`, and `machine` to verify it */
     JOB_PUT,     /* `spans` into it */
     JOB_END,     /* it is complete */
     JOB_GIVE_UP, /* it is not wanted */
@@ -32,6 +32,7 @@ struct snapshot_job {
     bool is_last;  /* JOB_RECEIVE: nothing of the file is behind it */
     bool deferred; /* JOB_RECEIVE: do not load it */
     u64 rest_ns;   /* JOB_PUT */
+    u64 digest;    /* JOB_BEGIN */
     struct machine *machine;
     u64 log_base;
     u32 used_count;
@@ -46,6 +47,8 @@ struct snapshot_worker {
     struct snapshot_writer *writer; /* NULL: none, or it has failed */
     u64 order;                      /* of the one being written, or that has failed */
     struct snapshot_head head;      /* the same */
+    struct machine *verifier;       /* of its state; NULL: none */
+    u64 digest;                     /* that the verifier must compute */
     u64 began_ns;
     u64 progress_ns;                    /* when SNAPSHOT_PROGRESS is to be told; 0: it was */
     struct snapshot_receiver *receiver; /* the same */
@@ -53,6 +56,7 @@ struct snapshot_worker {
     struct snapshot_point point;        /* the same; but for the name, by its loader */
     struct machine *machine;            /* made by that; NULL: none is */
     bool deferred;                      /* it stays empty */
+    struct machine *stand_in;           /* then verifies the state instead; NULL: none */
     u64 received_began_ns;
     struct snapshot_syncs syncs; /* not handed over yet */
 };
@@ -142,13 +146,17 @@ void snapshot_thread_deinit(struct snapshot_thread *snapshots)
 }
 
 bool snapshot_thread_begin(struct snapshot_thread *snapshots, u64 number,
-                           const struct snapshot_head *head)
+                           const struct snapshot_head *head, const struct machine *source)
 {
     if (!start_thread(snapshots))
         return false;
     struct snapshot_job *job = job_create(JOB_BEGIN, 0);
     job->order = number;
     job->head = *head;
+    if (source != NULL && source->ops->create_verifier != NULL) {
+        job->machine = source->ops->create_verifier();
+        job->digest = source->ops->digest(source);
+    }
     order(snapshots, job);
     return true;
 }
@@ -336,6 +344,28 @@ static void note_space(struct snapshot_thread *snapshots, enum error_code code)
     mutex_unlock(&snapshots->lock);
 }
 
+static void drop_verifier(struct machine **verifier)
+{
+    if (*verifier != NULL)
+        (*verifier)->ops->destroy(*verifier);
+    *verifier = NULL;
+}
+
+static void give_up(struct snapshot_worker *worker)
+{
+    drop_verifier(&worker->verifier);
+    if (worker->writer != NULL)
+        snapshot_writer_abandon(worker->writer);
+    worker->writer = NULL;
+}
+
+static void discard_mismatch(struct snapshot_worker *worker)
+{
+    give_up(worker);
+    atomic_store(&worker->snapshots->mismatched, worker->order);
+    tell(worker, SNAPSHOT_NOT_TAKEN, worker->order);
+}
+
 /* A snapshot that cannot be written costs nothing but itself: the log still holds everything. */
 static void take_failed(struct snapshot_worker *worker, const struct error *error)
 {
@@ -343,17 +373,21 @@ static void take_failed(struct snapshot_worker *worker, const struct error *erro
     REPORT(snapshots->report, REPORT_WARN, "server",
            "the snapshot of entry %" PRIu64 " cannot be written, will retry: %s",
            worker->head.last.index, error->text);
+    drop_verifier(&worker->verifier);
     worker->writer = NULL;
     note_space(snapshots, error->code);
     tell(worker, SNAPSHOT_NOT_TAKEN, worker->order);
 }
 
-static void begin_take(struct snapshot_worker *worker, const struct snapshot_job *job)
+static void begin_take(struct snapshot_worker *worker, struct snapshot_job *job)
 {
     struct error error = {0};
     ASSERT(worker->writer == NULL);
     worker->order = job->order;
     worker->head = job->head;
+    worker->digest = job->digest;
+    worker->verifier = job->machine;
+    job->machine = NULL;
     worker->began_ns = clock_monotonic_ns();
     if (snapshot_writer_create(worker->snapshots->vfs, &job->head, &worker->writer, &error) !=
         ERROR_NONE)
@@ -367,6 +401,13 @@ static void put(struct snapshot_worker *worker, const struct snapshot_job *job)
     struct error error = {0};
     if (worker->writer == NULL)
         return;
+    /* Before the write, which may sleep and let the chunk leave the cache. */
+    struct machine *verifier = worker->verifier;
+    if (verifier != NULL &&
+        !verifier->ops->restore(verifier, job->spans[0].data, job->spans[0].size)) {
+        discard_mismatch(worker);
+        return;
+    }
     if (snapshot_writer_add(worker->writer, job->spans[0].data, job->spans[0].size, &error) !=
         ERROR_NONE) {
         snapshot_writer_abandon(worker->writer);
@@ -392,6 +433,13 @@ static void end_take(struct snapshot_worker *worker)
     struct snapshot_info info;
     if (worker->writer == NULL)
         return;
+    struct machine *verifier = worker->verifier;
+    if (verifier != NULL && (!verifier->ops->restore_end(verifier) ||
+                             verifier->ops->digest(verifier) != worker->digest)) {
+        discard_mismatch(worker);
+        return;
+    }
+    drop_verifier(&worker->verifier);
     enum error_code code = snapshot_writer_finish(worker->writer, &info, &error);
     if (code != ERROR_NONE) {
         take_failed(worker, &error);
@@ -408,13 +456,6 @@ static void end_take(struct snapshot_worker *worker)
                                                .configuration = worker->head.configuration};
     mutex_unlock(&snapshots->lock);
     tell(worker, SNAPSHOT_TAKEN, worker->order);
-}
-
-static void give_up(struct snapshot_worker *worker)
-{
-    if (worker->writer != NULL)
-        snapshot_writer_abandon(worker->writer);
-    worker->writer = NULL;
 }
 
 /* ---- the thread: receiving ---- */
@@ -442,14 +483,21 @@ static bool take_head(void *context, const struct snapshot_head *head)
     return true;
 }
 
+/* The machine that reads the received state; NULL: none does. */
+static struct machine *reader_of(const struct snapshot_worker *worker)
+{
+    return worker->deferred ? worker->stand_in : worker->machine;
+}
+
 static bool take_piece(void *context, const u8 *data, size_t size)
 {
-    struct snapshot_worker *worker = context;
-    return worker->deferred || worker->machine->ops->restore(worker->machine, data, size);
+    struct machine *reader = reader_of(context);
+    return reader == NULL || reader->ops->restore(reader, data, size);
 }
 
 static void destroy_machine(struct snapshot_worker *worker)
 {
+    drop_verifier(&worker->stand_in);
     worker->machine->ops->destroy(worker->machine);
     worker->machine = NULL;
 }
@@ -473,6 +521,8 @@ static void begin_receive(struct snapshot_worker *worker, struct snapshot_job *j
     worker->point = (struct snapshot_point){.name = job->name};
     worker->machine = job->machine;
     worker->deferred = job->deferred;
+    if (job->deferred && job->machine->ops->create_verifier != NULL)
+        worker->stand_in = job->machine->ops->create_verifier();
     job->machine = NULL;
     worker->received_began_ns = clock_monotonic_ns();
     struct snapshot_info info = {job->name.last, job->name.size, job->name.checksum};
@@ -485,6 +535,20 @@ static void begin_receive(struct snapshot_worker *worker, struct snapshot_job *j
     snapshot_receiver_measure(worker->receiver, &worker->syncs.received);
 }
 
+/* A rejected file must not stay: remove_old would keep it in place of the last good snapshot. */
+static enum error_code end_state(struct snapshot_worker *worker, struct error *error)
+{
+    struct machine *reader = reader_of(worker);
+    bool loads = reader == NULL || reader->ops->restore_end(reader);
+    drop_verifier(&worker->stand_in);
+    if (loads)
+        return ERROR_NONE;
+    if (!worker->machine->ops->insists &&
+        snapshot_remove(worker->snapshots->vfs, worker->point.name.last, error) != ERROR_NONE)
+        return error->code;
+    return error_set(error, ERROR_CORRUPT, "its state is incomplete");
+}
+
 /* All of the file has come: makes it durable, and hands over what was made of it meanwhile. */
 static void end_receive(struct snapshot_worker *worker)
 {
@@ -493,9 +557,8 @@ static void end_receive(struct snapshot_worker *worker)
     u64 complete_ns = clock_monotonic_ns();
     enum error_code code = snapshot_receiver_finish(worker->receiver, &error);
     worker->receiver = NULL;
-    if (code == ERROR_NONE && !worker->deferred &&
-        !worker->machine->ops->restore_end(worker->machine))
-        code = error_set(&error, ERROR_CORRUPT, "its state is incomplete");
+    if (code == ERROR_NONE)
+        code = end_state(worker, &error);
     if (code != ERROR_NONE) {
         destroy_machine(worker);
         receive_failed(worker, &error);

@@ -2,7 +2,7 @@
  * for it.
  *
  * Taking one (§7): the server thread asks the machine for its state in slices, one at the end of
- * a pile, and hands each to this thread, which writes, checksums, syncs and renames. Receiving
+ * a pile, and hands each to this thread, which verifies, writes, syncs and renames. Receiving
  * one: the server thread hands over the pieces as they come; this thread writes them, while another
  * one verifies them and builds a machine from them, and behind the last one makes the file durable.
  * What has become of either is posted as MAIL_SNAPSHOT. The thread also removes old files and frees
@@ -42,6 +42,7 @@ struct snapshot_syncs {
 
 struct snapshot_thread {
     _Atomic enum error_code kept; /* result of snapshot_thread_keep; ERROR_BUSY: none yet */
+    _Atomic u64 mismatched;       /* order of the last snapshot that failed verification */
     struct vfs *vfs;
     struct mail_slot *slot;
     struct report *report;
@@ -76,9 +77,11 @@ void snapshot_thread_deinit(struct snapshot_thread *snapshots);
 
 /* ---- taking. Thread: the server's, as all below; never blocks ---- */
 
-/* Begins a file; the news of it repeats `order`. False when there can be no thread. */
+/* Begins a file; the news of it repeats `order`. The file is kept only if it would restore the
+ * present state of `source`; NULL: it is not verified. False when there can be no thread. */
 WARN_UNUSED bool snapshot_thread_begin(struct snapshot_thread *snapshots, u64 order,
-                                       const struct snapshot_head *head);
+                                       const struct snapshot_head *head,
+                                       const struct machine *source);
 /* Bytes that can be handed over now, if at most `bytes_max` may wait to be written. */
 u64 snapshot_thread_take_room(struct snapshot_thread *snapshots, u64 bytes_max);
 /* The next bytes of the machine's state, copied. SNAPSHOT_PROGRESS follows when they have been

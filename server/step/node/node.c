@@ -465,6 +465,8 @@ static void run(struct server *server)
             identity_show(server);
             server_manage_disk_space(server);
             server_maintain(server, lead_of(node));
+            if (server->snapshot.state_freed) /* a reload has failed */
+                tell_stop(node, DISK_FAILED.why);
         }
     }
 }

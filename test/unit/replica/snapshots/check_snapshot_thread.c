@@ -2,6 +2,7 @@
  * ones go: the rules, the thread of snapshot_thread.c and the one of fetch_thread.c together. */
 #include "common/clock.h"
 #include "common/memory.h"
+#include "server/kv/kv.h"
 #include "server/mail/mailbox.h"
 #include "server/replica/snapshots/fetch_thread.h"
 #include "server/replica/snapshots/snapshot_thread.h"
@@ -86,7 +87,7 @@ static void remove_old(struct rig *rig)
     /* Orders are carried out one after the other: when this one has news, that one is done. */
     static u64 number = 1000;
     struct snapshot_head head = sample_head((struct entry_id){4, 90});
-    ck_assert(snapshot_thread_begin(&rig->snapshots, ++number, &head));
+    ck_assert(snapshot_thread_begin(&rig->snapshots, ++number, &head, NULL));
     snapshot_thread_put(&rig->snapshots, "x", 1, 0);
     snapshot_thread_give_up(&rig->snapshots);
     struct mail *mail = next_mail(rig);
@@ -184,7 +185,7 @@ START_TEST(snapshots_begin__its_news_say_which_one_they_are_of)
     rig_init(&rig);
     for (u64 number = 7; number <= 8; number++) {
         struct snapshot_head head = sample_head((struct entry_id){4, 90 + number});
-        ck_assert(snapshot_thread_begin(&rig.snapshots, number, &head));
+        ck_assert(snapshot_thread_begin(&rig.snapshots, number, &head, NULL));
         snapshot_thread_put(&rig.snapshots, "x", 1, 0);
         snapshot_thread_end(&rig.snapshots);
     }
@@ -211,7 +212,7 @@ START_TEST(snapshots_put__the_server_is_woken_when_the_rest_is_over)
     struct rig rig;
     rig_init(&rig);
     struct snapshot_head head = sample_head((struct entry_id){4, 90});
-    ck_assert(snapshot_thread_begin(&rig.snapshots, 7, &head));
+    ck_assert(snapshot_thread_begin(&rig.snapshots, 7, &head, NULL));
     u64 began_ns = clock_monotonic_ns();
     snapshot_thread_put(&rig.snapshots, "x", 1, rest_ns);
     struct mail *mail = next_mail(&rig);
@@ -230,6 +231,36 @@ START_TEST(snapshot_thread_drop_received__stays_idle_before_the_first_job)
     snapshot_thread_drop_received(&rig.snapshots);
     ck_assert(snapshot_thread_is_idle(&rig.snapshots, &jobs));
     rig_deinit(&rig);
+}
+END_TEST
+
+START_TEST(receive__keeps_no_file_whose_state_does_not_load)
+{
+    const struct entry_id last = {9, 9000};
+    for (int deferred = 0; deferred < 2; deferred++) {
+        struct rig rig;
+        struct snapshot_info info;
+        struct span file;
+        rig_init(&rig);
+        struct vfs *vfs = &rig.world.memory->vfs;
+        struct error *error = &rig.world.error;
+        /* One byte of state fails only at the end, when the file already has its name. */
+        ck_assert_int_eq(sample_write(vfs, last, 1, 1, &info, error), ERROR_NONE);
+        ck_assert_int_eq(snapshot_read_at(vfs, last, 0, MIB, &file, &info, error), ERROR_NONE);
+        ck_assert_int_eq(snapshot_remove(vfs, last, error), ERROR_NONE);
+        const struct message message = {
+            .as.install_request = {.last = last, .size = info.size, .checksum = info.checksum},
+            .spans = {file},
+            .span_count = 1};
+        snapshot_thread_defer_loading(&rig.snapshots, deferred);
+        ck_assert(snapshot_thread_receive(&rig.snapshots, 1, &message, kv_create()));
+        struct mail *mail = next_mail(&rig);
+        ck_assert_int_eq(mail->as.snapshot.news, SNAPSHOT_NOT_RECEIVED);
+        ck_assert(!is_there(&rig, last));
+        mail_destroy(mail);
+        span_release(&file);
+        rig_deinit(&rig);
+    }
 }
 END_TEST
 
