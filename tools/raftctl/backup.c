@@ -166,6 +166,7 @@ struct backup {
     const char *part_name; /* the end of it: the name in the directory */
     char cluster_id[CLUSTER_ID_SIZE];
     struct backup_stream stream; /* used if there is no `file` */
+    struct backup_state state;   /* of `file` */
     u64 incarnation;
 };
 
@@ -293,18 +294,17 @@ static bool note_head(void *context, const struct snapshot_head *head)
     return true;
 }
 
-static bool pass_over(void *context, const u8 *data, size_t size)
+static bool check_block(void *context, const u8 *data, size_t size)
 {
-    (void)context;
-    (void)data;
-    (void)size;
+    struct backup *backup = context;
+    backup_state_add(&backup->state, data, size);
     return true;
 }
 
 /* Reads what was written back, all of it. */
 static enum error_code verify(struct backup *backup, struct error *error)
 {
-    const struct snapshot_taker taker = {note_head, pass_over, backup};
+    const struct snapshot_taker taker = {note_head, check_block, backup};
     const struct snapshot_info *wanted = &backup->info;
     struct snapshot_info info;
     enum error_code code = snapshot_load_file(backup->vfs, backup->part_name, &taker, &info, error);
@@ -317,6 +317,8 @@ static enum error_code verify(struct backup *backup, struct error *error)
             error,
             "the snapshot from %s is corrupt, possibly on its disk: back up from another server",
             backup->server->address);
+    if (code == ERROR_NONE && backup_state_end(&backup->state, error) != ERROR_NONE)
+        return error_add(error, "%s", backup->server->address);
     u64 required = backup->series != NULL ? backup->series->incarnation : 0;
     if (code == ERROR_NONE && required != 0 && backup->incarnation != required)
         return error_set(error, ERROR_UNAVAILABLE, "%s belongs to a restored or different cluster",
@@ -444,6 +446,8 @@ enum error_code backup_make(struct raftctl *raftctl, const struct backup_series 
         struct error ignored;
         (void)!vfs_remove(backup.vfs, backup.part_name, &ignored);
     }
+    backup_state_deinit(&backup.state);
+    backup_stream_deinit(&backup.stream);
     caller_end(backup.connection);
     if (backup.vfs != NULL)
         vfs_posix_destroy(backup.vfs);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/crc32c.h"
+#include "server/storage/snapshot_scan.h"
 
 bool backup_is_streamed(const char *file)
 {
@@ -39,6 +40,45 @@ static bool is_intact(struct backup_stream *stream, const struct snapshot_info *
            memcmp(data + before, checksum + (stream->offset + before - end), size - before) == 0;
 }
 
+/* The size of the head, block or end in stream->part, as far as it is known yet. Sizes are capped,
+ * because the checksum is verified only at the end. */
+static u64 part_size(const struct backup_stream *stream)
+{
+    enum { AT_CONFIGURATION_SIZE = 112, AT_SESSIONS_SIZE = 120 };
+    const u8 *data = stream->part.data;
+    u64 fixed = stream->past_head ? SNAPSHOT_BLOCK_HEAD_SIZE : SNAPSHOT_HEAD_SIZE;
+    if (stream->part.size < fixed)
+        return fixed;
+    if (!stream->past_head)
+        return fixed + u64_min(load_u32(data + AT_CONFIGURATION_SIZE), SNAPSHOT_CONFIGURATION_MAX) +
+               u64_min(load_u32(data + AT_SESSIONS_SIZE), SNAPSHOT_SESSIONS_MAX);
+    return load_u32(data) == 0 ? SNAPSHOT_END_SIZE
+                               : fixed + u64_min(load_u32(data), SNAPSHOT_BLOCK_SIZE);
+}
+
+static void check_blocks(struct backup_stream *stream, const u8 *data, size_t size)
+{
+    struct buffer *part = &stream->part;
+    for (size_t at = 0; at < size;) {
+        size_t count = (size_t)u64_min(size - at, part_size(stream) - part->size);
+        buffer_append(part, data + at, count);
+        at += count;
+        if (part->size < part_size(stream))
+            continue;
+        if (stream->past_head && load_u32(part->data) != 0)
+            backup_state_add(&stream->state, part->data + SNAPSHOT_BLOCK_HEAD_SIZE,
+                             part->size - SNAPSHOT_BLOCK_HEAD_SIZE);
+        stream->past_head = true;
+        buffer_clear(part);
+    }
+}
+
+void backup_stream_deinit(struct backup_stream *stream)
+{
+    buffer_deinit(&stream->part);
+    backup_state_deinit(&stream->state);
+}
+
 enum error_code backup_stream_put(struct backup_stream *stream, const struct snapshot_info *info,
                                   const u8 *data, size_t size, struct error *error)
 {
@@ -47,6 +87,10 @@ enum error_code backup_stream_put(struct backup_stream *stream, const struct sna
         return error_set(error, ERROR_CORRUPT,
                          "the server's snapshot is corrupt, possibly on its disk: discard the "
                          "output, and back up from another server");
+    check_blocks(stream, data, size);
+    if (stream->offset + size == info->size &&
+        backup_state_end(&stream->state, error) != ERROR_NONE)
+        return error_add(error, "discard the output");
     if (fwrite(data, 1, size, stdout) != size || fflush(stdout) != 0)
         return error_set_errno(error, ERROR_IO, errno, "write to standard output");
     stream->offset += size;

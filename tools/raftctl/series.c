@@ -19,6 +19,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/kv/kv.h"
+#include "server/kv/kv_verify.h"
 #include "server/machine/adapter.h"
 #include "tools/raftctl/backup.h"
 #include "tools/raftctl/permanent.h"
@@ -94,11 +95,10 @@ static bool take_piece(void *context, const u8 *data, size_t size)
     if (!loaded->started)
         loaded->custom = adapter_owns_state(data, size);
     loaded->started = true;
-    return loaded->custom || loaded->machine == NULL ||
-           loaded->machine->ops->restore(loaded->machine, data, size);
+    return loaded->custom || loaded->machine->ops->restore(loaded->machine, data, size);
 }
 
-/* Without `loaded->machine`, verifies only the checksums, which needs no memory for the data. */
+/* `loaded->machine` may be a verifier, which needs no memory for the data. */
 static enum error_code read_backup(const char *path, struct loaded_backup *loaded,
                                    struct error *error)
 {
@@ -115,7 +115,7 @@ static enum error_code read_backup(const char *path, struct loaded_backup *loade
         code = snapshot_load_file(vfs, name, &taker, &loaded->info, error);
     if (code == ERROR_CORRUPT)
         code = snapshot_explain_foreign(vfs, name, error);
-    if (code == ERROR_NONE && !loaded->custom && loaded->machine != NULL &&
+    if (code == ERROR_NONE && !loaded->custom &&
         !loaded->machine->ops->restore_end(loaded->machine))
         code = error_set(error, ERROR_CORRUPT, "%s: its state is incomplete", path);
     if (code == ERROR_NONE && read_name(name, &named) &&
@@ -197,7 +197,7 @@ static void find_newest(const char *directory, struct snapshot_info *newest)
 {
     struct dirent **entries = NULL;
     char path[PATH_SIZE];
-    struct loaded_backup loaded = {0};
+    struct loaded_backup loaded = {.machine = kv_create_verifier()};
     struct error error = {0};
     int count = scandir(directory, &entries, filter, compare);
     *newest = (struct snapshot_info){0};
@@ -210,6 +210,7 @@ static void find_newest(const char *directory, struct snapshot_info *newest)
             error_print("raftctl", &error);
         }
     }
+    loaded.machine->ops->destroy(loaded.machine);
     free_entries(entries, count);
 }
 

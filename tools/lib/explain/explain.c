@@ -104,6 +104,8 @@ void explain_server(const struct raftctl *raftctl, const struct verdict *verdict
         (void)reasons_add(reasons, REASON_DIVERGED, id, HEALTH_DIVERGED, id);
     if (info_number(target, "raft_disputed") != 0)
         (void)reasons_add(reasons, REASON_DIVERGED, id, "%s", HEALTH_DISPUTED);
+    if (info_number(target, "raft_state_corrupt") != 0)
+        (void)reasons_add(reasons, REASON_DIVERGED, id, "%s", HEALTH_CORRUPT);
     if (info_value(target, "raft_certificate_warning", word)[0] != '\0')
         (void)reasons_add(reasons, REASON_CERTIFICATE, id, "its certificate %s", word);
 }

@@ -219,6 +219,8 @@ struct verdict judge(const struct raftctl *raftctl)
         if (target_is_valid(target) && (info_number(target, "raft_diverged") != 0 ||
                                         info_number(target, "raft_disputed") != 0))
             verdict.diverged = target->answered_id;
+        if (target_is_valid(target) && info_number(target, "raft_state_corrupt") != 0)
+            verdict.corrupt = target->answered_id;
     }
     if (members == NULL)
         return verdict;
@@ -240,7 +242,8 @@ struct verdict judge(const struct raftctl *raftctl)
 bool verdict_is_good(const struct verdict *verdict)
 {
     return verdict->agreed && verdict->clusters <= 1 && verdict->writable &&
-           verdict->missing == 0 && verdict->stalled == NULL && verdict->diverged == 0;
+           verdict->missing == 0 && verdict->stalled == NULL && verdict->diverged == 0 &&
+           verdict->corrupt == 0;
 }
 
 static const char *advice_for(const char *refusal)
@@ -295,6 +298,8 @@ enum error_code verdict_complain(const struct raftctl *raftctl, const struct ver
                          verdict->stalled->answered_id);
     if (!verdict->writable && verdict->out_of_descriptors)
         return error_set(error, ERROR_UNAVAILABLE, "%s", HEALTH_NO_DESCRIPTORS);
+    if (verdict->corrupt != 0)
+        return error_set(error, ERROR_UNAVAILABLE, "server %u: " HEALTH_CORRUPT, verdict->corrupt);
     if (verdict->diverged != 0)
         return error_set(error, ERROR_UNAVAILABLE,
                          "the state of server %u differs from another server's", verdict->diverged);

@@ -23,6 +23,7 @@ struct verdict {
     bool writable;                /* the leader has room for writes, and a majority with it */
     const struct target *stalled; /* one that has stalled; NULL: none */
     server_id diverged;           /* one that is diverged or in dispute; 0: none */
+    server_id corrupt;            /* one whose snapshots fail verification; 0: none */
     const struct target *refuser; /* one that rejects this tool, so its state is unknown; or NULL */
     u32 clusters;                 /* to which those who answered belong */
     server_id missing;            /* one of --with that does not follow; 0: none */

@@ -131,6 +131,14 @@ groups:
           summary: "The state of {{ $labels.instance }} differs from that of other servers"
           description: "Run raftctl why. If a majority agrees, run raftctl repair for this server."
 
+      - alert: MailraftMemoryCorrupt
+        expr: mailraft_state_corrupt == 1 or increase(mailraft_snapshot_mismatches_total[10m]) > 0
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "A snapshot of {{ $labels.instance }} failed verification"
+          description: "Check the host's memory. Before a restart, see Memory is corrupt in backup-recovery.md."
+
       - alert: MailraftNotRecognised
         expr: mailraft_may_vote == 0
         for: 1m
