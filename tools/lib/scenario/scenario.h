@@ -128,6 +128,7 @@ enum comparison { COMPARE_AT_LEAST, COMPARE_AT_MOST, COMPARE_EQUAL, COMPARE_LESS
     X(TRANSFER, "transfer")             \
     X(READMIT, "readmit")               \
     X(DIVERGE, "diverge")               \
+    X(FLIP, "flip")                     \
     X(REPAIR, "repair")                 \
     X(MEMBER, "member")                 \
     X(SNAPSHOT, "snapshot")

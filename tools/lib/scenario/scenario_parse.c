@@ -54,7 +54,7 @@
  *               | command | ( "async" | "pipe" ) , name , command
  *               | "load" , number "/s" , "for" , time | "leases" , "for" , time
  *               | [ "async" , name ] , admin
- *               | ( "snapshot" | "diverge" | "repair" ) , servers ;
+ *               | ( "snapshot" | "diverge" | "flip" | "repair" ) , servers ;
  *   admin       = "transfer" , server | "readmit" , server
  *               | "member" , ( "add" , server , [ "learner" ] | "remove" , server , [ "force" ]
  *                   | ( "promote" | "demote" | "move" ) , server

@@ -405,6 +405,7 @@ static const struct step_rule step_rules[] = {
     {"leases", STATEMENT_LEASES, parse_leases},
     {"transfer", STATEMENT_TRANSFER, parse_server},
     {"diverge", STATEMENT_DIVERGE, parse_servers},
+    {"flip", STATEMENT_FLIP, parse_servers},
     {"repair", STATEMENT_REPAIR, parse_servers},
     {"readmit", STATEMENT_READMIT, parse_server},
     {"member", STATEMENT_MEMBER, parse_member},

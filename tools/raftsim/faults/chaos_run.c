@@ -3,6 +3,7 @@
 
 #include "tools/raftsim/clients/archiver.h"
 #include "tools/raftsim/faults/chaos_fault.h"
+#include "tools/raftsim/faults/flip.h"
 
 enum { KEYS = 8, CLIENTS = 6, PIPING_CLIENTS = 3, PIPELINE = 8, SEARCHED_ONE_IN = 16 };
 
@@ -252,8 +253,10 @@ static void inject_last_fault(const struct chaos_options *options, struct cluste
     }
     cluster->checks.healthy.enabled = false; /* these expect errors */
     if (!restored && !chaos_rollback(cluster) && !chaos_supply(cluster) &&
-        !chaos_block_snapshot(cluster))
+        !chaos_block_snapshot(cluster)) {
         chaos_diverge(cluster);
+        chaos_flip(cluster);
+    }
 }
 
 static void tell_failure(const struct chaos_options *options, const struct cluster *cluster,

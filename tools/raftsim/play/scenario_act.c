@@ -1,5 +1,6 @@
 /* scenario_act.c - faults and work, as calls of the cluster. */
 #include "tools/raftsim/faults/diverge.h"
+#include "tools/raftsim/faults/flip.h"
 #include "tools/raftsim/play/scenario_player.h"
 
 enum { PIPE_DEPTH = 64 };
@@ -215,6 +216,13 @@ static void act_on_server(struct player *player, const struct statement *stateme
         break;
     case STATEMENT_DIVERGE:
         cluster_diverge(cluster, id);
+        break;
+    case STATEMENT_FLIP:
+        if (!cluster_flip(cluster, id, 0))
+            cluster_fail(
+                cluster, "action", cluster_set_of(id),
+                "flip %u: the server must be running and have a value in the key \"" FLIP_KEY "\"",
+                id);
         break;
     case STATEMENT_REPAIR:
         cluster_repair(cluster, id);
