@@ -81,7 +81,11 @@ enum error_code error_set_errno(struct error *error, enum error_code code, int e
     error->code = code;
     char reason[128];
     append(error, ": ");
+#ifdef __GLIBC__
     append(error, strerror_r(error_number, reason, sizeof(reason)));
+#else /* POSIX's version returns a status */
+    append(error, strerror_r(error_number, reason, sizeof(reason)) == 0 ? reason : "unknown error");
+#endif
     return code;
 }
 

@@ -11,12 +11,12 @@
 
 enum { SMALL_BYTES = 1024 * 1024 };
 
-/* In front of each piece of memory. Keeps malloc's alignment. */
+/* In front of each piece of memory. Keeps malloc's alignment, also with 32-bit pointers. */
 struct header {
     struct memory_link link; /* next NULL: the world's own, in no ring */
     struct process *process;
     u64 size; /* with the header */
-};
+} __attribute__((aligned(16)));
 
 /* What malloc's failure leads to in production: the process ends there and then. */
 static void count_allocation(void)
