@@ -20,7 +20,7 @@ HOST_SKIPS = r"core files|no IPv6|no address but loopback|the reference is Redis
 FILES = {
     "extended": """adversaries compat costs day_two docs exhaustion import_follow lab_grades migration nightly
                    observers raftcheck raftsim recipes redis_collections resource_limits sim_live stress
-                   tools""".split(),
+                   sim_lessons tools""".split(),
     "nightly": "alerts attach backlogs bench book client_libraries compare cost lab page record".split(),
 }
 

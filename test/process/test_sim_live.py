@@ -12,7 +12,7 @@ from lib.harness import browser
 from sites import Sites
 
 RAFTSIM = os.path.join(BUILD, "raftsim")
-DESIGNS = ("per-state", "dispatch", "step", "mixed")
+DESIGNS = ("per-state", "dispatch", "step", "mixed", "dispatch-mailbox")
 ORDERS = ("kill A", "crash A", "restart A", "restart all", "pause A", "resume all", "isolate A", "cut A -> B", "heal",
           "heal", "delay A 50ms..75ms", "loss A 20%", "duplicate A 30%", "corrupt A 5%", "timeout A", "incr x via A",
           "get x via B", "set y A", "transfer A", "restart leader", "pause random", "snapshot A", "clock A rate 1.1",
@@ -51,6 +51,7 @@ class Requests(Session):
             move = dice.choice(("run", "run", "run", "step", "skip"))
             state = self.post(move, "%dns" % dice.choice((0, dice.randrange(10 ** 7), dice.randrange(4 * 10 ** 8))))
             self.post("why", dice.choice(("", "lag 2", "vote 1 2", "index 9", "term 3")))
+            self.post("code", "1")
             if state["orders"] < 15 and dice.random() < 0.2:  # later, going back would hide what looking has changed
                 self.post(dice.choice(("undo", "seek")), "%dns" % (state["now"] * 0.9))
             order = dice.choice(ORDERS).replace("A", str(dice.randint(1, 5))).replace("B", str(dice.randint(1, 5)))
@@ -82,7 +83,7 @@ class Requests(Session):
         state = self.post("run", "1s")
         self.assertEqual([server["last"] for server in state["servers"]], [3] * 5)
         self.assertFalse([line for line in events(self.trace) if "pre-vote" in line])
-        self.assertIn("\npaper\n", self.post("save"))
+        self.assertIn("\npaper strict\n", self.post("save"))
         self.assertIn("paper mode excludes feature 3", self.post("open", "paper\nfeature 3\n")["error"])
 
     def test_why_knows_who_is_cut_off(self):
@@ -136,6 +137,9 @@ class Requests(Session):
                 ("order", "", "such as"), ("order", "seed 3", "such as"), ("order", "chaos 100s", "waits and"),
                 ("order", "heal\nrun 1s", "one line"), ("order", 'set k "x"*9999', "too long"),
                 ("order", "load 99999/s for 9s", "too fast"), ("order", "exhaust 1 memory at 1", "not available"),
+                ("order", "drop 2 -> 1", "no such message"), ("order", "postpone 1 -> 2", "by"),
+                ("code", "8", "from 1 to 7"), ("open", "mistake none", "early-reply"),
+                ("open", "design step\nmistake early-reply", "needs design"),
                 ("run", "soon", "a time"), ("why", "me", "a question"), ("open", "cluster 30", "at most 12"),
                 ("open", "heartbeat 0ms", "1ms to 30s"),
                 ("open", "option no 1", "no option"), ("open", "run 1s\nset a b", "scenario:2: set a b")):

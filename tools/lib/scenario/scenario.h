@@ -93,6 +93,8 @@ enum comparison { COMPARE_AT_LEAST, COMPARE_AT_MOST, COMPARE_EQUAL, COMPARE_LESS
     X(CORRUPT, "corrupt")               \
     X(HOLD, "hold")                     \
     X(RELEASE, "release")               \
+    X(DROP, "drop")                     \
+    X(POSTPONE, "postpone")             \
     X(STALL, "stall")                   \
     X(UNSTALL, "unstall")               \
     X(CONFIG, "config")                 \
@@ -320,6 +322,7 @@ struct scenario {
     u64 heartbeat_ns;
     struct duration_range latency;
     struct duration_range disk_sync;
+    const char *mistake; /* to plant in the design; NULL: none */
     struct scenario_option *options;
     struct scenario_start starts[SERVERS_MAX]; /* by id - 1 */
     u32 design_line;                           /* 0: not given */

@@ -14,7 +14,7 @@
  *               | "election-timeout" , times | "heartbeat" , time
  *               | "founded" , ( "now" | "before" | "auto" | "standalone" ) | "feature" , number
  *               | "latency" , times | "disk-sync" , times | "paper" , [ "strict" ]
- *               | "option" , text , text
+ *               | "option" , text , text | "mistake" , name
  *               | "log" , server , terms | "term" , server , number ;
  *
  *   statement   = "run" , time , [ "changes" , number ]
@@ -30,6 +30,8 @@
  *               | "delay" , links , times
  *               | ( "loss" | "full" | "duplicate" | "reorder" | "corrupt" ) , links , percent
  *               | "hold" , arrow , kind | "release" , arrow , [ "reverse" ]
+ *               | "drop" , arrow , [ "nth" , number ]
+ *               | "postpone" , arrow , [ "nth" , number ] , "by" , time
  *               | ( "crash" | "kill" | "stop" | "restart" | "pause" | "resume" | "wipe"
  *                 | "upgrade" | "fail-start" ) , servers
  *               | "reset" , servers , ( "-" | "->" ) , servers | "swap" , servers
@@ -317,7 +319,7 @@ static enum head_result parse_head(struct parser *parser)
     static const char *const words[] = {"cluster",   "spares",           "design",    "seed",
                                         "seeds",     "election-timeout", "heartbeat", "latency",
                                         "disk-sync", "option",           "log",       "term",
-                                        "founded",   "feature",          "paper"};
+                                        "founded",   "feature",          "paper",     "mistake"};
     struct line_reader *reader = &parser->reader;
     struct scenario *scenario = reader->scenario;
     size_t which = 0;
@@ -371,6 +373,9 @@ static enum head_result parse_head(struct parser *parser)
     case 14:
         done = scenario->paper = true;
         scenario->paper_strict = line_accept(reader, "strict");
+        break;
+    case 15:
+        done = take_text(reader, "the name of a mistake", &scenario->mistake);
         break;
     default:
         UNREACHABLE();

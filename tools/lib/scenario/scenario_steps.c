@@ -63,6 +63,18 @@ static bool parse_release(struct line_reader *reader, struct statement *statemen
     return true;
 }
 
+static bool parse_one_message(struct line_reader *reader, struct statement *statement)
+{
+    statement->count = 1;
+    if (!take_directed_links(reader, &statement->links))
+        return false;
+    if (line_accept(reader, "nth") &&
+        !take_number(reader, "a message's position", 1, UINT16_MAX, &statement->count))
+        return false;
+    return statement->kind == STATEMENT_DROP ||
+           (take_this(reader, "by") && take_time(reader, &statement->time_ns));
+}
+
 static bool parse_reset(struct line_reader *reader, struct statement *statement)
 {
     if (!take_servers(reader, &statement->links.from))
@@ -367,6 +379,8 @@ static const struct step_rule step_rules[] = {
     {"corrupt", STATEMENT_CORRUPT, parse_chance},
     {"hold", STATEMENT_HOLD, parse_hold},
     {"release", STATEMENT_RELEASE, parse_release},
+    {"drop", STATEMENT_DROP, parse_one_message},
+    {"postpone", STATEMENT_POSTPONE, parse_one_message},
     {"stall", STATEMENT_STALL, parse_directed},
     {"unstall", STATEMENT_UNSTALL, parse_directed},
     {"config", STATEMENT_CONFIG, parse_config},

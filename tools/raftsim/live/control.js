@@ -1,12 +1,19 @@
 // ---- requests, buttons and keys. The page drives the clock: virtual time passes only when it asks. ----
 const SLOWDOWNS = [500, 200, 100, 50, 20, 10, 5, 2, 1];
 const WHY_EVERY_MS = 400, FRAME_MS_MAX = 100;
+const TOKEN = location.hash.match(/^#(\w+)(&|$)/)?.[1] ?? "";
+const simulator = globalThis.startSimulator?.(); // only the playground contains one
 let playing = false, question = "", askedAt = 0, scrubbing = false;
-let remark = "Click a server (or press its number) to choose it, a link to cut it, or a message to read it.";
+let remark = "Click a server to choose it, a link to cut it, or a message to drop or delay it.";
+let firstHead = ""; // a new cluster does not inherit the settings of a lesson
 let queue = Promise.resolve(), waiting = 0;
 
 async function post(path, body = "") {
-  const answer = await fetch(path, {method: "POST", body, headers: {"X-Token": location.hash.slice(1)}})
+  if (simulator) {
+    const text = (await simulator)(path, String(body));
+    return path === "save" ? text : JSON.parse(text);
+  }
+  const answer = await fetch(path, {method: "POST", body, headers: {"X-Token": TOKEN}})
     .catch(() => { throw "raftsim live does not respond. Start it again, and open the address that it prints."; });
   if (!answer.ok) throw await answer.text();
   return path === "save" ? answer.text() : answer.json();
@@ -27,12 +34,17 @@ const send = (path, body) => enqueue(async () => {
   if (answer.error || path !== "run") by("note").textContent = answer.error ?? "";
   if (answer.error) return false;
   state = answer;
+  noteChange(path);
+  if (path === "open") pickedMessage = 0;
   if (state.failed || state.full) play(false);
   draw();
+  await fetchCode();
   if (changed("story", state.runs, state.told)) drawStory(await post("story"));
   if (!playing || path !== "run" || performance.now() > askedAt + WHY_EVERY_MS) await answerQuestion();
   return true;
 });
+
+const fetchCode = async () => drawCode(await post("code", chosen));
 
 async function answerQuestion() {
   askedAt = performance.now();
@@ -43,9 +55,36 @@ const order = text => send("order", text);
 function play(on) { playing = on; by("play").firstChild.textContent = on ? "Pause" : "Play"; }
 function move(path, body) { play(false); return send(path, body); }
 function seek(ns) { return move("seek", Math.round(ns) + "ns"); }
-function ask(text) { by("question").value = question = text; enqueue(answerQuestion); }
-function choose(id) { chosen = id; remark = ""; draw(); }
-function inspect(text) { play(false); remark = text; draw(); }
+function ask(text) { by("question").value = question = text; showTab("why"); enqueue(answerQuestion); }
+function choose(id) { chosen = id; remark = ""; pickedMessage = 0; draw(); enqueue(fetchCode); }
+function inspect(text) { play(false); remark = text; pickedMessage = 0; draw(); }
+
+function showTab(shown) {
+  for (const name of ["story", "why"]) {
+    by(name).hidden = name !== shown;
+    update(by("show-" + name), {"aria-pressed": name === shown});
+  }
+}
+
+// ---- what can be done to one message ----
+const messageInHand = () => state.messages.find(message => message.number === pickedMessage);
+const numbersOf = messages => [...new Set(messages.map(message => message.number))].sort((a, b) => a - b);
+function pickMessage(number) { play(false); pickedMessage = number; draw(); }
+
+function pickNextMessage() {
+  const numbers = numbersOf(state.messages);
+  pickMessage(numbers.find(number => number > pickedMessage) ?? numbers[0] ?? 0);
+}
+
+function disturbMessage(verb, ending = "") {
+  play(false);
+  order(() => {
+    if (!messageInHand()) throw "Choose a message in flight first: click it, or press m.";
+    const {from, to, number} = messageInHand();
+    const nth = numbersOf(state.messages.filter(other => other.from === from && other.to === to)).indexOf(number) + 1;
+    return `${verb} ${from} -> ${to}${nth > 1 ? " nth " + nth : ""}${ending}`;
+  });
+}
 
 // ---- what can be done to the chosen server ----
 const isUp = server => server.state !== "down";
@@ -75,7 +114,9 @@ function draw() {
   drawRing();
   drawLogs();
   drawHeadline();
-  update(by("chosen"), {}, remark || aboutServer(server));
+  drawLesson();
+  by("drop").hidden = by("postpone").hidden = !messageInHand();
+  update(by("chosen"), {}, messageInHand() ? describe(messageInHand()) : remark || aboutServer(server));
   for (const button of by("actions").children) {
     const [label, possible] = ACTIONS[button.dataset.key](server);
     update(button.firstChild, {}, label);
@@ -100,7 +141,8 @@ let lastFrame = 0;
 function frame(time) {
   requestAnimationFrame(frame);
   if (!playing || waiting) return;
-  send("run", Math.round(Math.min(time - lastFrame, FRAME_MS_MAX) * 1000 / SLOWDOWNS[by("speed").value]) + "us");
+  const frameMs = Math.min(time - lastFrame, FRAME_MS_MAX);
+  send("run", Math.max(1, Math.round(lessonPace(frameMs * 1e6 / SLOWDOWNS[by("speed").value], frameMs))) + "ns").then(followLesson);
   lastFrame = time;
 }
 
@@ -122,12 +164,15 @@ function wireOrders() {
     add(button, "span");
     button.onclick = () => { remark = ""; ACTIONS[key](chosenServer()).slice(2).forEach(order); };
   }
+  by("drop").onclick = () => disturbMessage("drop");
+  by("postpone").onclick = () => disturbMessage("postpone", " by 50ms");
+  for (const name of ["story", "why"]) by("show-" + name).onclick = () => showTab(name);
   by("heal").onclick = () => order("heal");
   by("timers").onclick = () => order(state.timers ? "timers off" : "timers on");
   submit("ordering", async () => { if (await order(by("order").value)) by("order").value = ""; });
   submit("asking", () => ask(by("question").value));
   submit("setup", () => send("open", Object.keys(HEAD_DEFAULTS).map(word => `${word} ${by(word).value}\n`).join("") +
-    (by("paper").checked ? "paper\n" : "") + state.head.replace(/^\s*(design|cluster|seeds?|paper)\b.*\n/gm, "")));
+    (by("paper").checked ? "paper strict\n" : "") + (lesson ? firstHead : state.head).replace(/^\s*(design|cluster|seeds?|paper|mistake)\b.*\n/gm, "")));
   by("paper").onchange = () => by("setup").requestSubmit();
 }
 
@@ -148,7 +193,7 @@ function wireFiles() {
 function wireKeys() {
   const keyed = [...document.querySelectorAll("[data-key]")];
   for (const one of keyed) {
-    const name = {" ": "space", ArrowLeft: "←", ArrowRight: "→"}[one.dataset.key] ?? one.dataset.key;
+    const name = {" ": "space", ArrowLeft: "←", ArrowRight: "→", Enter: "↵"}[one.dataset.key] ?? one.dataset.key;
     if (one.matches("button")) add(one, "kbd", {}, name);
     else one.title = "Key: " + name;
   }
@@ -159,10 +204,13 @@ function wireKeys() {
     if (key === "Escape") { target.blur(); by("note").textContent = ""; }
     if (event.ctrlKey || event.metaKey || event.altKey || target.matches("select, input:not([type=range])")) return;
     if (key === " " && target.matches("button") || key.startsWith("Arrow") && target.matches("#speed, #logs")) return;
+    if (key === "Enter" && target.matches("button, .server") || target.closest("[popover]")) return;
     if (control?.matches("input")) control.focus();
     else if (control) control.click();
     else if (state.servers.some(server => String(server.id) === key)) choose(+key);
     else if (["+", "=", "-"].includes(key)) changeSpeed(key === "-" ? -1 : 1);
+    else if (key === "m") pickNextMessage();
+    else if (key === "[" || key === "]") stepThroughMail(key === "[" ? 1 : -1);
     else return;
     event.preventDefault();
   });
@@ -174,16 +222,20 @@ by("theme").onclick = () => {
   const dark = style.colorScheme ? style.colorScheme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
   style.colorScheme = dark ? "light" : "dark";
 };
-addEventListener("hashchange", () => location.reload()); // a new token
+addEventListener("hashchange", () => location.reload()); // a new token or link
 changeSpeed(0);
-send("run", "0").then(answered => {
+send("run", "0").then(async answered => {
   if (!answered) return;
   wireTime();
   wireOrders();
   wireFiles();
   wireKeys();
-  addEventListener("resize", () => { built.delete("logs"); drawLogs(); });
+  wireLessons();
+  firstHead = state.head;
+  addEventListener("resize", () => { built.delete("logs"); built.delete("code"); drawLogs(); drawCode(code); });
   draw();
-  play(state.now === 0 && !matchMedia("(prefers-reduced-motion: reduce)").matches);
+  const linked = await openLink(Object.fromEntries(new URLSearchParams(location.hash.slice(1))));
+  document.body.dataset.ready = Math.round(performance.now());
+  play(!linked && state.now === 0 && !matchMedia("(prefers-reduced-motion: reduce)").matches);
   requestAnimationFrame(frame);
 });

@@ -43,7 +43,7 @@ function drawStory(events) {
   for (const event of events.reverse()) {
     const time = event.at ?? event.t, line = add(by("story"), "li", {class: event.name});
     add(line, "time", {}, ms(time));
-    add(line, "span", {class: "tag " + (event.role ?? "")}, +event.nid ? "S" + event.nid : event.name === "Scenario" ? "you" : "→");
+    add(line, "span", {class: "tag " + (event.role ?? "")}, +event.nid ? "S" + event.nid : event.name === "Scenario" ? (isGuided() ? "tour" : "you") : "→");
     add(line, "span", {}, SENTENCES[event.name](event));
     line.onclick = () => seek(time);
   }
@@ -62,10 +62,12 @@ function drawWhy(answer) {
 
 function drawHeadline() {
   const leader = state.servers.find(server => server.id === state.leader);
+  const leaders = state.servers.filter(server => server.state === "leader");
   const candidates = state.servers.filter(server => server.state === "candidate" && !server.paused).map(server => "S" + server.id);
   update(by("headline"), {class: state.failed || state.full ? "wrong" : ""},
-    state.failed ? "A check has failed. Save the session to repeat it." :
+    state.failed ? "A check has failed" :
     state.full ? "This session has reached its limit. Go back, or start a new cluster." :
+    leaders.length > 1 ? leaders.map(server => `S${server.id} leads term ${server.term}`).join(", ") :
     leader ? `S${leader.id} leads in term ${leader.term}` :
     candidates.length ? "No leader. Asking for votes: " + candidates.join(", ") : "No leader");
 }

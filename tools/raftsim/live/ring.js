@@ -2,6 +2,7 @@
 const by = id => document.getElementById(id);
 let state = null; // the simulator's latest answer
 let chosen = 1; // the server that the buttons act on
+let pickedMessage = 0; // the number of a message in flight; 0: none
 
 function add(parent, tag, attributes = {}, text = "") {
   const element = document.createElementNS(parent.namespaceURI, tag);
@@ -34,6 +35,7 @@ function placeOf(id) {
 }
 
 function buildRing() {
+  document.body.style.setProperty("--servers", state.servers.length);
   by("servers").replaceChildren();
   by("links").replaceChildren();
   for (const {id} of state.servers) {
@@ -42,7 +44,7 @@ function buildRing() {
     for (const [name, r] of [["halo", 55], ["track", 46], ["body", 41]]) add(group, "circle", {class: name, r});
     add(group, "circle", {class: "timer", r: 46, pathLength: 1});
     add(group, "text", {class: "name", y: -18}, "S" + id);
-    for (const [name, y] of [["role", 4], ["term", 20], ["caption", y1 < -5 ? -64 : 65]]) add(group, "text", {class: name, y});
+    for (const [name, y] of [["role", 4], ["term", 21], ["caption", y1 < -5 ? -64 : 65]]) add(group, "text", {class: name, y});
     group.onclick = () => choose(id);
     group.onkeydown = event => { if (event.key === "Enter") choose(id); };
     for (const other of state.servers.filter(server => server.id > id)) {
@@ -85,12 +87,12 @@ function buildMessage(message, id) {
   const refused = / (no$|refused)/.test(message.words);
   const kind = refused ? "refused" : request === "append" ? (message.entries ? "append" : "heartbeat") :
     ["forward", "snapshot"].includes(request) ? request : "votes";
-  const group = add(by("messages"), "g", {id, class: `message ${kind} ${reply ? "reply" : ""}`}), r = kind === "heartbeat" ? 5 : 9;
+  const group = add(by("messages"), "g", {id, class: `message ${kind} ${reply ? "reply" : ""}`}), r = kind === "heartbeat" ? 7 : 11;
   add(group, "path", {d: `M${r + 2} -4l6 4l-6 4z`});
   add(group, "circle", {r});
   add(group, "text", {}, refused ? "✕" : message.entries || (kind !== "votes" ? "" : reply ? "✓" : {"pre-vote": "?", vote: "V"}[request] ?? "!"));
   add(group, "title", {}, describe(message));
-  group.onclick = () => inspect(describe(message));
+  group.onpointerdown = () => pickMessage(message.number); // it may have moved on before a click ends
   return group;
 }
 
@@ -100,8 +102,9 @@ function drawMessage(message) {
   const [x1, y1] = placeOf(message.from), [x2, y2] = placeOf(message.to), angle = Math.atan2(y2 - y1, x2 - x1);
   const rim = 54 * serverScale(), part = (state.now - message.sent) / Math.max(1, message.arrives - message.sent);
   const way = rim + part * (Math.hypot(x2 - x1, y2 - y1) - 2 * rim), cos = Math.cos(angle), sin = Math.sin(angle);
+  group.classList.toggle("picked", message.number === pickedMessage);
   update(group.firstChild, {transform: `rotate(${angle * 180 / Math.PI})`});
-  return update(group, {transform: `translate(${x1 + way * cos - 7 * sin} ${y1 + way * sin + 7 * cos})`});
+  return update(group, {transform: `translate(${x1 + way * cos - 9 * sin} ${y1 + way * sin + 9 * cos})`});
 }
 
 function drawRing() {

@@ -1,15 +1,18 @@
 /* session.c - see session.h. */
 #include "tools/raftsim/live/session.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "common/process.h"
-#include "common/text.h"
+#define XXH_INLINE_ALL
+#include <xxhash.h>
 
-enum { LOAD_PER_SECOND_MAX = 1000, WORD_SIZE_MAX = 100 };
+#include "common/text.h"
+#include "tools/raftsim/world/variants.h"
+#include "tools/raftsim/world/world.h"
+
+enum { LOAD_PER_SECOND_MAX = 1000, WORD_SIZE_MAX = 100, SPARES = 2 };
 
 #define SEE_PLAY " (live opens saved sessions; raftsim play --html shows any scenario)"
 
@@ -18,6 +21,18 @@ enum { LOAD_PER_SECOND_MAX = 1000, WORD_SIZE_MAX = 100 };
 static char *next_story_line(struct live_session *session)
 {
     return session->story[session->told++ % SESSION_STORY_LINES];
+}
+
+static void digest_line(struct live_session *session, const char *line, size_t size)
+{
+    static const char send[] = "\"name\":\"Send", fields[] = "\"msg\":";
+    session->trace_digest = XXH64(line, size, session->trace_digest);
+    const char *message = memmem(line, size, fields, strlen(fields));
+    if (message == NULL || memmem(line, size, send, strlen(send)) == NULL)
+        return;
+    session->sent++;
+    session->sent_digest +=
+        XXH64(message, size - (size_t)(message - line), world_current()->now_ns);
 }
 
 static void take_line(void *context, const char *line, size_t size)
@@ -29,6 +44,7 @@ static void take_line(void *context, const char *line, size_t size)
     session->traced++;
     if (session->trace != NULL)
         (void)fwrite(line, 1, size, session->trace);
+    digest_line(session, line, size);
     past_take_line(&session->past, line, size);
     for (size_t i = 0; i < ARRAY_LENGTH(told) && size < SESSION_LINE_SIZE; i++) {
         if (past_line_is(line, size, told[i]))
@@ -74,7 +90,7 @@ static const char *objection_to(const struct statement *statement)
         is_long(command->value) || is_long(command->old))
         return "too long, expected keys and values of at most 100 bytes, in a short line";
     if (statement->kind == STATEMENT_AFTER && statement->time_ns == 0)
-        return objection_to(statement->inner);
+        return statement->inner->kind == STATEMENT_EXPECT ? NULL : objection_to(statement->inner);
     switch ((int)statement->kind) {
     case STATEMENT_RUN:
     case STATEMENT_AT:
@@ -141,7 +157,15 @@ static enum error_code start_over(struct live_session *session, struct error *er
     session->options = (struct play_options){.design = designs[session->scenario->design],
                                              .seed = session->scenario->seed_first,
                                              .trace = take_line,
-                                             .trace_context = session};
+                                             .trace_context = session,
+                                             .omits_mistake = session->is_twin,
+                                             .recording = &session->recording};
+    if (session->is_twin)
+        session->options.design = session->options.design == CLUSTER_PER_STATE
+                                      ? CLUSTER_DISPATCH_MAILBOX
+                                      : CLUSTER_PER_STATE;
+    memset(&session->recording, 0, sizeof(session->recording));
+    session->trace_digest = session->sent = session->sent_digest = 0;
     session->runs++;
     session->traced = session->told = session->done = 0;
     past_clear(&session->past);
@@ -218,6 +242,26 @@ void session_go(struct live_session *session, u64 time_ns, enum session_stop sto
         replay_to(session, time_ns);
     else
         go_forward(session, time_ns, stop);
+}
+
+bool session_mirror(struct live_session *twin, const struct live_session *session)
+{
+    if (variant_find(session->options.design, "") == NULL)
+        return false;
+    u64 now_ns = cluster_now_ns(session->cluster);
+    twin->is_twin = true;
+    twin->scenario = session->scenario;
+    twin->script.count = session->done;
+    memcpy(twin->script.orders, session->script.orders, session->done * sizeof(struct live_order));
+    if (twin->runs == session->runs) {
+        cluster_run(twin->cluster, 0); /* makes its world the current one */
+        go_forward(twin, now_ns, STOP_AT_TIME);
+    } else {
+        replay_to(twin, now_ns);
+        twin->runs = session->runs;
+    }
+    cluster_run(session->cluster, 0);
+    return true;
 }
 
 /* Puts what was typed in the form that does not wait: a command gets a client of its own. */
@@ -342,12 +386,16 @@ static enum error_code read_orders(const struct scenario *scenario, struct scrip
     return ERROR_NONE;
 }
 
-enum error_code session_keep_trace(struct live_session *session, const char *path,
-                                   struct error *error)
+enum error_code session_open_new(struct live_session *session, const struct session_setup *setup,
+                                 struct error *error)
 {
-    session->trace = process_create_shared(path);
-    return session->trace != NULL ? ERROR_NONE
-                                  : error_set_errno(error, ERROR_IO, errno, "write %s", path);
+    char text[SESSION_HEAD_SIZE];
+    (void)snprintf(text, sizeof(text),
+                   "cluster %" PRIu64 "\nspares %d\ndesign %s\nseed %" PRIu64
+                   "\nlatency 10ms..15ms\ndisk-sync 1ms..3ms\n%s",
+                   setup->servers, SPARES, scenario_design_word(setup->design), setup->seed,
+                   setup->paper ? "paper strict\n" : "");
+    return session_open(session, text, "live", error);
 }
 
 enum error_code session_open(struct live_session *session, const char *text, const char *file,

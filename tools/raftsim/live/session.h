@@ -10,6 +10,7 @@
 #define MAILRAFT_TOOLS_RAFTSIM_LIVE_SESSION_H
 
 #include "tools/lib/explain/past.h"
+#include "tools/raftsim/live/probe.h"
 #include "tools/raftsim/play/scenario_play.h"
 
 enum {
@@ -50,12 +51,24 @@ struct live_session {
     u64 traced;                                         /* events of this run */
     u64 told;                                           /* those of them that went into the story */
     char story[SESSION_STORY_LINES][SESSION_LINE_SIZE]; /* a ring of JSON objects */
+
+    struct recording recording;
+    u64 trace_digest; /* of every byte of this run's trace */
+    u64 sent;         /* messages between servers */
+    u64 sent_digest;  /* of their times and fields */
+    bool is_twin;     /* see session_mirror */
 };
 
-/* Before the first session_open: opens `trace`, which the caller flushes and closes. Errors:
- * ERROR_IO. */
-WARN_UNUSED enum error_code session_keep_trace(struct live_session *session, const char *path,
-                                               struct error *error);
+struct session_setup {
+    u64 servers, seed;
+    enum scenario_design design;
+    bool paper;
+};
+
+/* session_open with a new cluster, whose network is slow enough to watch. */
+WARN_UNUSED enum error_code session_open_new(struct live_session *session,
+                                             const struct session_setup *setup,
+                                             struct error *error);
 
 /* Begins again at time 0 with a scenario: a head alone, or a saved session, whose expectations are
  * left out. Errors: ERROR_FORMAT, ERROR_CONFIG; the session is then as it was. */
@@ -75,6 +88,11 @@ WARN_UNUSED enum error_code session_order(struct live_session *session, const ch
                                           struct error *error);
 /* Goes back to the time of the last order, and drops it. */
 void session_undo(struct live_session *session);
+
+/* Brings `twin` to the session's time, with the same seed and orders but no planted mistake. The
+ * twin of per-state is dispatch-mailbox, and vice versa; for other designs this returns false.
+ * Nothing else may change the twin, which borrows the session's scenario. */
+bool session_mirror(struct live_session *twin, const struct live_session *session);
 
 /* Appends the session up to now, as a scenario that ends by expecting the present state. */
 void session_save(const struct live_session *session, struct buffer *to);

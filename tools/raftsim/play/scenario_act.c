@@ -76,6 +76,12 @@ static void act_on_link(struct player *player, const struct statement *statement
     case STATEMENT_RELEASE:
         cluster_release(cluster, from, to, CLUSTER_KINDS_ANY, statement->on);
         break;
+    case STATEMENT_DROP:
+    case STATEMENT_POSTPONE:
+        if (!cluster_postpone(cluster, from, to, statement->count,
+                              statement->kind == STATEMENT_DROP ? UINT64_MAX : statement->time_ns))
+            player_fail(player, statement, "action", 0, "no such message is in flight");
+        break;
     case STATEMENT_RESET:
         if (statement->on)
             cluster_reset_one_way(cluster, from, to);
@@ -442,6 +448,8 @@ void player_act(struct player *player, const struct statement *statement, bool w
     case STATEMENT_CORRUPT:
     case STATEMENT_HOLD:
     case STATEMENT_RELEASE:
+    case STATEMENT_DROP:
+    case STATEMENT_POSTPONE:
     case STATEMENT_RESET:
     case STATEMENT_STALL:
     case STATEMENT_UNSTALL:

@@ -5,6 +5,7 @@
 
 #include "tools/raftsim/play/scenario_player.h"
 #include "tools/raftsim/world/state_change.h"
+#include "tools/raftsim/world/variants.h"
 #include "tools/raftsim/world/world.h"
 
 enum { READ_AGAIN_MS = 10 };
@@ -268,6 +269,12 @@ static enum error_code set_up(const struct scenario *scenario, const struct play
     config->latency = (struct cluster_range){scenario->latency.min_ns, scenario->latency.max_ns};
     config->disk_sync =
         (struct cluster_range){scenario->disk_sync.min_ns, scenario->disk_sync.max_ns};
+    const char *mistake = options->omits_mistake ? NULL : scenario->mistake;
+    if (mistake != NULL || options->recording != NULL)
+        config->code = variant_find(options->design, mistake != NULL ? mistake : "");
+    if (mistake != NULL && config->code == NULL)
+        return variant_missing(options->design, mistake, scenario->file, error);
+    config->recording = options->recording;
     config->guest = options->guest;
     config->skip_protobuf = options->skip_protobuf;
     config->trace = options->trace != NULL ? options->trace : options->look.trace;

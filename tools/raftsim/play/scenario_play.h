@@ -25,7 +25,9 @@ struct play_options {
     const char *replay;        /* the command line that repeats this play, told with it */
     const struct guest *guest; /* the machine (guest.h); NULL: the key-value store */
     struct cluster_look look;
-    bool skip_protobuf; /* faster, and the run is the same */
+    bool skip_protobuf;          /* faster, and the run is the same */
+    bool omits_mistake;          /* even if the header plants one */
+    struct recording *recording; /* as in struct cluster_config */
 };
 
 struct play_result {

@@ -119,7 +119,9 @@ struct cluster_config {
     struct cluster_option options[CLUSTER_OPTIONS_MAX];
     u32 option_count;
     struct cluster_initial initial[CLUSTER_SERVERS_MAX + 1]; /* by id */
-    const struct guest *guest; /* the machine, borrowed; NULL: the key-value store */
+    const struct guest *guest;   /* the machine, borrowed; NULL: the key-value store */
+    const struct design *code;   /* runs in place of the design (variants.h); may be NULL */
+    struct recording *recording; /* for that code's probes (live/probe.h); may be NULL */
 
     /* How long steps take (costs.h); borrowed; NULL: no time, and the rest is not used. */
     const struct costs *costs;
@@ -234,6 +236,10 @@ void cluster_hold(struct cluster *cluster, cluster_set from, cluster_set to, clu
  * first. Returns their number. */
 u32 cluster_release(struct cluster *cluster, cluster_set from, cluster_set to, cluster_kinds kinds,
                     bool newest_first);
+/* Postpones the nth oldest message in flight on these links, counting from 1, so that others can
+ * overtake it. A delay of UINT64_MAX drops it. Returns false if there is no such message. */
+bool cluster_postpone(struct cluster *cluster, cluster_set from, cluster_set to, u64 nth,
+                      u64 delay_ns);
 /* Closes the connections between each of `from` and each of `to`, in both directions; what is in
  * flight is lost, the servers are told, and the connections are made again. */
 void cluster_reset(struct cluster *cluster, cluster_set from, cluster_set to);

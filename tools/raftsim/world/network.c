@@ -266,11 +266,16 @@ bool network_is_arrival(const struct event *event)
     return event->run == frame_arrives;
 }
 
-static void drop(struct link *link, struct frame *frame)
+static void note_missing_forward(struct link *link, const struct frame *frame)
 {
     bool is_forward = frame->kind == MESSAGE_FORWARD || frame->kind == MESSAGE_FORWARD_REPLY;
     if (is_forward && frame->epoch == link->epoch)
         link->forward_dropped_ns = link->cluster->world.now_ns;
+}
+
+static void drop(struct link *link, struct frame *frame)
+{
+    note_missing_forward(link, frame);
     story_loss(link->cluster, link->from, link->to, frame->kind, frame->call);
     sim_free(frame);
 }
@@ -558,6 +563,51 @@ u32 cluster_release(struct cluster *cluster, cluster_set from, cluster_set to, c
     }
     checks_faults_changed(cluster);
     return count;
+}
+
+/* The arrival of the oldest frame on these links that was sent after frame number `after`. */
+static struct event *next_in_flight(struct world *world, cluster_set from, cluster_set to,
+                                    u64 after)
+{
+    struct event *oldest = NULL;
+    u64 number = UINT64_MAX;
+    for (u32 i = 0; i < world->heap_count; i++) {
+        const struct frame *frame = world->heap[i].object;
+        if (network_is_arrival(&world->heap[i]) && frame->number > after &&
+            frame->number < number && cluster_set_has(from, frame->link->from) &&
+            cluster_set_has(to, frame->link->to)) {
+            oldest = &world->heap[i];
+            number = frame->number;
+        }
+    }
+    return oldest;
+}
+
+static void arrival_cancelled(void *object, u64 argument)
+{
+    (void)object;
+    (void)argument;
+}
+
+bool cluster_postpone(struct cluster *cluster, cluster_set from, cluster_set to, u64 nth,
+                      u64 delay_ns)
+{
+    struct event *arrival = next_in_flight(&cluster->world, from, to, 0);
+    for (; arrival != NULL && nth > 1; nth--)
+        arrival =
+            next_in_flight(&cluster->world, from, to, ((struct frame *)arrival->object)->number);
+    if (arrival == NULL)
+        return false;
+    struct frame *frame = arrival->object;
+    arrival->run = arrival_cancelled;
+    if (delay_ns == UINT64_MAX) {
+        drop(frame->link, frame);
+    } else {
+        note_missing_forward(frame->link, frame);
+        world_at(&cluster->world, arrival->time_ns + delay_ns, frame_arrives, frame, 0);
+    }
+    checks_faults_changed(cluster);
+    return true;
 }
 
 void cluster_reset_one_way(struct cluster *cluster, cluster_set from, cluster_set to)

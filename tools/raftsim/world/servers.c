@@ -235,6 +235,8 @@ static void run_server(struct sim_server *server)
         return;
     options_reload(&made->options, &server->options); /* they may have changed during startup */
     server_apply_options(made);
+    if (cluster->config.code != NULL)
+        made->design = cluster->config.code;
     made->timers_held = !cluster->timers_on;
     server->server = made;
     causes_started(server);

@@ -1,0 +1,1 @@
+"""Generates what the live page needs from the source of the designs."""
