@@ -26,7 +26,7 @@ TESTS_WITHOUT_PROGRAMS = ("test_alert_rules.", "test_lint_cycles.", "test_nightl
 # These ignore DESIGN, and CI has run them.
 TESTS_WITHOUT_DESIGN = (*TESTS_WITHOUT_PROGRAMS, "test_install.", "test_lab_grades.", "test_raftcheck.",
                         "test_raftsim.", "test_raftsim_limits.", "test_sim_live.", "test_stress.",
-                        "test_stress_checks.", "test_stress_targets.", "test_switch.")
+                        "test_stress_checks.", "test_stress_targets.", "test_switch.", "test_sim_lessons.")
 # A mixed cluster contains each of these, so only a release repeats its runs with them alone.
 DESIGNS_IN_MIXED = ("per-state", "dispatch", "step")
 # ThreadSanitizer cannot find a race in the simulator, which runs one fiber at a time.
@@ -191,6 +191,7 @@ def installations() -> Iterator[Step]:
     yield Step("package/test", "make -s -o deb package-test", Load.ONE_CORE, PACKAGES, lock="containers")
     yield Step("kubernetes", "make -s kubernetes-test", Load.ONE_CORE, (*RELEASE, *setup("kubernetes")))
     yield Step("rolling", "make -s rolling", Load.ONE_CORE, RELEASE)
+    yield Step("playground", "make -s playground-test", Load.ONE_CORE, (*RELEASE, *setup("browsers", "playground")))
     yield Step("examples", "make -s examples", Load.ONE_CORE, (*RELEASE, *setup("examples")))
     yield Step("package/reproducible", REPRODUCIBLE, Load.BACKGROUND, PACKAGES)
 

@@ -1,0 +1,59 @@
+"""The WebAssembly page, opened from a file. `make playground-test` builds it and runs these tests."""
+import json
+import random
+from pathlib import Path
+
+import pytest
+
+from cluster import TOP
+from firefox import Firefox
+from live_page import Chromium, Visit, lessons
+from test_sim_live import DESIGNS, ORDERS, Session
+
+pytestmark = pytest.mark.separate
+PAGE = Path(TOP, "build/playground/index.html")
+
+
+class Playground(Visit, Session):
+    def ask_both(self, path, text):
+        """A state includes a digest of every byte of the trace."""
+        native = self.post(path, text)
+        reply = self.page.run("post(...%s).then(JSON.stringify)" % json.dumps([path, text]))
+        self.assertEqual({**json.loads(reply), "runs": 0}, {**native, "runs": 0}, (path, text))
+        return native
+
+    def random_session(self, seed, design):
+        dice = random.Random(seed)
+        self.post("open", f"cluster 5\nspares 2\ndesign {design}\nseed {seed}\n")
+        for order in dice.sample(ORDERS, len(ORDERS)):
+            self.post("run", "%dms" % dice.randrange(300))
+            self.post("order", order.replace("A", str(dice.randint(1, 5))).replace("B", str(dice.randint(1, 5))))
+        return self.post("save")
+
+    def compare_traces(self):
+        self.start()
+        scenarios = [scenario for folder in ("tours", "mistakes") for _, _, scenario in lessons(folder)]
+        scenarios += [self.random_session(seed, design) for seed, design in enumerate(DESIGNS)]
+        digests = set()
+        for scenario in scenarios:
+            digests.add(self.ask_both("seek", "%dns" % self.ask_both("open", scenario)["end"])["digest"])
+            self.ask_both("code", "1")
+            self.ask_both("why", "leader")
+        self.assertEqual(len(digests), len(scenarios))
+
+    def check(self, page):
+        self.page = page
+        self.explore(PAGE.as_uri() + "#")
+        print("interactive after", self.value("document.body.dataset.ready"), "ms")
+        self.compare_traces()
+
+    def test_chromium(self):
+        self.check(Chromium(self))
+
+    def test_firefox(self):
+        self.check(Firefox(self))
+
+    def test_size_and_licences(self):
+        self.assertLess(PAGE.stat().st_size, 3 * 10 ** 6)
+        for author in ("Petteri Aimonen", "Petri Lehtinen", "Yann Collet", "Rich Felker"):
+            self.assertTrue(author in PAGE.read_text(), author)
