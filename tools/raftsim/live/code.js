@@ -85,7 +85,7 @@ function buildListing(listing, file) {
   listing.replaceChildren();
   for (const row of file.rows) {
     const line = add(listing, {"+": "ins", "-": "del", " ": "div"}[row[0]], {"data-line": row[0] === "-" ? "" : ++number});
-    const text = row.slice(1).trimStart(), depth = Math.min(10, (row.length - 1 - text.length) / 2);
+    const text = row.slice(1).trimStart(), depth = Math.min(12, (row.length - 1 - text.length) / 2);
     const body = add(line, "code", {style: `--depth: ${depth}ch`, title: text});
     for (const [index, token] of text.split(TOKENS).entries()) {
       if (token === "/*") inComment = true;
