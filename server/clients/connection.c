@@ -15,8 +15,9 @@
 enum {
     LINGER_READS = 16, /* reads that empty the socket of a client that is being closed */
     LINGER_BYTES = 4096,
-    SMALL_ANSWER = 1024, /* never refused: PLACES_MAX of them are harmless */
-    OUTPUT_OVERSHOOT = 2 /* of the bound: what answers already under way may make of it */
+    SMALL_ANSWER = 1024,      /* never refused: PLACES_MAX of them are harmless */
+    LOGGED_REPLIES_MAX = 256, /* in flight, about: they cannot be deferred if they turn out large */
+    OUTPUT_OVERSHOOT = 2      /* of the bound: what answers already under way may make of it */
 };
 
 static const char overflow_text[] =
@@ -240,7 +241,7 @@ static void release_refusals_locked(struct connection *connection)
         drain_places_locked(connection);
     }
     /* This precedes the send, so a client that waits for the error cannot have reacted to it. */
-    if (connection->refused_places == 0 && !has_input(connection))
+    if (connection->refused_places == 0 && connection->deferred == 0 && !has_input(connection))
         connection->refusal = NULL;
 }
 
@@ -367,7 +368,9 @@ static void note_return_locked(struct connection *connection, const struct place
     if (place->reply_kind == REPLY_SHORT)
         return;
     lane->awaited--;
-    if (connection->wait == WAIT_OUTPUT)
+    if (connection->wait == WAIT_OUTPUT &&
+        (is_unlogged_read(place) ||
+         lane->guess_bytes > connection_output_max(connection) / LOGGED_REPLIES_MAX))
         lane->guess_bytes -= lane->guess_bytes / 8;
     lane->guess_bytes = (u32)u64_max(size, lane->guess_bytes);
     u32 recent_bytes = atomic_load_explicit(&lane->recent_bytes, memory_order_relaxed);

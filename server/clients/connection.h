@@ -54,6 +54,7 @@ struct transaction;
 
 enum {
     SOCKET_NAME_SIZE = 64,       /* an IPv6 address in brackets, and a port */
+    SCRATCH_SIZE = 64 * 1024,    /* a read of a connection that holds no input */
     PLACES_BUILT_IN = 2,         /* places that need no allocation */
     PLACES_MAX = 1024,           /* commands of one connection under way; a power of two */
     INLINE_SEND_MAX = 64 * 1024, /* the server thread sends at most this much of one connection */
@@ -270,7 +271,7 @@ struct connection {
     struct flow_queue *queue; /* that it waits in; NULL: none */
     struct connection *queue_next;
     struct connection *queue_previous;
-    u64 queued_ns;
+    u64 queued_ns;  /* when its next command first had to wait; 0: it has not */
     u64 drained_ns; /* when its socket last became full, or had room again */
 
     /* The port's alone, too, which therefore sends all; NULL: plain. Set before the first command.

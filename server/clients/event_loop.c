@@ -249,9 +249,10 @@ static u8 *reserve_input(struct connection *connection, size_t *room)
     *room = u64_min(u64_max(held, SCRATCH_SIZE), READ_MAX);
     if (announced > held)
         *room = u64_min(*room, u64_max(announced - held, SCRATCH_SIZE));
-    if (input->capacity - input->size < *room) {
+    size_t needed = u64_max(input->size + *room, flow_input_reservation(connection));
+    if (input->capacity < needed) {
         size_t doubled = u64_min(2 * input->capacity, connection->input_start + announced);
-        input->capacity = u64_max(input->size + *room, doubled);
+        input->capacity = u64_max(needed, doubled);
         input->data = memory_resize(input->data, input->capacity);
     }
     return input->data + input->size;

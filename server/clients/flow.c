@@ -10,6 +10,8 @@
 
 enum {
     GRANT_BYTES_MIN = 16 * 1024,
+    RESERVATION_PART = 32, /* of an argument must have arrived: announcing it costs nothing */
+    RESERVATION_FROM = 512 * 1024,
     MEMORY_CHECK_MS = 2, /* other threads free memory without waking the port */
     RELEASES_MAX = 16    /* per round, so that the account shows their effect before more follow */
 };
@@ -36,7 +38,8 @@ static void join_queue(const struct flow *flow, struct flow_queue *queue,
         return;
     leave_queue(connection);
     connection->queue = queue;
-    connection->queued_ns = flow->now_ns;
+    if (connection->queued_ns == 0)
+        connection->queued_ns = flow->now_ns;
     connection->queue_previous = queue->last;
     connection->queue_next = NULL;
     *(queue->last != NULL ? &queue->last->queue_next : &queue->first) = connection;
@@ -161,12 +164,30 @@ static bool has_room_to_read_ahead(const struct connection_bounds *bounds)
     return bounds->memory < connection_short_from(bounds) + bounds->memory_max / 8 * 3;
 }
 
+size_t flow_input_reservation(const struct connection *connection)
+{
+    size_t held = connection->input.size - connection->input_start;
+    if (held < RESERVATION_FROM || connection->parser == NULL)
+        return 0;
+    size_t announced = resp_parser_announced(connection->parser);
+    if (announced <= held || held < announced / RESERVATION_PART)
+        return 0;
+    return connection->input_start + announced + SCRATCH_SIZE;
+}
+
+static bool lacks_memory_for_input(const struct flow *flow, const struct connection *connection)
+{
+    size_t reservation = flow_input_reservation(connection);
+    if (reservation != 0 && reservation <= connection->input.capacity)
+        return false;
+    u64 bytes = u64_max(reservation, connection->input.size) - connection->input_start;
+    return lacks_memory(flow, connection, bytes + transaction_memory(connection->transaction));
+}
+
 bool flow_may_read(struct flow *flow, struct connection *connection)
 {
     if (connection->wait == WAIT_NOTHING) {
-        u64 held = connection->input.size - connection->input_start +
-                   transaction_memory(connection->transaction);
-        if (connection->deferred > 0 || !lacks_memory(flow, connection, held))
+        if (connection->deferred > 0 || !lacks_memory_for_input(flow, connection))
             return true;
         join_queue(flow, &flow->for_grant, connection);
         connection_set_wait(connection, WAIT_TURN);
@@ -184,6 +205,14 @@ bool flow_may_read(struct flow *flow, struct connection *connection)
 
 /* ---- rounds ---- */
 
+static void refuse_waiting(const struct flow_queue *queue, u64 queued_by_ns)
+{
+    for (struct connection *at = queue->first; at != NULL; at = at->queue_next) {
+        if (at->queued_ns <= queued_by_ns && at->refusal == NULL)
+            at->refusal = failure_words(COMMAND_LEADER_LOST);
+    }
+}
+
 void flow_update(struct flow *flow, u64 leader_wait_ns, u64 now_ns)
 {
     flow->now_ns = now_ns;
@@ -193,10 +222,12 @@ void flow_update(struct flow *flow, u64 leader_wait_ns, u64 now_ns)
         const struct lane_totals *totals = &flow->bounds->done[i];
         u64 succeeded = atomic_load(&totals->succeeded);
         u64 failed = atomic_load(&totals->failed);
-        if (succeeded != lane->window.done.commands - lane->failed)
+        if (succeeded != lane->window.done.commands - lane->failed) {
             lane->succeeded_ns = now_ns;
-        else if (failed != lane->failed && now_ns - lane->succeeded_ns >= leader_wait_ns)
-            lane->refuse_through_ns = now_ns - leader_wait_ns;
+        } else if (failed != lane->failed && now_ns - lane->succeeded_ns >= leader_wait_ns) {
+            refuse_waiting(&lane->queue, now_ns - leader_wait_ns);
+            refuse_waiting(&flow->for_grant, now_ns - leader_wait_ns);
+        }
         lane->failed = failed;
         struct window_load done = {succeeded + failed, atomic_load(&totals->bytes)};
         flow_window_update(&lane->window, done, lane->queue.count > 0, flow->period_ns, now_ns);
@@ -209,9 +240,7 @@ static struct connection *next_for_window(struct flow_lane *lane, bool refuses_a
     const struct flow_window *window = &lane->window;
     if (first == NULL)
         return NULL;
-    if (first->queued_ns < lane->refuse_through_ns)
-        first->refusal = failure_words(COMMAND_LEADER_LOST);
-    else if (!refuses_all && !flow_window_is_open(window))
+    if (!refuses_all && first->refusal == NULL && !flow_window_is_open(window))
         return NULL;
     lane->turn = first;
     lane->turn_end.commands =

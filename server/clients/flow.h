@@ -9,7 +9,8 @@
  * Memory. While client memory is short (connection_memory_is_short), a connection needs the
  * *grant* to receive a command or a reply that is larger than its share. One connection has the
  * grant, until that command is complete or its client stops moving bytes. So many large commands
- * complete one after another, and do not fill the memory with parts of each.
+ * complete one after another, and do not fill the memory with parts of each. A long argument gets
+ * all its memory early, and then needs no grant, so slow uploads still overlap.
  *
  * Reading ahead. Many clients send a whole pipeline before they read. If unread replies hold up a
  * connection, its input is therefore still buffered, up to a ceiling below the eviction limit.
@@ -38,7 +39,6 @@ struct flow_lane {
     struct window_load turn_end; /* until window.sent reaches this */
     u64 failed;                  /* of window.done.commands */
     u64 succeeded_ns;            /* when a command last did */
-    u64 refuse_through_ns;       /* connections that were queued by then are refused */
 };
 
 struct flow_grant {
@@ -77,6 +77,8 @@ void flow_note_sent(struct flow *flow, const struct command *command);
 /* The connection has resubmitted a deferred read. */
 void flow_note_retry(struct flow *flow, const struct connection *connection);
 
+/* The capacity that the connection's input should have now, for a long argument; 0: none. */
+size_t flow_input_reservation(const struct connection *connection);
 /* Whether the connection's socket may be read now. If only memory forbids it, it is queued. */
 bool flow_may_read(struct flow *flow, struct connection *connection);
 

@@ -31,7 +31,6 @@
 #include "server/mail/mail.h"
 
 enum {
-    SCRATCH_SIZE = 64 * 1024,     /* a read of a connection that holds no input */
     SECURE_RECORD_MAX = 17 * 1024 /* a TLS record with all that is around it */
 };
 

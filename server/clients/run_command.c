@@ -91,11 +91,12 @@ static bool has_turn(struct clients *clients, struct connection *connection, enu
     return false;
 }
 
-/* Both of the above, for a store command that does not block. */
-static bool may_submit(struct clients *clients, struct connection *connection,
+/* Both of the above, for a valid store command. One that blocks needs a turn only to begin. */
+static bool may_submit(struct clients *clients, struct connection *connection, bool blocks,
                        struct submission *submission)
 {
-    bool may = submission->class == COMMAND_WRITE
+    bool may = blocks ? may_take(clients, connection, TAKE_ALONE)
+               : submission->class == COMMAND_WRITE
                    ? may_take_write(clients, connection, submission->reply_kind)
                : submission->then == NULL
                    ? may_take_read(clients, connection, &submission->logged_read)
@@ -168,8 +169,8 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
         .then = info->command == KV_WATCH ? &remember_watched : NULL,
         .reply_kind = good ? reply_kind_of(info, arguments, count) : REPLY_SHORT,
         .number = (u16)info->command};
-    if (good && !blocks ? !may_submit(clients, connection, &submission)
-                        : !may_take(clients, connection, good ? TAKE_ALONE : TAKE_LOCAL))
+    if (good ? !may_submit(clients, connection, blocks, &submission)
+             : !may_take(clients, connection, TAKE_LOCAL))
         return DISPATCH_WAIT;
     connection->last_command = info->name;
     if (!good || dispatch_refuses_pipeline(clients, connection)) {
@@ -495,6 +496,7 @@ static enum dispatched dispatch_or_refuse(struct clients *clients, struct connec
     connection->active_ns = clients->now_ns;
     if (connection->listing.stage != LISTING_NONE)
         key_listing_reset(&connection->listing);
+    connection->queued_ns = 0;
     connection->commands++;
     clients->counters.commands++;
     return done;

@@ -212,6 +212,8 @@ static struct command *revive_read(struct clients *clients, struct connection *c
     read->arrived_ns = clients->now_ns;
     read->is_windowed = true;
     read->answer_size = place->expected;
+    connection->active_ns = clients->now_ns;
+    connection->queued_ns = 0;
     connection_retry_deferred(connection, number);
     flow_note_sent(&clients->flow, read);
     flow_note_retry(&clients->flow, connection);

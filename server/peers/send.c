@@ -394,6 +394,10 @@ bool peer_beat(struct peer *peer, u64 *interval_ns)
 
 void peer_report_arrival(struct peer *peer, u64 busy_ns)
 {
+    /* A server that is stuck must fall silent, whatever its peers send. */
+    u64 since_ns = atomic_load_explicit(&peer->peers->busy_since_ns, memory_order_relaxed);
+    if (since_ns != 0 && clock_monotonic_ns() >= since_ns + atomic_load(&peer->peers->pulse_ns_max))
+        return;
     struct message message;
     bool wake = false;
     mutex_lock(&peer->lock);

@@ -51,6 +51,12 @@ class Memory(Case):
         wire.pipeline(*[("RPUSH", "jobs", VALUE[:200000])] * 200)
         self.assertEqual(lengths(wire.pipeline(*["LPOP jobs"] * 200)), [200000] * 200)
 
+    def test_large_replies_to_writes_follow_many_small_ones(self):
+        wire = Wire(self, self.start())
+        wire.pipeline("SET small v", ("SET", "large", VALUE[:40000]))
+        replies = wire.pipeline(*["GETEX small EX 900"] * 3000, *["GETEX large EX 900"] * 1000)
+        self.assertEqual(lengths(replies), [1] * 3000 + [40000] * 1000)
+
     def test_reads_that_are_larger_than_expected_wait_and_keep_their_order(self):
         server = self.start(3)
         wire, writer = Wire(self, server), Wire(self, server)
@@ -87,20 +93,30 @@ class Deadlines(Case):
         server.signal(signal.SIGCONT)
         self.assertLess(light.read(), 1000)
 
-    def test_waiting_connections_fail_as_not_executed_without_a_leader(self):
-        cluster = self.cluster(settings="leader-wait 300ms\n").start()
+    def lose_the_majority(self, cluster, connections):
         server = cluster.followers()[0]
-        wires = [Wire(self, server) for _ in range(300)]
+        wires = [Wire(self, server) for _ in range(connections)]
         for wire in wires:
             wait_until("it is logged in", lambda: wire("EXISTS n") == 0)
         for other in cluster.others(server):
             other.end(signal.SIGKILL)
         wait_until("it has no leader", lambda: server.info()["raft_leader_id"] == 0)
+        return wires
+
+    def test_waiting_connections_fail_as_not_executed_without_a_leader(self):
+        wires = self.lose_the_majority(self.cluster(settings="leader-wait 300ms\n").start(), 300)
         for wire in wires:
             wire.send(*["INCR n"] * 30)
         self.assertEqual({wire.read() for wire in wires for _ in range(30)},
                          {"-CLUSTERDOWN no leader is known; nothing was executed",
                           "-CLUSTERDOWN the leader could not be reached; nothing was executed"})
+
+    def test_uploads_that_wait_for_memory_fail_together_without_a_leader(self):
+        cluster = self.cluster(settings=SMALL + "leader-wait 1s\n").start()
+        wires = self.lose_the_majority(cluster, 80)
+        replies = together(lambda wire: wire("SET", "key", VALUE), wires)
+        self.assertEqual({reply.split()[0] for reply in replies}, {"-CLUSTERDOWN"})
+        self.assertLess(sum("no leader is known" in reply for reply in replies), 20)  # these waited one by one
 
     @pytest.mark.extended
     def test_short_commands_outlast_the_timeout_at_a_follower(self):
