@@ -42,7 +42,11 @@ START_TEST(bounds__commands_under_way)
     for (int i = 0; i < COUNT; i++)
         say(fd, "INCR n\r\n");
     rig_wait_posted(rig, WINDOW_COMMANDS_IDLE);
-    ask(other, "PING\r\n", "+PONG\r\n");
+    ask(other, "PING\r\nBLPOP jobs 0\r\n", "+PONG\r\n"); /* it needs a turn too */
+    int third = dial(rig);
+    for (int i = 0; i < 5; i++)
+        ask(third, "PING\r\n", "+PONG\r\n");
+    close(third);
     ck_assert_uint_eq(rig_posted(rig), WINDOW_COMMANDS_IDLE);
     rig_set(rig, &rig->held, false);
     for (int i = 1; i <= COUNT; i++) {

@@ -215,4 +215,46 @@ START_TEST(reader__a_large_frame_that_comes_slowly_is_a_sign_of_life)
 }
 END_TEST
 
+/* Server 2 forwards ten commands, with pauses. Returns how much mail it receives meanwhile. */
+static u32 forward_slowly(struct house *house)
+{
+    struct transport *transport = peers_transport(house->node[1].peers);
+    u32 before = node_mail_count(&house->node[1]);
+    for (u32 i = 1; i <= 10; i++) {
+        struct message message = {
+            .kind = MESSAGE_FORWARD, .from = 2, .to = 1, .term = 3, .call = i};
+        struct block *payload = block_create(PART);
+        memset(payload->data, 'c', PART);
+        message.as.forward_request = (struct forward_request){.start = 1, .serial = i, .count = 1};
+        message.spans[message.span_count++] = (struct span){payload, payload->data, PART};
+        ck_assert(transport->ops->send(transport, &message));
+        mail_destroy(node_take(&house->node[0], MAIL_FORWARD));
+        usleep(2 * PULSE_MS * 1000);
+    }
+    return node_mail_count(&house->node[1]) - before;
+}
+
+START_TEST(reader__reports_arriving_commands_unless_its_server_is_stuck)
+{
+    struct house *house = house_of_two();
+    struct transport *leader = peers_transport(house->node[0].peers);
+    struct transport *follower = peers_transport(house->node[1].peers);
+    struct message request = heartbeat(1, 2, 11);
+    struct message reply = {.kind = MESSAGE_APPEND_ENTRIES_REPLY, .from = 2, .to = 1, .term = 3};
+    reply.as.append_reply = (struct append_reply){.result = APPEND_ACCEPTED};
+    ck_assert(leader->ops->send(leader, &request));
+    ck_assert(follower->ops->send(follower, &reply));
+    mail_destroy(node_take(&house->node[1], MAIL_APPEND_ENTRIES));
+    leader->ops->pulse(leader, PULSE_MS * NS_PER_MS, 1);
+    leader->ops->busy(leader, true);
+    ck_assert_uint_eq(forward_slowly(house), 0);
+    leader->ops->busy(leader, false);
+    (void)forward_slowly(house);
+    struct mail *mail = node_take(&house->node[1], MAIL_APPEND_ENTRIES);
+    ck_assert_uint_gt(mail->as.message.as.append_request.busy_ns, 0);
+    mail_destroy(mail);
+    house_destroy(house);
+}
+END_TEST
+
 UNIT_MAIN("pulse")
