@@ -87,6 +87,7 @@ class Visit:
         self.follow_a_vote()
         self.disturb_messages()
         self.plant_a_mistake()
+        self.share_a_failure(url)
         self.start_a_cluster()
 
     def follow_a_vote(self):
@@ -114,6 +115,7 @@ class Visit:
 
     def disturb_messages(self):
         self.click(".message circle")
+        self.assertIn("S1 sent: RequestVote to", self.text("#chosen"))
         self.click("#drop")
         self.press("mz")
         self.assertEqual(self.value("state.messages.map(each => (each.arrives - each.sent) / 1e6).sort()"),
@@ -138,7 +140,17 @@ class Visit:
         self.assertEqual(self.text("#agreement"), "The other design has not failed")
         self.picture("mistake")
 
+    def share_a_failure(self, url):
+        link = url + "mistake=term-ignored&design=per-state&step=3"
+        self.load(link)
+        self.assertIn("”: expect state 1 follower", self.text("#failure"))
+        self.click("#share")
+        self.assertEqual(self.value("location.href"), link)
+
     def start_a_cluster(self):
+        self.click("#paper")
+        self.press("2")
+        self.assertEqual(self.value("[state.paper, chosen]"), [False, 2])
         for design in ("step", "dispatch-mailbox"):
             self.value(f"by('design').value = '{design}'")
             self.click("#new")

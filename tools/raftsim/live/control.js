@@ -4,7 +4,8 @@ const WHY_EVERY_MS = 400, FRAME_MS_MAX = 100;
 const TOKEN = location.hash.match(/^#(\w+)(&|$)/)?.[1] ?? "";
 const simulator = globalThis.startSimulator?.(); // only the playground contains one
 let playing = false, question = "", askedAt = 0, scrubbing = false;
-let remark = "Click a server to choose it, a link to cut it, or a message to drop or delay it.";
+const FIRST_REMARK = "Click a server to choose it, a link to cut it, or a message to drop or delay it.";
+let remark = FIRST_REMARK;
 let firstHead = ""; // a new cluster does not inherit the settings of a lesson
 let queue = Promise.resolve(), waiting = 0;
 
@@ -35,7 +36,7 @@ const send = (path, body) => enqueue(async () => {
   if (answer.error) return false;
   state = answer;
   noteChange(path);
-  if (path === "open") pickedMessage = 0;
+  if (path === "open") { pickedMessage = 0; remark = FIRST_REMARK; }
   if (state.failed || state.full) play(false);
   draw();
   await fetchCode();
@@ -198,7 +199,7 @@ function wireKeys() {
     else one.title = "Key: " + name;
   }
   // After a mouse click the space bar should play or pause, and not press that button again.
-  addEventListener("click", event => { if (event.detail) event.target.closest("button, .server")?.blur(); });
+  addEventListener("click", event => { if (event.detail) event.target.closest("button, .server, #paper")?.blur(); });
   addEventListener("keydown", event => {
     const {key, target} = event, control = keyed.find(one => one.dataset.key === key);
     if (key === "Escape") { target.blur(); by("note").textContent = ""; }

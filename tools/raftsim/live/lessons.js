@@ -48,7 +48,7 @@ function drawLesson() {
   update(by("progress"), {}, [step ? `Step ${number} of ${lesson.steps.length}` : "Free play",
     state.mistake && DESIGN_NAMES[state.design]].filter(Boolean).join(" · "));
   update(by("caption"), {}, step ? step.text : state.failed ? "" : lesson ? changedRun : welcome);
-  update(by("failure"), {}, state.failed ? `Failed check “${state.property}”: ${state.failure.replace(/^order:2: (after 0ms )?/, "")}` : "");
+  update(by("failure"), {}, state.failed ? `Failed check “${state.property}”: ${state.failure.replace(/^\w+:\d+: (after 0ms )?/, "")}` : "");
   by("previous").hidden = number < 2;
   update(by("continue").firstChild, {}, nextStep() ? "Continue" : !lesson ? "Take the tour" :
     followingTour() ? "Next tour" : "Start again");
@@ -88,7 +88,7 @@ async function openLink(fields) {
   if (fields.tour || fields.mistake) {
     await openLesson(fields);
   } else if (fields.run && await move("open", fields.run)) {
-    chosen = +fields.server;
+    chosen = +fields.server || chosen;
     setLink(fields);
     await move("seek", fields.at || "0");
   }
@@ -97,7 +97,8 @@ async function openLink(fields) {
 
 async function copyLink() {
   const run = (await post("save")).replace(/^(#.*|expect .*|)\n/gm, "");
-  setLink(isGuided() && currentStep().at === state.now ? {...lesson.link, step: lesson.steps.indexOf(currentStep()) + 1} :
+  const isAtStep = isGuided() && (state.failed || currentStep().at === state.now);
+  setLink(isAtStep ? {...lesson.link, step: lesson.steps.indexOf(currentStep()) + 1} :
     {run, at: state.now + "ns", server: chosen});
   inspect("The address bar now has a link to this run.");
   if (navigator.clipboard) // if the browser refuses, the address bar still has the link

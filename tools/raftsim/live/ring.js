@@ -80,6 +80,7 @@ function drawLink(link) {
 }
 
 const describe = message => `S${message.from} sent: ` + message.words.replace(/ to (\d+) t(\d+) ?/, " to S$1, term $2, ")
+  .replace(/^vote /, "RequestVote ")
   .replace(/after (\d+) \+(\d+)/, "previous index $1, entries: $2").replace(/ok (\d+)/, "matches through index $1").replace(/, $/, "");
 
 function buildMessage(message, id) {
