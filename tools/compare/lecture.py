@@ -132,7 +132,7 @@ def write(source: Any, path: str, timelines: str = "build/pages") -> None:
         raise SystemExit(f"raftcompare: {error}") from None
     print("wrote " + path)
     if not os.path.exists(PLAYGROUND):
-        print(f"the slides link to {PLAYGROUND}, which is missing: run make playground in a checkout")
+        print(f"the slides link to {PLAYGROUND}, which is missing: run tools/setup playground in a checkout")
 
 
 def problems(source: Any) -> list[str]:
