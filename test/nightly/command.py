@@ -1,8 +1,7 @@
 """Runs the checks that do not fit into .ci/run, and records each result. Needs root, and takes hours.
 
-Steps that have passed on this tree are skipped, so an interrupted run continues where it stopped. Results from a tree
-with uncommitted or untracked files never count. Exits with status 0 only if all selected steps have passed on this
-tree."""
+Steps that have passed at this commit are skipped, so an interrupted run continues where it stopped. Exits with status 0
+only if all selected steps have passed at this commit, without uncommitted or untracked files."""
 import argparse
 import fcntl
 import math
@@ -13,7 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from . import report
-from .results import RELEASE, Results, Tree
+from .results import DIRTY, Results, current_commit
 from .scheduler import Scheduler
 from .step import Load, Step
 
@@ -26,10 +25,8 @@ def parse(groups: str) -> argparse.Namespace:
                         help="a group, or one step such as seeds/1 (default: the nightly steps)")
     parser.add_argument("--results", type=Path, default=os.environ.get("NIGHTLY_RESULTS", "build/nightly"),
                         metavar="DIR", help="results and logs (default: $NIGHTLY_RESULTS or build/nightly)")
-    parser.add_argument("--release", action="store_true",
-                        help=f"also run the steps that only a release needs; count the results in {RELEASE}, "
-                             "and update that file for you to commit")
-    parser.add_argument("--status", action="store_true", help="only print the results, as Markdown")
+    parser.add_argument("--release", action="store_true", help="also run the steps that only a release needs")
+    parser.add_argument("--status", action="store_true", help="only print each step's last result, as Markdown")
     parser.add_argument("-v", "--verbose", action="store_true", help="print a row for each step instead of each group")
     parser.add_argument("--minutes", type=float, default=math.inf, metavar="N", help="start no step after N minutes")
     parser.add_argument("--serial", action="store_true", help="run one step at a time")
@@ -44,12 +41,12 @@ def run(steps: list[Step], options: argparse.Namespace) -> None:
         except BlockingIOError:
             print(f"run-nightly: another run is using {options.results}; --status shows its progress", file=sys.stderr)
             sys.exit(EXIT_BUSY)
-        results, tree = Results(options.results, options.release), Tree.current()
-        if tree.changes:
-            print(f"run-nightly: no result will count, because of these uncommitted changes:\n{tree.changes}")
+        results, commit = Results(options.results), current_commit()
+        if commit.endswith(DIRTY):
+            print("run-nightly: the run cannot pass with uncommitted or untracked files; git status lists them")
         pending = [replace(step, load=Load.ALONE) if options.serial else step
-                   for step in steps if results.state(step, tree)[0] != "passed"]
-        Scheduler(results, tree, len(os.sched_getaffinity(0)), options.minutes * 60).run(pending)
+                   for step in steps if not results.passed_at(step, commit)]
+        Scheduler(results, commit, len(os.sched_getaffinity(0)), options.minutes * 60).run(pending)
 
 
 def main(steps: list[Step]) -> int:
@@ -69,8 +66,6 @@ def main(steps: list[Step]) -> int:
     if not options.status:
         run(selected, options)
         print()
-    results, tree = Results(options.results, options.release), Tree.current()
-    if options.release and not tree.changes:
-        results.save_release(steps, tree)
-    print(report.status(selected, results, tree, options.verbose))
-    return 0 if all(results.state(step, tree)[0] == "passed" for step in selected) else 1
+    results, commit = Results(options.results), current_commit()
+    print(report.status(selected, results, commit, options.verbose))
+    return 0 if all(results.passed_at(step, commit) for step in selected) else 1

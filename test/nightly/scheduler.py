@@ -10,7 +10,7 @@ from pathlib import Path
 
 from . import job
 from .report import duration
-from .results import DIRTY, Result, Results, Tree, command_digest
+from .results import DIRTY, Result, Results, current_commit
 from .step import Load, Step
 
 ATTEMPTS_FOR_CPU_MAX = 20
@@ -33,8 +33,8 @@ def next_step(waiting: list[Step], running: list[Step], cores: int) -> Step | No
 
 
 class Scheduler:
-    def __init__(self, results: Results, tree: Tree, cores: int, seconds_max: float) -> None:
-        self.results, self.tree, self.cores, self.seconds_max = results, tree, cores, seconds_max
+    def __init__(self, results: Results, commit: str, cores: int, seconds_max: float) -> None:
+        self.results, self.commit, self.cores, self.seconds_max = results, commit, cores, seconds_max
         self.began = time.monotonic()
         self.tree_changed = False
 
@@ -59,7 +59,7 @@ class Scheduler:
                 self.report(f"started {step.name}")
                 out = self.directory_of(step)
                 uses_seed = re.search(r"\bSEED\b", step.command)
-                seed = self.results.first_seed(self.tree.key(step)) if uses_seed else None
+                seed = self.results.first_seed(self.commit) if uses_seed else None
                 threading.Thread(target=work, args=(step, out, seed), daemon=True).start()
             if not running:
                 return
@@ -87,12 +87,9 @@ class Scheduler:
                 steps = [step for step in steps if step not in dependents]
         return steps
 
-    def path_of(self, key: str, step: str, command: str) -> Path:
-        return self.results.directory / key / step / command
-
     def directory_of(self, step: Step) -> Path:
-        out = self.path_of(self.tree.key(step), step.name, command_digest(step))
-        if self.tree.key(step) == DIRTY:
+        out = self.results.directory / self.commit / step.name
+        if self.commit.endswith(DIRTY):
             shutil.rmtree(out, ignore_errors=True)
         out.mkdir(parents=True, exist_ok=True)
         return out
@@ -116,18 +113,17 @@ class Scheduler:
 
     def result(self, step: Step, passed: bool, wall_seconds: float, cpu_seconds: float, log: Path,
                seed: int | None) -> Result:
-        return Result(step.name, self.tree.commit, self.tree.key(step), command_digest(step), passed,
-                      round(wall_seconds, 1), round(cpu_seconds, 1), str(log), seed)
+        return Result(step.name, self.commit, passed, round(wall_seconds, 1), round(cpu_seconds, 1), str(log), seed)
 
     def record(self, result: Result) -> None:
-        if not self.tree_changed and not self.tree.changes and (now := Tree.current()) != self.tree:
+        if not self.tree_changed and not self.commit.endswith(DIRTY) and current_commit() != self.commit:
             self.tree_changed = True
-            self.report(f"the tree has changed: running steps do not count, and no more start\n{now.changes}")
+            self.report(f"the tree has changed: running steps are recorded as {self.commit}{DIRTY}, and no more start")
         if self.tree_changed:
             # Whatever the step has saved for its next attempt is void too.
-            for path in self.path_of(result.key, result.step, result.command).glob("*.journal"):
+            for path in (self.results.directory / self.commit / result.step).glob("*.journal"):
                 path.unlink()
-            result = replace(result, key=DIRTY)
+            result = replace(result, commit=self.commit + DIRTY)
         self.results.add(result)
         times = f"{duration(result.wall_seconds)}, CPU {duration(result.cpu_seconds)}"
         self.report(f"passed  {result.step} ({times})" if result.passed else

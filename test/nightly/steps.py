@@ -1,7 +1,4 @@
-"""The steps of the nightly run, in the order in which they start. Little that .ci/run checks is repeated.
-
-Results outlast changes to this file, so it must affect a step only through its command, preparations and CPU time.
-In particular, it must not change the environment."""
+"""The steps of the nightly run, in the order in which they start. Little that .ci/run checks is repeated."""
 import re
 from dataclasses import replace
 from pathlib import Path
@@ -10,8 +7,7 @@ from typing import Iterable, Iterator
 from lab.course import LABS
 from lib.harness import edits
 
-from .results import RELEASE as RELEASE_RESULTS
-from .step import Inputs, Load, Preparation, Step
+from .step import Load, Preparation, Step
 
 MAKE = 'make -s -j"$(nproc)"'
 RAFTSIM = "build/release/raftsim"
@@ -52,15 +48,6 @@ PACKAGES = (*RELEASE, *setup("package"), Preparation("deb", f"""
     built=$(git rev-parse HEAD; git diff HEAD | sha256sum)
     [ "$built" != "$(cat build/package/built-from 2>/dev/null)" ] || exit 0
     rm -rf build/package; {MAKE_PACKAGES} deb; echo "$built" >build/package/built-from"""))
-# `--release --status` may rewrite the tracked results between the two builds. So the second one uses a copy of the
-# tree, with that file as the first build packed it.
-REPRODUCIBLE = f"""copy=$OUT/tree; rm -rf "$copy"
-    git clone -q . "$copy"; git diff --binary HEAD | git -C "$copy" apply --index --allow-empty
-    tar -xzf build/package/*.tar.gz -C "$copy" --strip-components=1 --wildcards '*/{RELEASE_RESULTS}'
-    mkdir -p "$copy/build/package"; cp build/package/*.deb build/package/*.tar.gz "$copy/build/package"
-    {MAKE_PACKAGES} -C "$copy" -o deb reproducible
-    rm -rf "$copy"
-    """
 
 
 def release_only(steps: Iterable[Step]) -> Iterator[Step]:
@@ -86,40 +73,35 @@ def process() -> Iterator[Step]:
 
 def sanitizers() -> Iterator[Step]:
     for variant, needs in SANITIZED.items():
-        yield Step(f"{variant}/unit", f"{MAKE} VARIANT={variant} unit", Load.ALL_CORES, needs, Inputs.CODE_AND_DOCS)
+        yield Step(f"{variant}/unit", f"{MAKE} VARIANT={variant} unit", Load.ALL_CORES, needs)
         yield from process_tests(f"{variant}/process", 3, f'VARIANT={variant} TIER="standard extended"', needs,
                                  TESTS_WITHOUT_PROGRAMS + (SIMULATOR_TESTS if variant == "tsan" else ()))
 
 
 def search(name: str, command: str, needs: tuple[Preparation, ...] = RELEASE, lock: str = "") -> Step:
-    return Step(name, command, Load.BACKGROUND, needs, Inputs.CODE, lock=lock)
-
-
-def sweep(name: str, command: str) -> Step:
-    """A search that runs nothing but raftsim."""
-    return Step(name, command, Load.BACKGROUND, RELEASE, Inputs.PROGRAMS)
+    return Step(name, command, Load.BACKGROUND, needs, lock=lock)
 
 
 def fresh_seeds(name: str, count: int, per_step: int, options: str) -> Iterator[Step]:
     for first in range(0, count, per_step):
-        yield sweep(f"{name}{first // per_step + 1}",
-                    f"{RAFTSIM} chaos {options} --seeds $((SEED + {first}))..$((SEED + {first + per_step - 1}))")
+        yield search(f"{name}{first // per_step + 1}",
+                     f"{RAFTSIM} chaos {options} --seeds $((SEED + {first}))..$((SEED + {first + per_step - 1}))")
 
 
 def release_searches() -> Iterator[Step]:
     # One search, because each shorter one would visit the same shallow states.
     yield Step("explore", f'{RAFTSIM} explore --cpu --time "$CPU"s --seed "$SEED" -j "$(nproc)" -o "$OUT/failure.scn"',
-               Load.BACKGROUND, RELEASE, Inputs.PROGRAMS, cpu_seconds=3600)
+               Load.BACKGROUND, RELEASE, cpu_seconds=3600)
     yield from fresh_seeds("seeds/", 20000, 4000, "--design mixed --servers 3 --seconds 10")
 
 
 def simulator() -> Iterator[Step]:
     """The parts of `make sim`. CI plays the scenarios in the other three designs."""
     yield search("sim/scenarios", "JOBS=1 test/run-scenarios build/release dispatch-mailbox mixed")
-    yield sweep("sim/differ", "; ".join(f"{RAFTSIM} differ --seeds 1..300 {options}"
-                                        for options in ("", "--servers 5", "--pile 8")))
+    yield search("sim/differ", "; ".join(f"{RAFTSIM} differ --seeds 1..300 {options}"
+                                         for options in ("", "--servers 5", "--pile 8")))
     yield search("sim/coverage", "make -s sim-coverage JOBS=1", (*RELEASE, build("simcov", "build/simcov/raftsim")))
-    yield sweep("sim/designs", "; ".join(
+    yield search("sim/designs", "; ".join(
         f"{RAFTSIM} chaos --design {design} --servers {servers} --seconds 20 --seeds $SEED..$((SEED + 399))"
         for design in ("dispatch", "step") for servers in (3, 5)))
     for design in edits.DESIGNS:
@@ -145,11 +127,11 @@ def analysis() -> Iterator[Step]:
 
 def fuzz() -> Iterator[Step]:
     # clang must compute the same digests as gcc.
-    yield Step("fuzz/digests", "test/run-unit build/fuzz check_kv_scripts", Load.ONE_CORE, FUZZERS, Inputs.CODE)
+    yield Step("fuzz/digests", "test/run-unit build/fuzz check_kv_scripts", Load.ONE_CORE, FUZZERS)
     for target in re.findall(r"^    X\((\w+)\)", Path("test/fuzz/fuzz.h").read_text(), re.MULTILINE):
         # libFuzzer measures real time, and first replays the corpus.
         yield Step(f"fuzz/{target}", f"test/run-fuzz build/fuzz $((CPU < 15 ? 20 : CPU + 6)) 1 fuzz_{target}",
-                   Load.ONE_CORE, FUZZERS, Inputs.CODE, cpu_seconds=60)
+                   Load.ONE_CORE, FUZZERS, cpu_seconds=60)
 
 
 def mutants(kinds: tuple[str, ...], per_step: int, load: Load) -> Iterator[Step]:
@@ -157,17 +139,15 @@ def mutants(kinds: tuple[str, ...], per_step: int, load: Load) -> Iterator[Step]
     # Sorted, so that few steps run the same checker on unmodified code.
     chosen = sorted((each.judge, each.name) for each in every if each.judge and each.judge[0] in kinds)
     names = [name for _, name in chosen]
-    # Some unit tests read the manual.
-    inputs = {"process": Inputs.TREE, "unit": Inputs.CODE_AND_DOCS}.get(kinds[0], Inputs.CODE)
     for first in range(0, len(names), per_step):
         yield Step(f"planted/{kinds[0]}-{first // per_step + 1}",
                    f'test/planted/run --cpus 1 --journal "$OUT/caught.journal" build/release '
-                   f'{" ".join(names[first:first + per_step])}', load, RELEASE, inputs)
+                   f'{" ".join(names[first:first + per_step])}', load, RELEASE)
 
 
 def stress_mutants() -> Iterator[Step]:
     yield Step("planted/stress", 'make -s stress-planted PLANTED_OPTIONS="--cpus 1 --journal $OUT/caught.journal"',
-               Load.HALF_CORE, RELEASE, Inputs.CODE)
+               Load.HALF_CORE, RELEASE)
 
 
 def stress() -> Iterator[Step]:
@@ -175,13 +155,13 @@ def stress() -> Iterator[Step]:
         for design in ("mixed", *DESIGNS_IN_MIXED):
             yield Step(f"stress/{design}-{network}", f"make -s stress STRESS_DESIGNS={design} "
                        f'STRESS_NETWORKS={network} STRESS_DIR="$(mktemp -d "$OUT/report-XXXX")"',
-                       Load.ONE_CORE, RELEASE, Inputs.PROGRAMS, release_only=design in DESIGNS_IN_MIXED)
+                       Load.ONE_CORE, RELEASE, release_only=design in DESIGNS_IN_MIXED)
 
 
 def overload() -> Iterator[Step]:
     for number in range(20):
         yield Step(f"overload/{number + 1}", f'tools/raftstress overload --seed $((SEED + {number})) --out "$OUT"',
-                   Load.ALL_CORES, RELEASE, Inputs.PROGRAMS)
+                   Load.ALL_CORES, RELEASE)
     yield Step("overload/bulk-load", f"make -s process TIER=nightly PROCESS={BULK_LOAD_TEST}", Load.ALONE, RELEASE)
 
 
@@ -193,14 +173,13 @@ def installations() -> Iterator[Step]:
     yield Step("rolling", "make -s rolling", Load.ONE_CORE, RELEASE)
     yield Step("playground", "make -s playground-test", Load.ONE_CORE, (*RELEASE, *setup("browsers", "playground")))
     yield Step("examples", "make -s examples", Load.ONE_CORE, (*RELEASE, *setup("examples")))
-    yield Step("package/reproducible", REPRODUCIBLE, Load.BACKGROUND, PACKAGES)
+    yield Step("package/reproducible", f"{MAKE_PACKAGES} -o deb reproducible", Load.BACKGROUND, PACKAGES)
 
 
 def labs() -> Iterator[Step]:
     """The parts of `make labs`."""
     for lab in LABS:
-        yield Step(f"labs/course-{lab}", f"tools/raftlab check --grade {lab}", Load.ONE_CORE, RELEASE,
-                   Inputs.CODE_AND_DOCS)
+        yield Step(f"labs/course-{lab}", f"tools/raftlab check --grade {lab}", Load.ONE_CORE, RELEASE)
     for number in range(1, 7):
         yield Step(f"labs/tests-{number}", f'make -s lab-tests PROCESS_OPTIONS="--part {number}/6"', Load.ONE_CORE,
                    (*RELEASE, *setup("examples")))
@@ -213,7 +192,7 @@ def platforms() -> Iterator[Step]:
 
 
 def all_steps() -> list[Step]:
-    """A fix invalidates earlier results, so the steps that are most likely to need one come first."""
+    """A fix restarts the run, so the steps that are most likely to need one come first."""
     return [*long_sweeps(), *release_only(release_searches()),
             *analysis(), *mutants(("simulator",), 40, Load.BACKGROUND), *simulator(),
             *mutants(("chaos", "explore"), 13, Load.BACKGROUND),

@@ -1,6 +1,5 @@
 """test/run-nightly, with fake steps in a temporary repository."""
 import json
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -67,56 +66,26 @@ def test_only_unfinished_steps_run_again(repository: Repository) -> None:
     assert repository.read("ran") == ["a"]
 
 
-def test_a_commit_invalidates_the_steps_that_can_depend_on_it(repository: Repository) -> None:
-    steps = '*(Step(inputs.name, "true", ONE, inputs=inputs) for inputs in Inputs)'
-    repository.expect(0, ": 4 passed", steps)
-    repository.expect(1, ": 4 stale", steps.replace("true", "true; true"), "--status")
-    for change in ("needs=(Preparation('build', 'true'),)", "cpu_seconds=1"):
-        repository.expect(1, ": 4 stale", steps.replace("ONE", f"ONE, {change}"), "--status")
-    repository.commit(".ci/run", "code")
-    repository.commit("test/nightly/steps.py", "code")
-    repository.expect(0, ": 4 passed", steps, "--status")
-    repository.commit("test/process/test_a.py", "code")
-    assert "- stale: TREE\n" in repository.expect(1, ": 3 passed, 1 stale", steps, "--status")
+def test_each_step_reports_its_last_commit_and_result(repository: Repository) -> None:
+    steps = 'Step("a", "git rev-parse --short=8 HEAD >>build/ran; test ! -e README.md", ONE), Step("b", "true", ONE)'
+    repository.expect(0, ": 0 to run; last results: 2 passed", steps)
     repository.commit("README.md", "text")
-    assert "- stale: CODE_AND_DOCS TREE\n" in repository.expect(1, ": 2 passed, 2 stale", steps, "--status")
-    repository.commit("test/check.c", "code")
-    assert "- stale: CODE CODE_AND_DOCS TREE\n" in repository.expect(1, ": 1 passed, 3 stale", steps, "--status")
+    repository.expect(1, ": 2 to run; last results: 2 passed", steps, "--status")
+    repository.expect(1, ": 1 failed", steps, "a")
+    output = repository.expect(1, ": 1 passed, 1 failed", steps, "--status")
+    old, new = repository.read("ran")
+    assert f"| a | 1 failed | {new} |" in output and f"| b | 1 passed | {old} |" in output
+
+
+def test_a_new_commit_does_not_resume_from_the_old_files(repository: Repository) -> None:
+    steps = 'Step("a", "test ! -e $OUT/a.journal; touch $OUT/a.journal", ONE)'
+    repository.expect(0, ": 1 passed", steps)
     repository.commit("main.c", "code")
-    repository.expect(1, ": 4 stale", steps, "--status")
-
-
-def test_a_changed_command_does_not_resume_from_the_old_files(repository: Repository) -> None:
-    repository.expect(0, ": 1 passed", 'Step("a", "touch $OUT/a.journal", ONE)')
-    repository.expect(0, ": 1 passed", 'Step("a", "test ! -e $OUT/a.journal", ONE)')
-
-
-def test_a_release_continues_on_another_machine(repository: Repository) -> None:
-    steps = 'Step("a", "echo a >>build/ran", ONE), Step("b", "test -e build/fixed", ONE)'
-    record = repository.top / "test/nightly/release.jsonl"
-    repository.commit("test/nightly/steps.py", "")
-    repository.expect(1, ": 1 passed, 1 failed", steps, "--release")
-    (repository.top / "new.c").touch()
-    repository.expect(1, "no result counts: 2 stale", steps, "--release", "--status")
-    (repository.top / "new.c").unlink()
-    repository.commit("test/nightly/release.jsonl", record.read_text())
-    shutil.rmtree(repository.top / "build/results")
-
-    repository.expect(1, ": 2 missing", steps, "--status")
-    assert "- failed: b (on another machine)" in repository.expect(1, ": 1 failed", steps, "--release", "--status", "b")
-    (repository.top / "build/fixed").touch()
-    for _ in range(2):
-        assert "b passed after failing 1x" in repository.expect(0, ": 2 passed", steps, "--release")
-    assert repository.read("ran") == ["a"] and len(record.read_text().splitlines()) == 3
-
-    repository.commit("main.c", "code")
-    repository.expect(1, ": 2 stale", steps, "--release", "--status")
-    assert record.read_text() == ""
+    repository.expect(0, ": 1 passed", steps)
 
 
 def test_a_release_needs_its_additional_steps(repository: Repository) -> None:
     steps = 'Step("a", "true", ONE), Step("b", "true", ONE, release_only=True)'
-    repository.commit("test/nightly/steps.py", "")
     repository.expect(0, ": 1 passed", steps)
     assert "- missing: b\n" in repository.expect(1, ": 1 passed, 1 missing", steps, "--release", "--status")
     repository.expect(0, ": 1 passed", steps, "b")
@@ -125,12 +94,12 @@ def test_a_release_needs_its_additional_steps(repository: Repository) -> None:
 
 def test_a_dirty_tree_never_counts(repository: Repository) -> None:
     (repository.top / "new.c").touch()
-    repository.expect(1, "no result counts: 1 stale", 'Step("a", "true", ONE)')
+    repository.expect(1, "+dirty: 1 to run; last results: 1 passed", 'Step("a", "true", ONE)')
     (repository.top / "new.c").unlink()
     steps = 'Step("a", "touch new.c", ONE), Step("b", "true", ONE)'
-    assert "the tree has changed" in repository.expect(1, "1 stale, 1 missing", steps, "--serial")
+    assert "the tree has changed" in repository.expect(1, "1 passed, 1 missing", steps, "--serial")
     (repository.top / "new.c").unlink()
-    repository.expect(1, ": 1 stale, 1 missing", steps, "--status")
+    repository.expect(1, ": 2 to run; last results: 1 passed, 1 missing", steps, "--status")
 
 
 def test_a_killed_run_ends_its_steps_and_continues(repository: Repository) -> None:
