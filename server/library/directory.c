@@ -19,6 +19,7 @@
 #include "server/library/salvage.h"
 #include "server/replica/lua_build.h"
 #include "server/rules/bootstrap.h"
+#include "server/storage/data_files.h"
 #include "server/storage/snapshot.h"
 
 enum { PATH_BYTES = 4096 };
@@ -512,7 +513,7 @@ static enum error_code refuse_in_place(const struct making *making, struct error
 {
     char path[PATH_BYTES + sizeof("/metadata")];
     struct stat found;
-    (void)snprintf(path, sizeof(path), "%s/metadata", making->data);
+    (void)snprintf(path, sizeof(path), "%s/" DATA_METADATA, making->data);
     if (stat(path, &found) != 0)
         return ERROR_NONE;
     return error_set(error, ERROR_EXISTS,

@@ -22,6 +22,7 @@
 #include "server/library/misuse.h"
 #include "server/library/opening.h"
 #include "server/settings/rewrite.h"
+#include "server/storage/data_files.h"
 
 enum {
     PUBLICATIONS_BYTES = 16 * 1024 * 1024 /* that others have published, and wait for the port */
@@ -474,7 +475,7 @@ static bool reopen(struct mailraft *server)
         server->vfs = NULL;
     close_all(server);
     if (memory != NULL)
-        vfs_memory_unlock(memory, "LOCK");
+        vfs_memory_unlock(memory, DATA_LOCK);
     server->vfs = memory;
     struct error failure = {0};
     enum error_code code = open_all(server, &failure);

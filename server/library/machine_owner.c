@@ -5,11 +5,10 @@
 
 #include "common/memory.h"
 #include "server/kv/kv_transaction.h"
+#include "server/storage/data_files.h"
 #include "server/storage/metadata.h"
 #include "server/storage/snapshot.h"
 
-#define RECORD_PATH    "machine"
-#define DRAFT_PATH     "machine.new"
 #define KEY_VALUE_WORD "key-value"
 #define CUSTOM_WORD    "custom"
 
@@ -32,7 +31,7 @@ static struct machine_owner read_record(struct vfs *vfs, struct error *error)
     struct vfs_file *file = NULL;
     char line[LINE_SIZE] = "";
     size_t size = 0;
-    bool was_read = vfs_open(vfs, RECORD_PATH, VFS_READ, &file, error) == ERROR_NONE &&
+    bool was_read = vfs_open(vfs, DATA_MACHINE, VFS_READ, &file, error) == ERROR_NONE &&
                     vfs_read_at(file, line, sizeof(line) - 1, 0, &size, error) == ERROR_NONE;
     vfs_close(file);
     if (error->code == ERROR_MISSING)
@@ -62,16 +61,17 @@ static enum error_code write_record(const struct machine_owner *owner, struct vf
                    owner->name[0] != '\0' ? " " : "", owner->name);
     const struct iovec piece = {.iov_base = line, .iov_len = strlen(line)};
     struct vfs_file *file = NULL;
-    enum error_code code = error_forgive(error, vfs_remove(vfs, DRAFT_PATH, error), ERROR_MISSING);
+    enum error_code code =
+        error_forgive(error, vfs_remove(vfs, DATA_MACHINE_NEW, error), ERROR_MISSING);
     if (code == ERROR_NONE)
-        code = vfs_open(vfs, DRAFT_PATH, VFS_CREATE, &file, error);
+        code = vfs_open(vfs, DATA_MACHINE_NEW, VFS_CREATE, &file, error);
     if (code == ERROR_NONE)
         code = vfs_write_at(file, &piece, 1, 0, error);
     if (code == ERROR_NONE)
         code = vfs_sync(file, error);
     vfs_close(file);
     if (code == ERROR_NONE)
-        code = vfs_rename(vfs, DRAFT_PATH, RECORD_PATH, error);
+        code = vfs_rename(vfs, DATA_MACHINE_NEW, DATA_MACHINE, error);
     return code == ERROR_NONE ? vfs_sync_directory(vfs, ".", error) : code;
 }
 

@@ -12,6 +12,7 @@
 #include "server/kv/kv.h"
 #include "server/library/directory.h"
 #include "server/machine/adapter.h"
+#include "server/storage/data_files.h"
 #include "server/storage/metadata.h"
 
 #define MEMORY_BYTES (4096 * MIB) /* of a server without a directory: then its disk is full */
@@ -57,7 +58,7 @@ static bool is_made(const char *data)
 {
     char path[4096 + sizeof("/metadata")];
     struct stat found;
-    (void)snprintf(path, sizeof(path), "%s/metadata", data);
+    (void)snprintf(path, sizeof(path), "%s/" DATA_METADATA, data);
     return stat(path, &found) == 0;
 }
 

@@ -3,14 +3,15 @@
 
 #include <stdio.h>
 
+#include "server/storage/data_files.h"
 #include "server/storage/marker.h"
 #include "server/storage/snapshot.h"
 
-static const char draft_path[] = "snapshots/diverged.tmp";
+static const char draft_path[] = DATA_SNAPSHOTS "/diverged.tmp";
 
 static const char *mark_path(enum diverged_mark mark)
 {
-    return mark == MARK_DIVERGED ? "diverged" : "disputed";
+    return mark == MARK_DIVERGED ? DATA_DIVERGED : DATA_DISPUTED;
 }
 
 enum error_code diverged_load_mark(struct vfs *vfs, enum diverged_mark *mark, struct error *error)
@@ -38,12 +39,12 @@ enum error_code diverged_save_mark(struct vfs *vfs, enum diverged_mark mark, str
 
 enum error_code diverged_load_copied(struct vfs *vfs, bool *copied, struct error *error)
 {
-    return marker_load(vfs, "copied", copied, error);
+    return marker_load(vfs, DATA_COPIED, copied, error);
 }
 
 enum error_code diverged_save_copied(struct vfs *vfs, bool copied, struct error *error)
 {
-    return marker_save(vfs, "copied", copied, error);
+    return marker_save(vfs, DATA_COPIED, copied, error);
 }
 
 static enum error_code copy(struct vfs *vfs, struct entry_id last, struct vfs_file *to,
@@ -90,7 +91,7 @@ enum error_code diverged_keep_snapshot(struct vfs *vfs, struct entry_id last, st
     if (code == ERROR_NONE)
         code = vfs_rename(vfs, draft_path, path, error);
     if (code == ERROR_NONE)
-        return vfs_sync_directory(vfs, "snapshots", error);
+        return vfs_sync_directory(vfs, DATA_SNAPSHOTS, error);
     remove_draft(vfs);
     return code;
 }

@@ -35,6 +35,7 @@
 
 #include "common/crc32c.h"
 #include "common/memory.h"
+#include "server/storage/data_files.h"
 #include "server/storage/known_peers.h"
 #include "server/storage/metadata.h"
 #include "server/storage/segment.h"
@@ -56,15 +57,15 @@ static void count_name(void *context, const char *name)
     struct census *census = context;
     if (strcmp(name, "lost+found") == 0) /* the root of a fresh ext4 volume */
         return;
-    if (strcmp(name, "metadata.new") == 0) {
+    if (strcmp(name, DATA_METADATA_NEW) == 0) {
         census->metadata_new = true;
-    } else if (strcmp(name, "LOCK") == 0 || strcmp(name, "peers") == 0 ||
-               strcmp(name, "log") == 0 || strcmp(name, "snapshots") == 0) {
+    } else if (strcmp(name, DATA_LOCK) == 0 || strcmp(name, DATA_PEERS) == 0 ||
+               strcmp(name, DATA_LOG) == 0 || strcmp(name, DATA_SNAPSHOTS) == 0) {
         census->ours++;
-        census->snapshots = census->snapshots || strcmp(name, "snapshots") == 0;
+        census->snapshots = census->snapshots || strcmp(name, DATA_SNAPSHOTS) == 0;
     } else if (census->source_name == NULL || strcmp(name, census->source_name) != 0 ||
-               strcmp(name, "metadata") == 0) {
-        census->metadata = census->metadata || strcmp(name, "metadata") == 0;
+               strcmp(name, DATA_METADATA) == 0) {
+        census->metadata = census->metadata || strcmp(name, DATA_METADATA) == 0;
         census->other++;
         snprintf(census->name, sizeof(census->name), "%s", name);
     }
@@ -100,7 +101,7 @@ static void take_name(void *context, const char *name)
     char(*path)[SEGMENT_PATH_SIZE] = context;
     u64 id;
     if (segment_name_parse(name, &id) || strcmp(name, "next.tmp") == 0)
-        snprintf(*path, sizeof(*path), "log/%s", name);
+        snprintf(*path, sizeof(*path), DATA_LOG "/%s", name);
 }
 
 /* Removes what was left in `log`. */
@@ -108,11 +109,11 @@ static enum error_code clear_log(struct vfs *vfs, struct error *error)
 {
     for (;;) {
         char path[SEGMENT_PATH_SIZE] = "";
-        enum error_code code = vfs_list(vfs, "log", take_name, &path, error);
+        enum error_code code = vfs_list(vfs, DATA_LOG, take_name, &path, error);
         if (code != ERROR_NONE)
             return code;
         if (path[0] == '\0')
-            return vfs_sync_directory(vfs, "log", error);
+            return vfs_sync_directory(vfs, DATA_LOG, error);
         code = vfs_remove(vfs, path, error);
         if (code != ERROR_NONE)
             return code;
@@ -137,7 +138,7 @@ static enum error_code clear_snapshots(struct vfs *vfs, struct error *error)
 static enum error_code make_lock_file(struct vfs *vfs, struct error *error)
 {
     struct vfs_file *file = NULL;
-    enum error_code code = vfs_open(vfs, "LOCK", VFS_CREATE, &file, error);
+    enum error_code code = vfs_open(vfs, DATA_LOCK, VFS_CREATE, &file, error);
     vfs_close(file);
     return error_forgive(error, code, ERROR_EXISTS);
 }
@@ -221,7 +222,7 @@ static enum error_code write_first_batch(struct vfs_file *file, const struct seg
 static enum error_code make_log(struct vfs *vfs, const struct segment_info *info,
                                 const struct beginning *beginning, struct error *error)
 {
-    enum error_code code = vfs_make_directory(vfs, "log", error);
+    enum error_code code = vfs_make_directory(vfs, DATA_LOG, error);
     bool left = code == ERROR_EXISTS;
     code = error_forgive(error, code, ERROR_EXISTS);
     if (left)
@@ -354,7 +355,7 @@ static enum error_code make_all(struct vfs *vfs, const struct storage_options *o
                                 .directory_id = metadata->directory_id};
     enum error_code code = refuse_unless_free(vfs, &census, error);
     if (code == ERROR_NONE)
-        code = metadata_create(vfs, "metadata.new", metadata, error);
+        code = metadata_create(vfs, DATA_METADATA_NEW, metadata, error);
     if (code == ERROR_NONE)
         code = vfs_sync_directory(vfs, ".", error);
     if (code == ERROR_NONE)
@@ -368,7 +369,7 @@ static enum error_code make_all(struct vfs *vfs, const struct storage_options *o
     if (code == ERROR_NONE)
         code = make_log(vfs, &info, beginning, error);
     if (code == ERROR_NONE)
-        code = vfs_rename(vfs, "metadata.new", "metadata", error);
+        code = vfs_rename(vfs, DATA_METADATA_NEW, DATA_METADATA, error);
     if (code == ERROR_NONE)
         code = vfs_sync_directory(vfs, ".", error);
     return code;

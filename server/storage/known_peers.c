@@ -37,6 +37,7 @@
 
 #include "common/bytes.h"
 #include "common/crc32c.h"
+#include "server/storage/data_files.h"
 
 static const u8 slot_magic[8] = {'m', 'r', 'P', 'E', 'E', 'R', 'S', 'v'};
 
@@ -202,11 +203,11 @@ static enum error_code write_slot(struct known_peers_file *known_peers, int plac
 enum error_code known_peers_create(struct vfs *vfs, u64 directory_id, struct error *error)
 {
     struct known_peers_file made = {0};
-    enum error_code code = vfs_open(vfs, "peers", VFS_CREATE, &made.file, error);
+    enum error_code code = vfs_open(vfs, DATA_PEERS, VFS_CREATE, &made.file, error);
     bool left = code == ERROR_EXISTS;
     code = error_forgive(error, code, ERROR_EXISTS);
     if (left)
-        code = vfs_open(vfs, "peers", VFS_READ_WRITE, &made.file, error);
+        code = vfs_open(vfs, DATA_PEERS, VFS_READ_WRITE, &made.file, error);
     if (code == ERROR_NONE)
         code = vfs_truncate(made.file, FILE_SIZE, error);
     u8 bytes[SLOT_PLACE];
@@ -224,14 +225,14 @@ enum error_code known_peers_open(struct known_peers_file *known_peers, struct vf
 {
     *known_peers = (struct known_peers_file){0};
     *count = 0;
-    enum error_code code = vfs_open(vfs, "peers", VFS_READ_WRITE, &known_peers->file, error);
+    enum error_code code = vfs_open(vfs, DATA_PEERS, VFS_READ_WRITE, &known_peers->file, error);
     if (code == ERROR_MISSING) { /* an older program has made the directory */
         error_clear(error);
         code = known_peers_create(vfs, directory_id, error);
         if (code == ERROR_NONE)
             code = vfs_sync_directory(vfs, ".", error);
         if (code == ERROR_NONE)
-            code = vfs_open(vfs, "peers", VFS_READ_WRITE, &known_peers->file, error);
+            code = vfs_open(vfs, DATA_PEERS, VFS_READ_WRITE, &known_peers->file, error);
     }
     struct slot newest = {.count = 0};
     bool differ = false;

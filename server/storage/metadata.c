@@ -61,6 +61,7 @@
 
 #include "common/crc32c.h"
 #include "server/storage/advice.h"
+#include "server/storage/data_files.h"
 #include "server/storage/segment.h"
 
 static const u8 slot_magic[8] = {'m', 'r', 'M', 'E', 'T', 'A', 'D', 'T'};
@@ -296,7 +297,7 @@ enum error_code metadata_open(struct metadata_file *metadata, struct vfs *vfs,
                               struct report *report, struct error *error)
 {
     *metadata = (struct metadata_file){0};
-    enum error_code code = vfs_open(vfs, "metadata", VFS_READ_WRITE, &metadata->file, error);
+    enum error_code code = vfs_open(vfs, DATA_METADATA, VFS_READ_WRITE, &metadata->file, error);
     if (code == ERROR_NONE)
         code = read_slots(metadata, report, error);
     if (code != ERROR_NONE)
@@ -308,7 +309,7 @@ enum error_code metadata_read(struct vfs *vfs, struct report *report, struct met
                               struct error *error)
 {
     struct metadata_file metadata = {0};
-    enum error_code code = vfs_open(vfs, "metadata", VFS_READ, &metadata.file, error);
+    enum error_code code = vfs_open(vfs, DATA_METADATA, VFS_READ, &metadata.file, error);
     if (code == ERROR_NONE)
         code = read_slots(&metadata, report, error);
     metadata_close(&metadata);

@@ -12,6 +12,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/storage/budget.h"
+#include "server/storage/data_files.h"
 #include "server/storage/gap.h"
 #include "server/storage/init.h"
 #include "server/storage/inside.h"
@@ -27,16 +28,16 @@
 
 static enum error_code lock_directory(struct vfs *vfs, struct error *error)
 {
-    enum error_code code = vfs_lock(vfs, "LOCK", error);
+    enum error_code code = vfs_lock(vfs, DATA_LOCK, error);
     if (code != ERROR_MISSING)
         return code;
     error_clear(error);
     struct vfs_file *file = NULL;
-    code = vfs_open(vfs, "LOCK", VFS_CREATE, &file, error);
+    code = vfs_open(vfs, DATA_LOCK, VFS_CREATE, &file, error);
     vfs_close(file);
     code = error_forgive(error, code, ERROR_EXISTS);
     if (code == ERROR_NONE)
-        code = vfs_lock(vfs, "LOCK", error);
+        code = vfs_lock(vfs, DATA_LOCK, error);
     return code;
 }
 
@@ -44,7 +45,7 @@ static enum error_code lock_directory(struct vfs *vfs, struct error *error)
 static enum error_code check_initialised(struct vfs *vfs, struct error *error)
 {
     struct vfs_file *file = NULL;
-    enum error_code code = vfs_open(vfs, "metadata", VFS_READ, &file, error);
+    enum error_code code = vfs_open(vfs, DATA_METADATA, VFS_READ, &file, error);
     vfs_close(file);
     if (code == ERROR_MISSING)
         error_set(error, code,
@@ -177,8 +178,8 @@ static enum error_code set_aside(struct vfs *vfs, struct entry_id id, struct err
 {
     char path[SNAPSHOT_PATH_SIZE];
     snapshot_path(id, path);
-    enum error_code code = vfs_rename(vfs, path, "snapshots/damaged", error);
-    return code == ERROR_NONE ? vfs_sync_directory(vfs, "snapshots", error) : code;
+    enum error_code code = vfs_rename(vfs, path, DATA_SNAPSHOTS "/damaged", error);
+    return code == ERROR_NONE ? vfs_sync_directory(vfs, DATA_SNAPSHOTS, error) : code;
 }
 
 static enum error_code set_aside_skipped(struct storage *storage, struct error *error)
@@ -227,7 +228,7 @@ static enum error_code load_snapshot(struct storage *storage, const struct stora
     /* One may have got its name without the directory having been synced, and the log will be
      * compacted for it. */
     if (code == ERROR_NONE && count > 0 && !storage->read_only)
-        code = vfs_sync_directory(storage->vfs, "snapshots", error);
+        code = vfs_sync_directory(storage->vfs, DATA_SNAPSHOTS, error);
     bool tried = false;
     while (count > 0 && code == ERROR_NONE) {
         struct error why = {0};
@@ -584,7 +585,7 @@ static enum error_code inspect(struct storage *storage, const struct storage_loa
     struct recovered recovered;
     enum error_code code = check_initialised(vfs, error);
     if (code == ERROR_NONE)
-        code = error_forgive(error, vfs_lock(vfs, "LOCK", error), ERROR_MISSING);
+        code = error_forgive(error, vfs_lock(vfs, DATA_LOCK, error), ERROR_MISSING);
     if (code == ERROR_NONE)
         code = metadata_read(vfs, storage->report, &storage->metadata.current, error);
     recovery->metadata = storage->metadata.current;

@@ -5,6 +5,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "server/storage/data_files.h"
 #include "server/storage/remove_file.h"
 
 #define RETRY_NS (1 * NS_PER_S)
@@ -144,7 +145,7 @@ static enum error_code remove_segment(struct preparer *preparer, u64 id, u64 *si
 {
     char path[SEGMENT_PATH_SIZE];
     segment_path(id, path);
-    enum error_code code = remove_file(preparer->vfs, "log", path, size, error);
+    enum error_code code = remove_file(preparer->vfs, DATA_LOG, path, size, error);
     return error_forgive(error, code, ERROR_MISSING);
 }
 

@@ -8,6 +8,7 @@
 
 #include "common/memory.h"
 #include "server/storage/advice.h"
+#include "server/storage/data_files.h"
 #include "server/storage/log_repair.h"
 #include "server/storage/scan.h"
 
@@ -66,7 +67,7 @@ static int compare_ids(const void *left, const void *right)
 enum error_code recovery_list(struct vfs *vfs, u64 **ids, size_t *count, struct error *error)
 {
     struct id_list list = {0};
-    enum error_code code = vfs_list(vfs, "log", collect_id, &list, error);
+    enum error_code code = vfs_list(vfs, DATA_LOG, collect_id, &list, error);
     if (list.count > 1)
         qsort(list.ids, list.count, sizeof(list.ids[0]), compare_ids);
     if (code == ERROR_NONE && list.count == 0)
@@ -391,7 +392,7 @@ static enum error_code settle(struct recovery *recovery, const u64 *ids, size_t 
     }
     /* A segment may have got its name without the directory having been synced. */
     if (code == ERROR_NONE)
-        code = vfs_sync_directory(recovery->vfs, "log", error);
+        code = vfs_sync_directory(recovery->vfs, DATA_LOG, error);
     return code;
 }
 

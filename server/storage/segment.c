@@ -108,10 +108,11 @@
 
 #include "common/crc32c.h"
 #include "common/memory.h"
+#include "server/storage/data_files.h"
 
 static const u8 segment_magic[8] = {'m', 'r', 'S', 'E', 'G', 'M', 'N', 'T'};
 static const u8 batch_magic_bytes[4] = {0xb3, 'r', 'B', 0xb3};
-static const char unfinished_path[] = "log/next.tmp";
+static const char unfinished_path[] = DATA_LOG "/next.tmp";
 
 enum { SEGMENT_VERSION = 1, BATCH_END_MARK = 0xa5, SEGMENT_DIGITS = 20 };
 
@@ -124,7 +125,7 @@ u64 segment_size_for(u64 wanted)
 
 void segment_path(u64 id, char path[SEGMENT_PATH_SIZE])
 {
-    snprintf(path, SEGMENT_PATH_SIZE, "log/%0*" PRIu64 ".seg", SEGMENT_DIGITS, id);
+    snprintf(path, SEGMENT_PATH_SIZE, DATA_LOG "/%0*" PRIu64 ".seg", SEGMENT_DIGITS, id);
 }
 
 bool segment_name_parse(const char *name, u64 *id)
@@ -244,7 +245,7 @@ enum error_code segment_publish(struct vfs *vfs, u64 id, struct error *error)
     segment_path(id, path);
     enum error_code code = vfs_rename(vfs, unfinished_path, path, error);
     if (code == ERROR_NONE)
-        code = vfs_sync_directory(vfs, "log", error);
+        code = vfs_sync_directory(vfs, DATA_LOG, error);
     if (code != ERROR_NONE)
         error_add(error, "rename segment %" PRIu64, id);
     return code;

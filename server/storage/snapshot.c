@@ -60,14 +60,15 @@
 #include "common/crc32c_join.h"
 #include "common/memory.h"
 #include "common/sync.h"
+#include "server/storage/data_files.h"
 #include "server/storage/remove_file.h"
 #include "server/storage/snapshot_draft.h"
 #include "server/storage/snapshot_scan.h"
 #include "server/storage/snapshot_stream.h"
 
-static const char directory[] = SNAPSHOT_DIRECTORY;
-static const char new_path[] = "snapshots/new.tmp";
-static const char received_path[] = "snapshots/received.tmp";
+static const char directory[] = DATA_SNAPSHOTS;
+static const char new_path[] = DATA_SNAPSHOTS "/new.tmp";
+static const char received_path[] = DATA_SNAPSHOTS "/received.tmp";
 
 enum {
     DIGITS = 20,

@@ -5,10 +5,11 @@
 #include "common/crc32c.h"
 #include "common/crc32c_join.h"
 #include "common/memory.h"
+#include "server/storage/data_files.h"
 
 enum { SYNC_BYTES = 4 * 1024 * 1024 }; /* synced after so many */
 
-static const char directory[] = SNAPSHOT_DIRECTORY;
+static const char directory[] = DATA_SNAPSHOTS;
 
 static enum error_code ensure_directory(struct vfs *vfs, struct error *error)
 {

@@ -17,8 +17,6 @@
 
 #include "server/storage/snapshot.h"
 
-#define SNAPSHOT_DIRECTORY "snapshots"
-
 /* Bytes written at once. A server that is receiving a snapshot gets no entries meanwhile, so its
  * log has no syncs that large writes could delay. */
 enum draft_part { DRAFT_PART_TAKEN = 128 * 1024, DRAFT_PART_RECEIVED = 1024 * 1024 };

@@ -16,6 +16,7 @@
 #include "common/bytes.h"
 #include "common/crc32c.h"
 #include "common/memory.h"
+#include "server/storage/data_files.h"
 
 enum {
     RECORD_BYTES = 32,
@@ -102,10 +103,10 @@ enum error_code starts_open(struct starts *starts, struct vfs *vfs, const struct
         oldest = (struct directory_start){last->start_count - (IDENTITY_STARTS - 1),
                                           last->starts[IDENTITY_STARTS - 1]};
     struct vfs_file *file = NULL;
-    enum error_code code = vfs_open(vfs, "starts", VFS_READ_WRITE, &file, error);
+    enum error_code code = vfs_open(vfs, DATA_STARTS, VFS_READ_WRITE, &file, error);
     if (code == ERROR_MISSING) {
         error_clear(error);
-        code = vfs_open(vfs, "starts", VFS_CREATE, &file, error);
+        code = vfs_open(vfs, DATA_STARTS, VFS_CREATE, &file, error);
     }
     if (code == ERROR_NONE)
         code = update(starts, file, oldest, last->directory_id, error);

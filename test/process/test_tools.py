@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import re
 import select
 import shutil
 import signal
@@ -203,6 +204,23 @@ class Raftcluster(Case):
         self.do("start", "--fresh", code=0)
         with self.servers[3].client() as client:
             self.assertIsNone(client.get("hello"))
+
+    def test_a_fresh_start_removes_every_documented_file_and_no_other(self):
+        with open(os.path.join(TOP, "docs", "formats.md"), encoding="utf-8") as file:
+            table = file.read().partition("## Data directory")[2].partition("\n## ")[0]
+        names = {name for cell in re.findall(r"^\| (`.*?) \|", table, re.MULTILINE)
+                 for name in re.findall(r"`([^`/]+)[^`]*`", cell)}
+        self.assertEqual(set(run(RAFTCTL, "data-files")[1].split()), names)
+        directory = os.path.join(self.data, "1")
+        os.makedirs(directory)
+        for name in names:
+            open(os.path.join(directory, name), "w").close()
+        for name in ("metadata.bak", "cop", "*", "LOCK\nmetadata"):
+            open(os.path.join(directory, name), "w").close()
+            self.assertIn(name + " is not part of", self.do("start", "--fresh", code=73))
+            os.unlink(os.path.join(directory, name))
+        self.do("start", "--fresh", code=0)
+        self.assertLessEqual(set(os.listdir(directory)), names - {"copied"})
 
     def test_members_come_and_go(self):
         self.do("start", code=0)

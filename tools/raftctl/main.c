@@ -33,6 +33,7 @@
 #include "common/process.h"
 #include "server/include/mailraft.h"
 #include "server/settings/overrides.h"
+#include "server/storage/data_files.h"
 #include "tools/raftctl/archiver.h"
 #include "tools/raftctl/backup.h"
 #include "tools/raftctl/conf.h"
@@ -62,6 +63,16 @@
 const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
 
 /* ---- small commands ---- */
+
+static enum error_code run_data_files(struct raftctl *raftctl, struct error *error)
+{
+    static const char *const names[] = {DATA_FILES};
+    (void)raftctl;
+    (void)error;
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
+        puts(names[i]);
+    return ERROR_NONE;
+}
 
 static enum error_code run_servers(struct raftctl *raftctl, struct error *error)
 {
@@ -730,6 +741,10 @@ static const struct command_row commands[] = {
       "Exit status: 0 success; 64 usage error; 66 missing file; 74 cannot write; 78 invalid "
       "configuration.",
       children, NULL, NULL}},
+    {"data-files",
+     run_data_files,
+     {NULL, parse_plain, NULL, "Print the names that a server may create in its data directory.",
+      children, NULL, NULL}},
     {"servers",
      run_servers,
      {NULL, parse_plain, NULL,
@@ -761,10 +776,11 @@ static error_t parse_main(int key, char *value, struct argp_state *state)
         state->next = state->argc; /* the rest is the command's */
         return 0;
     case ARGP_KEY_NO_ARGS:
-        argp_error(state, "a command is missing: status, health, ok-to-stop, why, transfer, "
-                          "member, top, web, slowlog, "
-                          "watch, log, snapshot, repair, upgrade, "
-                          "backup, writes, import, export, fault, trace, conf or servers");
+        argp_error(state,
+                   "a command is missing: status, health, ok-to-stop, why, transfer, "
+                   "member, top, web, slowlog, "
+                   "watch, log, snapshot, repair, upgrade, "
+                   "backup, writes, import, export, fault, trace, conf, data-files or servers");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -804,6 +820,7 @@ static void parse_arguments(int argc, char **argv, struct choice *choice)
         "  log        print log entries\n"
         "  servers    list the configured servers\n"
         "  conf       read or edit the configuration file\n"
+        "  data-files list the names in a data directory\n"
         "  member     list, add, remove, replace or move members\n"
         "  transfer   transfer leadership\n"
         "  snapshot   take a snapshot on one server\n"
@@ -849,8 +866,8 @@ int main(int argc, char **argv)
     enum error_code code = ERROR_NONE;
     /* These read files, and ask nobody. */
     if (choice.command->run != trace_run && choice.command->run != conf_run &&
-        choice.command->run != export_run && !raftctl.verify && raftctl.from == NULL &&
-        raftctl.question.term == 0)
+        choice.command->run != export_run && choice.command->run != run_data_files &&
+        !raftctl.verify && raftctl.from == NULL && raftctl.question.term == 0)
         code = ask_prepare(&raftctl, &error);
     if (code == ERROR_NONE)
         code = choice.command->run(&raftctl, &error);
