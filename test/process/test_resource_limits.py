@@ -134,6 +134,10 @@ class ResourceLimits(SmallDisks):
             self.addCleanup(connection.close)
             connection.sendall(b"DBSIZE\r\n")
             self.assertEqual(connection.recv(16), b":0\r\n")
+        warm_up = client.pipeline(False)  # large replies open the leader's window, and take no log space
+        for _ in range(400):
+            warm_up.eval("return string.rep(ARGV[1], 2000)", 0, "v" * 100)
+        warm_up.execute()
         last = leader.info()["raft_last_index"] + len(connections)
         # The leader accepts them all before it learns that no follower can snapshot them.
         for follower in followers:

@@ -284,7 +284,7 @@ expect value k "two words"
         process.kill()
         process.communicate(timeout=PATIENCE)
         wait_until("the directory is gone", lambda: os.listdir(self.directory) == [])
-        self.assertEqual(list(self.outputs()), [])
+        wait_until("its processes have exited", lambda: not list(self.outputs()))
 
     def test_wrong_usage(self):
         for words, sentence in ((["--nemesis", "kil"], "no nemesis \"kil\"; there are: kill, "),
