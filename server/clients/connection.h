@@ -94,14 +94,14 @@ struct connection_lane {
 struct connection_bounds {
     u64 output_max;             /* bytes of unsent answers of one connection */
     _Atomic u64 memory_max;     /* bytes that all connections together may hold */
+    _Atomic u64 spare_bytes;    /* what the quota leaves of the host's memory; 0: unknown */
     _Atomic u64 memory;         /* bytes that they hold */
     _Atomic u32 connections;    /* how many there are */
     _Atomic u64 output_bytes;   /* sent to all of them */
     struct error_counts errors; /* among their replies */
 
-    _Atomic u64 spare_bytes;            /* what the quota leaves of the host's memory; 0: unknown */
-    struct connection *_Atomic granted; /* see flow.h; only compared */
-    struct lane_totals done[LANE_COUNT];
+    struct connection *_Atomic granted;  /* see flow.h; only compared */
+    struct lane_totals done[LANE_COUNT]; /* written often: apart from the limits above */
 };
 
 enum place_state {
