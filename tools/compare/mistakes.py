@@ -68,8 +68,7 @@ def recorded() -> list[list[str]]:
 def problems() -> Iterator[str]:
     if [row[0] for row in recorded()] != [title for title, _ in MISTAKES.values()]:
         yield f"the table of mistakes in {DOCUMENT} is stale: run make mistakes"
-    planted = {path.stem for path in Path("test/planted").glob("flow-*.edit")
-               if path.stem.endswith((*DESIGNS, *SHARED))}  # the others are about flow control
+    planted = {path.stem for path in Path("test/planted").glob("flow-*.edit")}
     for name in sorted(planted ^ {name for design in DESIGNS for name in mutants(design)}):
         yield f"the mutant {name} must be both in test/planted and in tools/compare/mistakes.py"
 
