@@ -9,6 +9,7 @@
 #define GRANT_IDLE_NS (100 * NS_PER_MS)
 
 enum {
+    WINDOW_MEMORY_PART = 8, /* commands in flight count as client memory, and must not fill it */
     GRANT_BYTES_MIN = 16 * 1024,
     RESERVATION_PART = 32, /* of an argument must have arrived: announcing it costs nothing */
     RESERVATION_FROM = 512 * 1024,
@@ -231,6 +232,8 @@ void flow_update(struct flow *flow, u64 leader_wait_ns, u64 now_ns)
         lane->failed = failed;
         struct window_load done = {succeeded + failed, atomic_load(&totals->bytes)};
         flow_window_update(&lane->window, done, lane->queue.count > 0, flow->period_ns, now_ns);
+        lane->window.limit.bytes =
+            u64_min(lane->window.limit.bytes, flow->bounds->memory_max / WINDOW_MEMORY_PART);
     }
 }
 

@@ -35,6 +35,11 @@ class Memory(Case):
             *[("RPUSH", server.number, VALUE[:100000])] * 100), cluster.servers)
         self.assertEqual(replies, [list(range(1, 101))] * 3)
 
+    def test_commands_in_flight_do_not_get_their_client_evicted(self):
+        server = self.start(3, "client-mail-bytes 256MiB\n")
+        wire = Wire(self, server)
+        self.assertEqual(set(wire.pipeline(*[("SET", "key", VALUE[:200000])] * 500)), {"+OK"})
+
     def test_many_connections_write_read_and_pop_a_large_value_each(self):
         server = self.start(3)
         wires = [Wire(self, server) for _ in range(60)]
