@@ -11,6 +11,7 @@ static struct rig *rig_create_patient(u64 stall_ns)
     return rig_create_from(
         (struct clients_options){.connections_max = 100,
                                  .output_bytes_max = MIB,
+                                 .memory_bytes_max = 512 * MIB,
                                  .stall_ns_max = stall_ns,
                                  .password = access_password_of("secret", false)});
 }
