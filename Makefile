@@ -132,7 +132,7 @@ $(B)/flags:
 	@printf '%s\n' '$(subst ','\'',$(FLAGS))' >$@
 
 # XXH3's loops over long values are unrolled only at -O3.
-$(B)/server/kv/kv_verify.o: private COMPILE := $(COMPILE:-O2=-O3)
+$(B)/server/kv/snapshot/kv_verify.o: private COMPILE := $(COMPILE:-O2=-O3)
 
 $(B)/proto/raft.pb.c $(B)/proto/raft.pb.h &: proto/raft.proto proto/raft.options
 	@mkdir -p $(B)/proto
@@ -325,7 +325,7 @@ $(addprefix $(B)/,$(FUZZ_TARGETS)): $(B)/%: $(B)/test/%.o $(FUZZ_PARTS)
 	$(Q)$(CC) $(LINK) -fsanitize=fuzzer $(call GROUP,$^) $(LIBS) -ljansson -o $@
 
 # The table of the step machine is written by the machine, linked with nothing but its own rooms.
-MACHINE_SOURCES := $(COMMON_SOURCES) $(WORLD_SOURCES) $(wildcard server/rules/*.c) \
+MACHINE_SOURCES := $(COMMON_SOURCES) $(WORLD_SOURCES) $(wildcard server/rules/*.c server/rules/*/*.c) \
 	server/mail/mail.c server/mail/command.c $(wildcard server/step/*.c)
 $(B)/libmachine.a: $(call object,$(MACHINE_SOURCES))
 $(B)/step_table: $(B)/test/unit/step/step_table.o $(B)/libmachine.a

@@ -7,7 +7,7 @@
 
 #include "common/rng.h"
 #include "common/text_file.h"
-#include "server/kv/kv_access.h"
+#include "server/kv/acl/kv_access.h"
 
 static const struct kv_argument default_name = {(const u8 *)"default", 7};
 static const struct kv_argument everything = {(const u8 *)"*", 1};

@@ -15,7 +15,7 @@
 #ifndef MAILRAFT_CLIENTS_ACCESS_H
 #define MAILRAFT_CLIENTS_ACCESS_H
 
-#include "server/kv/kv_users.h"
+#include "server/kv/acl/kv_users.h"
 
 /* What a client may send before it has said who it is: nobody holds memory here by being unknown.
  * Redis' bounds. */

@@ -8,7 +8,7 @@
 #define MAILRAFT_CLIENTS_ACL_FILE_H
 
 #include "common/error.h"
-#include "server/kv/kv_users.h"
+#include "server/kv/acl/kv_users.h"
 
 /* Reads a table of written users (written_users.h) into `*written`, which is NULL before, and stays
  * so if the file has no user. The caller releases it, also after an error. Errors: ERROR_CONFIG,

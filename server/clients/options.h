@@ -10,7 +10,7 @@
 #include "server/mail/command.h"
 #include "server/mail/limits.h"
 #include "server/mail/publications.h"
-#include "server/rules/configuration.h"
+#include "server/rules/membership/configuration.h"
 
 struct health;
 struct server_status;

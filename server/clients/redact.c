@@ -2,8 +2,8 @@
 #include "server/clients/redact.h"
 
 #include "common/value.h"
+#include "server/kv/acl/kv_users.h"
 #include "server/kv/kv_transaction.h"
-#include "server/kv/kv_users.h"
 #include "server/rules/entry.h"
 
 /* Finds the arguments by their form, so that it covers RAFT.USER inside other commands too. */

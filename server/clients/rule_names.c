@@ -3,7 +3,7 @@
 
 #include <strings.h>
 
-#include "server/kv/kv_rules.h"
+#include "server/kv/acl/kv_rules.h"
 
 #define UNKNOWN "Unknown command or category name in ACL"
 

@@ -6,7 +6,7 @@
 #include "server/clients/login.h"
 #include "server/clients/push/blocking.h"
 #include "server/clients/transaction.h"
-#include "server/kv/kv_group_arguments.h"
+#include "server/kv/types/kv_group_arguments.h"
 
 enum { CAPACITY_KEPT = 64 * 1024 };
 

@@ -7,7 +7,7 @@
 #include "server/clients/budgets.h"
 #include "server/clients/push/blocked.h"
 #include "server/clients/transaction.h"
-#include "server/kv/kv_group_arguments.h"
+#include "server/kv/types/kv_group_arguments.h"
 
 enum {
     READS_SIZE = 64 * 1024,   /* a chunk that the bodies of small reads share */

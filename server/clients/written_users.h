@@ -10,7 +10,7 @@
 
 #include "common/config.h"
 #include "server/clients/access.h"
-#include "server/kv/kv_users.h"
+#include "server/kv/acl/kv_users.h"
 
 /* Adds the user of a line "user NAME WORD..." to `*written`, which is NULL at first. Errors:
  * ERROR_CONFIG; the sentence repeats only command rules, since other words may be passwords. */

@@ -1,8 +1,8 @@
 /* kv_arguments.c - parses the words, numbers and options of commands. The client port and the
  * handlers share these parsers, so that both report the same errors. Thread: any. */
 #include "common/value.h"
-#include "server/kv/kv_float.h"
 #include "server/kv/kv_store.h"
+#include "server/kv/types/kv_float.h"
 
 enum { TTL_MS_DEFAULT = 60 * 1000, TTL_MS_MAX = 24 * 60 * 60 * 1000 }; /* of a session */
 

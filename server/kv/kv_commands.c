@@ -3,11 +3,11 @@
  * The client port checks a command before it costs a log entry; the machine, which must have an
  * answer to anything that a log can hold, reads options and numbers with the same functions. */
 #include "common/value.h"
-#include "server/kv/kv_float.h"
-#include "server/kv/kv_group_arguments.h"
+#include "server/kv/acl/kv_users.h"
 #include "server/kv/kv_lives.h"
 #include "server/kv/kv_store.h"
-#include "server/kv/kv_users.h"
+#include "server/kv/types/kv_float.h"
+#include "server/kv/types/kv_group_arguments.h"
 
 static const struct kv_command_info infos[KV_COMMAND_END] = {[KV_NONE] = {.name = ""},
 #define X(NAME, name, min, max, keys, acl, flags, cost, level, handler, group, syntax, summary) \

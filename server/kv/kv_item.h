@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "common/bytes.h"
-#include "server/kv/kv_collection.h"
+#include "server/kv/types/kv_collection.h"
 
 enum {
     KV_REVISION_OLD = 1,       /* what the first entry of a log writes is no key */

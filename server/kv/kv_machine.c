@@ -2,10 +2,10 @@
 #include "common/value.h"
 #include "server/kv/kv_budget.h"
 #include "server/kv/kv_clock.h"
-#include "server/kv/kv_group_arguments.h"
-#include "server/kv/kv_snapshot.h"
 #include "server/kv/kv_transaction.h"
-#include "server/kv/kv_verify.h"
+#include "server/kv/snapshot/kv_snapshot.h"
+#include "server/kv/snapshot/kv_verify.h"
+#include "server/kv/types/kv_group_arguments.h"
 
 enum {
     GARBAGE_EACH_TIDY = 256,

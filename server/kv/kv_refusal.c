@@ -6,7 +6,7 @@
 
 #include "common/value.h"
 #include "server/kv/kv_lives.h"
-#include "server/kv/kv_score.h"
+#include "server/kv/types/kv_score.h"
 
 enum { EXAMINED_MAX = 8 /* arguments */ };
 

@@ -1,8 +1,8 @@
 /* kv_script_calls.c - see kv_script_calls.h. */
 #include "server/kv/kv_script_calls.h"
 
-#include "server/kv/kv_access.h"
-#include "server/kv/kv_group_arguments.h"
+#include "server/kv/acl/kv_access.h"
+#include "server/kv/types/kv_group_arguments.h"
 
 #define WRONG_ARITY "ERR Wrong number of args calling Redis command from script"
 #define NOT_ALLOWED "ERR This Redis command is not allowed from script"

@@ -22,6 +22,7 @@
 #define MAILRAFT_MACHINE_KV_STORE_H
 
 #include "common/memory.h"
+#include "server/kv/acl/kv_users.h"
 #include "server/kv/kv.h"
 #include "server/kv/kv_dues.h"
 #include "server/kv/kv_history.h"
@@ -29,9 +30,8 @@
 #include "server/kv/kv_origin.h"
 #include "server/kv/kv_removals.h"
 #include "server/kv/kv_scripts.h"
-#include "server/kv/kv_sessions.h"
 #include "server/kv/kv_table.h"
-#include "server/kv/kv_users.h"
+#include "server/kv/sessions/kv_sessions.h"
 
 #define KV_VALUE_SIZE_MAX ((u32)INT32_MAX - 64 * KIB) /* with what kv_grow.c adds */
 

@@ -2,7 +2,7 @@
 #include "server/kv/kv_transaction.h"
 
 #include "server/kv/kv_lives.h"
-#include "server/kv/kv_string.h"
+#include "server/kv/types/kv_string.h"
 
 enum {
     OVERRUN_MAX = 32 * 1024,  /* by which the first value may take the reply beyond its limit */

@@ -18,7 +18,7 @@
 #include "server/kv/lua/script.h"
 #include "server/library/salvage.h"
 #include "server/replica/lua_build.h"
-#include "server/rules/bootstrap.h"
+#include "server/rules/membership/bootstrap.h"
 #include "server/storage/data_files.h"
 #include "server/storage/snapshot.h"
 

@@ -14,7 +14,7 @@
 
 #include "common/error.h"
 #include "common/tls.h"
-#include "server/rules/configuration.h"
+#include "server/rules/membership/configuration.h"
 
 struct joining {
     const char *through; /* "HOST:PORT[,HOST:PORT...]", the members' addresses for clients */

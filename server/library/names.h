@@ -6,7 +6,7 @@
 #define MAILRAFT_LIBRARY_NAMES_H
 
 #include "common/report.h"
-#include "server/rules/configuration.h"
+#include "server/rules/membership/configuration.h"
 
 /* Waits until both addresses of `self` can be resolved ("": there is none), and says what it waits
  * for. A name service that does not answer is waited for as long as it takes; a name that it does

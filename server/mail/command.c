@@ -3,7 +3,7 @@
 
 #include "common/memory.h"
 #include "common/value.h"
-#include "server/rules/membership.h"
+#include "server/rules/membership/membership.h"
 
 /* The three kinds of orders are told apart by the sizes of their bodies. */
 enum { ORDER_BODY_SIZE = 4, READMIT_BODY_SIZE = 5 };

@@ -9,7 +9,7 @@
 #include <inttypes.h>
 
 #include "server/mail/status.h"
-#include "server/rules/configuration.h"
+#include "server/rules/membership/configuration.h"
 
 /* X(name, word, whether a server that fails it cannot serve clients as it should) */
 #define HEALTH_CHECKS(X)                 \

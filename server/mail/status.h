@@ -12,7 +12,7 @@
 
 #include "common/histogram.h"
 #include "common/liveness.h"
-#include "server/rules/identity.h"
+#include "server/rules/identity/identity.h"
 
 enum status_kind {
     STATUS_GAUGE,   /* u64: a number that may fall */

@@ -5,7 +5,7 @@
 
 #include "server/include/mailraft_transport.h"
 #include "server/peers/socket.h"
-#include "server/rules/configuration.h"
+#include "server/rules/membership/configuration.h"
 
 /* All zeros: closed. */
 struct door {

@@ -9,8 +9,8 @@
 
 #include "common/address.h"
 #include "server/peers/secure.h"
-#include "server/rules/bootstrap.h"
-#include "server/rules/kinship.h"
+#include "server/rules/identity/kinship.h"
+#include "server/rules/membership/bootstrap.h"
 
 bool said_anew(struct said *said, const char *text)
 {

@@ -18,8 +18,8 @@
 #include "server/peers/faults.h"
 #include "server/peers/peers.h"
 #include "server/peers/pulse.h"
-#include "server/rules/addresses.h"
-#include "server/rules/kinship.h"
+#include "server/rules/identity/kinship.h"
+#include "server/rules/membership/addresses.h"
 
 enum {
     /* Connections that have not said who they are. More are not worth a file descriptor each: an

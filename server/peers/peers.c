@@ -9,7 +9,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/peers/peer.h"
-#include "server/rules/kinship.h"
+#include "server/rules/identity/kinship.h"
 
 static bool transport_send(struct transport *transport, struct message *message)
 {

@@ -29,7 +29,7 @@
 #include "server/peers/codec.h"
 #include "server/peers/faults.h"
 #include "server/peers/secret.h"
-#include "server/rules/configuration.h"
+#include "server/rules/membership/configuration.h"
 
 struct peers;
 

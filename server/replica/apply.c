@@ -12,8 +12,8 @@
 #include "server/replica/lua_build.h"
 #include "server/replica/reporting/events.h"
 #include "server/replica/snapshots/snapshot.h"
-#include "server/rules/dates.h"
-#include "server/rules/lineage.h"
+#include "server/rules/membership/lineage.h"
+#include "server/rules/time/dates.h"
 
 enum {
     ANSWER_KEPT = 1024 * 1024, /* capacity of the scratch for answers that is kept */

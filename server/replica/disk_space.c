@@ -3,7 +3,7 @@
 
 #include "common/clock.h"
 #include "server/replica/snapshots/snapshot.h"
-#include "server/rules/reserve.h"
+#include "server/rules/safeguards/reserve.h"
 
 #define MEASURE_NS NS_PER_S
 /* Long enough to learn that the others have committed without this server. */

@@ -5,7 +5,7 @@
 
 #include "common/clock.h"
 #include "server/replica/identity.h"
-#include "server/rules/peer_identity.h"
+#include "server/rules/identity/peer_identity.h"
 #include "server/rules/reason_text.h"
 #include "server/rules/votes.h"
 

@@ -19,7 +19,7 @@
 #include "server/replica/snapshots/repair.h"
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/acknowledge.h"
-#include "server/rules/peer_identity.h"
+#include "server/rules/identity/peer_identity.h"
 
 static void commit_and_apply(struct server *server, struct leader_pending *lead)
 {

@@ -10,9 +10,9 @@
 #include "server/replica/apply.h"
 #include "server/replica/identity.h"
 #include "server/replica/persist.h"
-#include "server/rules/addresses.h"
 #include "server/rules/install.h"
-#include "server/rules/lineage.h"
+#include "server/rules/membership/addresses.h"
+#include "server/rules/membership/lineage.h"
 #include "server/storage/snapshot.h"
 
 static const struct entry_id first_entry = {.term = 1, .index = 1};

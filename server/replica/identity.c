@@ -5,9 +5,9 @@
 
 #include "server/replica/persist.h"
 #include "server/replica/replica.h"
-#include "server/rules/addresses.h"
-#include "server/rules/peer_identity.h"
-#include "server/rules/trust.h"
+#include "server/rules/identity/peer_identity.h"
+#include "server/rules/identity/trust.h"
+#include "server/rules/membership/addresses.h"
 
 /* ---- this server itself ---- */
 

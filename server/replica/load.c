@@ -10,8 +10,8 @@
 #include "server/replica/identity.h"
 #include "server/replica/snapshots/repair.h"
 #include "server/replica/snapshots/snapshot.h"
-#include "server/rules/lineage.h"
-#include "server/rules/read_lease.h"
+#include "server/rules/membership/lineage.h"
+#include "server/rules/requests/read_lease.h"
 
 enum {
     CALL_BITS = 40 /* of a call's number within one life; the start counter stands above them */

@@ -4,7 +4,7 @@
 #include "common/clock.h"
 #include "server/replica/batch.h"
 #include "server/replica/freshness.h"
-#include "server/rules/keep_alive.h"
+#include "server/rules/safeguards/keep_alive.h"
 
 /* No batch of short commands takes this long. */
 #define LONG_NS (2 * WORK_BATCH_NS_MAX)

@@ -1,14 +1,14 @@
 /* append.c - the follower's end of replication: Figure 2, "AppendEntries RPC, Receiver
  * implementation", step by step. See replication.h. */
-#include "server/rules/backlog.h"
-#include "server/rules/divergence.h"
-#include "server/rules/lineage.h"
-#include "server/rules/lost_commit.h"
-#include "server/rules/read_lease.h"
+#include "server/rules/identity/trust.h"
+#include "server/rules/membership/lineage.h"
 #include "server/rules/replication.h"
-#include "server/rules/reserve.h"
-#include "server/rules/slow_disk.h"
-#include "server/rules/trust.h"
+#include "server/rules/requests/read_lease.h"
+#include "server/rules/safeguards/backlog.h"
+#include "server/rules/safeguards/divergence.h"
+#include "server/rules/safeguards/lost_commit.h"
+#include "server/rules/safeguards/reserve.h"
+#include "server/rules/safeguards/slow_disk.h"
 
 /* What the request's records mean for this log, found before anything is changed. */
 struct append_plan {

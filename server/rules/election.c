@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "server/rules/trust.h"
+#include "server/rules/identity/trust.h"
 
 const struct vote_reason_row vote_reasons[VOTE_REASONS_END] = {
 #define X(name, words, rule) [name] = {words, rule},

@@ -1,8 +1,8 @@
 /* extensions.c - see extensions.h. */
 #include "server/rules/extensions.h"
 
+#include "server/rules/identity/trust.h"
 #include "server/rules/term.h"
-#include "server/rules/trust.h"
 #include "server/rules/votes.h"
 
 /* ---- elections ---- */

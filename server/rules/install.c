@@ -1,7 +1,7 @@
 /* install.c - InstallSnapshot, from both ends: see install.h. */
 #include "server/rules/install.h"
 
-#include "server/rules/lineage.h"
+#include "server/rules/membership/lineage.h"
 
 /* ---- the follower ---- */
 

@@ -12,8 +12,8 @@
 #include "common/bytes.h"
 #include "common/quota.h"
 #include "common/types.h"
-#include "server/rules/digest.h"
-#include "server/rules/identity.h"
+#include "server/rules/identity/identity.h"
+#include "server/rules/safeguards/digest.h"
 
 /* X(NAME, word for traces and scenario files). The order is the number on the wire; never reuse. */
 #define MESSAGE_KINDS(X)                        \

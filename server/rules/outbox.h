@@ -6,7 +6,7 @@
 #ifndef MAILRAFT_RULES_OUTBOX_H
 #define MAILRAFT_RULES_OUTBOX_H
 
-#include "server/rules/configuration.h"
+#include "server/rules/membership/configuration.h"
 #include "server/rules/message.h"
 
 /* A staged message. */

@@ -2,8 +2,8 @@
 #include "server/rules/raft.h"
 
 #include "common/memory.h"
-#include "server/rules/lineage.h"
-#include "server/rules/trust.h"
+#include "server/rules/identity/trust.h"
+#include "server/rules/membership/lineage.h"
 
 const char *raft_state_word(enum raft_state state)
 {

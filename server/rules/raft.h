@@ -11,14 +11,14 @@
 #ifndef MAILRAFT_RULES_RAFT_H
 #define MAILRAFT_RULES_RAFT_H
 
-#include "server/rules/clock_rate.h"
-#include "server/rules/configuration.h"
-#include "server/rules/identity.h"
+#include "server/rules/identity/identity.h"
 #include "server/rules/log.h"
+#include "server/rules/membership/configuration.h"
 #include "server/rules/message.h"
+#include "server/rules/requests/sessions.h"
+#include "server/rules/requests/streams.h"
 #include "server/rules/rule.h"
-#include "server/rules/sessions.h"
-#include "server/rules/streams.h"
+#include "server/rules/time/clock_rate.h"
 
 /* X(NAME, word). The states a server can be in; the first is before and the last after Raft. */
 enum raft_state { RAFT_FOLLOWER, RAFT_CANDIDATE, RAFT_LEADER, RAFT_STOPPED };

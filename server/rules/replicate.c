@@ -1,14 +1,14 @@
 /* replicate.c - see replicate.h. */
 #include "server/rules/replicate.h"
 
-#include "server/rules/backlog.h"
-#include "server/rules/dates.h"
-#include "server/rules/divergence.h"
+#include "server/rules/identity/peer_identity.h"
+#include "server/rules/identity/trust.h"
 #include "server/rules/install.h"
-#include "server/rules/keep_alive.h"
-#include "server/rules/peer_identity.h"
-#include "server/rules/reserve.h"
-#include "server/rules/trust.h"
+#include "server/rules/safeguards/backlog.h"
+#include "server/rules/safeguards/divergence.h"
+#include "server/rules/safeguards/keep_alive.h"
+#include "server/rules/safeguards/reserve.h"
+#include "server/rules/time/dates.h"
 
 /* What replicate() wants from the disk. */
 static struct fetch_order order_of(const struct raft *raft, const struct progress *progress,

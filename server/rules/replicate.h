@@ -9,9 +9,9 @@
 #define MAILRAFT_RULES_REPLICATE_H
 
 #include "server/rules/fetch.h"
+#include "server/rules/identity/trust.h"
 #include "server/rules/outbox.h"
 #include "server/rules/replication.h"
-#include "server/rules/trust.h"
 
 /* What peers need and memory does not hold any more: at most one order for each. */
 struct fetch_orders {

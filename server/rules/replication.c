@@ -1,10 +1,10 @@
 /* replication.c - the leader's end of AppendEntries: see replication.h. */
 #include "server/rules/replication.h"
 
+#include "server/rules/identity/trust.h"
 #include "server/rules/install.h"
-#include "server/rules/lost_commit.h"
-#include "server/rules/read_lease.h"
-#include "server/rules/trust.h"
+#include "server/rules/requests/read_lease.h"
+#include "server/rules/safeguards/lost_commit.h"
 
 enum {
     /* A probe may be refused, and then its entries were sent for nothing: keep them few. */

@@ -1,9 +1,9 @@
 /* transfer.c - see transfer.h. */
 #include "server/rules/transfer.h"
 
-#include "server/rules/slow_disk.h"
-#include "server/rules/supply.h"
-#include "server/rules/trust.h"
+#include "server/rules/identity/trust.h"
+#include "server/rules/safeguards/slow_disk.h"
+#include "server/rules/safeguards/supply.h"
 
 enum {
     /* After an attempt of its own that came to nothing, a leader without room waits this many

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/credentials.h"
-#include "server/rules/read_lease.h"
+#include "server/rules/requests/read_lease.h"
 #include "server/settings/settings.h"
 #include "server/settings/settings_lines.h"
 

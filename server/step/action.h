@@ -9,11 +9,11 @@
 
 #include "server/mail/mail.h"
 #include "server/rules/election.h"
+#include "server/rules/identity/trust.h"
 #include "server/rules/install.h"
 #include "server/rules/outbox.h"
-#include "server/rules/serve.h"
+#include "server/rules/requests/serve.h"
 #include "server/rules/transfer.h"
-#include "server/rules/trust.h"
 
 /* X(NAME, word, what it asks for). */
 #define STEP_ACTIONS(X)                                                                            \

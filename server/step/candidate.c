@@ -1,7 +1,7 @@
 /* candidate.c - "Candidates" in Figure 2 (§5.2), as a function of one event.
  *
  * transitions.c begins each pre-vote and election, and decides its outcome. */
-#include "server/rules/peer_identity.h"
+#include "server/rules/identity/peer_identity.h"
 #include "server/rules/votes.h"
 #include "server/step/inside.h"
 

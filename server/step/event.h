@@ -10,8 +10,8 @@
 
 #include "server/mail/mail.h"
 #include "server/rules/install.h"
+#include "server/rules/requests/serve.h"
 #include "server/rules/role.h"
-#include "server/rules/serve.h"
 
 /* X(NAME, word, what it tells). The words are those of the generated table. */
 #define STEP_EVENTS(X)                                                                       \

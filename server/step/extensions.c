@@ -2,7 +2,7 @@
  *
  * rules/extensions.h makes the decisions, as it does for the other designs. This file turns their
  * results into actions. */
-#include "server/rules/peer_identity.h"
+#include "server/rules/identity/peer_identity.h"
 #include "server/rules/replicate.h"
 #include "server/step/inside.h"
 

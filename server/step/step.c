@@ -2,7 +2,7 @@
  *
  * First the term, then what the state makes of the event, and at the end what every event may have
  * led to: something to apply or to store, messages that wait for nothing, another alarm. */
-#include "server/rules/peer_identity.h"
+#include "server/rules/identity/peer_identity.h"
 #include "server/rules/term.h"
 #include "server/step/inside.h"
 

@@ -7,7 +7,7 @@
 
 #include "common/report.h"
 #include "common/vfs.h"
-#include "server/rules/trust.h"
+#include "server/rules/identity/trust.h"
 
 struct known_peers_file {
     struct vfs_file *file;

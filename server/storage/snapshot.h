@@ -19,8 +19,8 @@
 #include "common/bytes.h"
 #include "common/histogram.h"
 #include "common/vfs.h"
-#include "server/rules/configuration.h"
-#include "server/rules/sessions.h"
+#include "server/rules/membership/configuration.h"
+#include "server/rules/requests/sessions.h"
 #include "server/storage/metadata.h"
 
 enum { SNAPSHOT_BLOCK_SIZE = 256 * 1024, SNAPSHOT_PATH_SIZE = 64 };

@@ -7,7 +7,7 @@
 
 #include "common/report.h"
 #include "common/vfs.h"
-#include "server/rules/identity.h"
+#include "server/rules/identity/identity.h"
 
 struct starts {
     struct directory_start *items;

@@ -26,9 +26,9 @@
 #include "common/liveness.h"
 #include "common/report.h"
 #include "common/vfs.h"
-#include "server/rules/configuration.h"
 #include "server/rules/entry.h"
-#include "server/rules/trust.h"
+#include "server/rules/identity/trust.h"
+#include "server/rules/membership/configuration.h"
 #include "server/storage/slow_sync.h"
 
 struct mail_slot;

@@ -1,6 +1,6 @@
 /* fuzz_configuration.c - the members, as entries and snapshots hold them (rules/configuration.h).
  */
-#include "server/rules/configuration.h"
+#include "server/rules/membership/configuration.h"
 
 #include "test/fuzz/fuzz.h"
 

@@ -1,8 +1,8 @@
 /* fuzz_kv_state.c - a taken state, put into a machine (kv/kv_restore.c). Of an input the first
  * byte says how the rest is cut into pieces. */
 #include "common/rng.h"
-#include "server/kv/kv_snapshot.h"
-#include "server/kv/kv_verify.h"
+#include "server/kv/snapshot/kv_snapshot.h"
+#include "server/kv/snapshot/kv_verify.h"
 #include "test/fuzz/fuzz.h"
 
 /* A machine from all of the bytes, in pieces whose sizes `rng` draws; NULL: at once. */

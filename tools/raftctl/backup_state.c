@@ -1,7 +1,7 @@
 /* backup_state.c - see backup_state.h. */
 #include "tools/raftctl/backup_state.h"
 
-#include "server/kv/kv_verify.h"
+#include "server/kv/snapshot/kv_verify.h"
 #include "server/machine/adapter.h"
 
 void backup_state_add(struct backup_state *state, const u8 *data, size_t size)

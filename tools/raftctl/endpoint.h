@@ -9,7 +9,7 @@
 
 #include "common/caller.h"
 #include "server/kv/kv.h"
-#include "server/rules/configuration.h"
+#include "server/rules/membership/configuration.h"
 
 /* All zeros: closed. */
 struct endpoint {

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/progress_bar.h"
-#include "server/kv/kv_export.h"
+#include "server/kv/snapshot/kv_export.h"
 #include "tools/raftctl/backup.h"
 #include "tools/raftctl/key_writer.h"
 

@@ -1,7 +1,7 @@
 /* group_reader.c - see group_reader.h. */
 #include "tools/raftctl/group_reader.h"
 
-#include "server/kv/kv_stream.h"
+#include "server/kv/types/kv_stream.h"
 
 #define PAGE_ENTRIES "512"
 

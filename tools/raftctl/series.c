@@ -19,7 +19,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/kv/kv.h"
-#include "server/kv/kv_verify.h"
+#include "server/kv/snapshot/kv_verify.h"
 #include "server/machine/adapter.h"
 #include "tools/raftctl/backup.h"
 #include "tools/raftctl/permanent.h"

@@ -135,8 +135,9 @@ static bool explain_not_notified(const struct cluster *cluster, const struct aud
                     "it refused server %u its vote %u times for an identity mismatch, but never "
                     "notified it",
                     id, peer->refused[id])
-            ->rule = "server/rules/peer_identity.h: a server that has lost data is notified that "
-                     "it may not vote";
+            ->rule =
+            "server/rules/identity/peer_identity.h: a server that has lost data is notified that "
+            "it may not vote";
         return true;
     }
     return false;
@@ -163,7 +164,8 @@ static bool explain_not_served(struct cluster *cluster, const struct audit *audi
                     "as leader it has sent nothing to server %u, which is no longer a member; "
                     "commands waiting there for a leader: %" PRIu64,
                     id, parked)
-            ->rule = "server/rules/roster.c: a leader serves a removed server until it has left";
+            ->rule =
+            "server/rules/membership/roster.c: a leader serves a removed server until it has left";
     return parked > 0;
 }
 

@@ -1,7 +1,7 @@
 /* blocking_form.c - see blocking_form.h. */
 #include "server/clients/push/blocking_form.h"
 
-#include "server/kv/kv_group_arguments.h"
+#include "server/kv/types/kv_group_arguments.h"
 
 /* A longer timeout, of over 100 years, counts as none. */
 #define TIMEOUT_MS_MAX ((u64)1 << 42)

@@ -2,7 +2,7 @@
 #include "server/clients/push/tracking.h"
 
 #include "common/memory.h"
-#include "server/kv/kv_users.h"
+#include "server/kv/acl/kv_users.h"
 
 static struct tracked_client *client_of(struct tracker *tracker)
 {

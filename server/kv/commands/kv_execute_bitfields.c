@@ -1,7 +1,7 @@
 /* kv_execute_bitfields.c - handlers of GETBIT, SETBIT, BITFIELD and BITFIELD_RO, which access
  * big-endian integers at any bit offset of a string. */
 #include "server/kv/commands/kv_execute_collections.h"
-#include "server/kv/kv_string.h"
+#include "server/kv/types/kv_string.h"
 
 #define BAD_OFFSET "ERR bit offset is not an integer or out of range"
 #define BAD_TYPE                                                                                \

@@ -1,7 +1,7 @@
 /* kv_execute_bitmaps.c - handlers of BITCOUNT, BITPOS and BITOP, which scan strings as arrays of
  * bits. Bit 0 is the highest bit of the first byte. */
 #include "server/kv/commands/kv_execute_collections.h"
-#include "server/kv/kv_string.h"
+#include "server/kv/types/kv_string.h"
 
 /* ---- ranges of bits ---- */
 

@@ -3,7 +3,7 @@
 #include "server/kv/commands/kv_execute_conditions.h"
 
 #include "server/kv/commands/kv_execute_collections.h"
-#include "server/kv/kv_string.h"
+#include "server/kv/types/kv_string.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>

@@ -1,6 +1,6 @@
 /* kv_execute_hashes.c - handlers of the hash commands. */
 #include "server/kv/commands/kv_execute_collections.h"
-#include "server/kv/kv_float.h"
+#include "server/kv/types/kv_float.h"
 
 static const struct kv_format fields = {1, value_array, kv_write_key};
 static const struct kv_format values = {1, value_array, kv_write_value};

@@ -2,8 +2,8 @@
  *
  * PFCOUNT is a read: it uses an estimate that Redis has cached in a value, but never stores one. */
 #include "server/kv/commands/kv_execute_collections.h"
-#include "server/kv/kv_hll.h"
-#include "server/kv/kv_string.h"
+#include "server/kv/types/kv_hll.h"
+#include "server/kv/types/kv_string.h"
 
 #define NOT_AN_HLL "WRONGTYPE Key is not a valid HyperLogLog string value."
 #define CORRUPT    "INVALIDOBJ Corrupted HLL object detected"

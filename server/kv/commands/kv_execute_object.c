@@ -3,7 +3,7 @@
  * ENCODING does not describe mailraft's storage. It names the encoding that Redis 7.0, with its
  * default settings, would choose for the current contents. */
 #include "server/kv/commands/kv_execute_collections.h"
-#include "server/kv/kv_group_arguments.h"
+#include "server/kv/types/kv_group_arguments.h"
 
 enum {
     EMBEDDED_SIZE_MAX = 44,

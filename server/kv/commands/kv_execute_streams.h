@@ -6,8 +6,8 @@
 #define MAILRAFT_KV_EXECUTE_STREAMS_H
 
 #include "server/kv/commands/kv_execute_collections.h"
-#include "server/kv/kv_group_arguments.h"
-#include "server/kv/kv_groups.h"
+#include "server/kv/types/kv_group_arguments.h"
+#include "server/kv/types/kv_groups.h"
 
 #define KV_INVALID_ID "ERR Invalid stream ID specified as stream command argument"
 

@@ -8,8 +8,8 @@
  *
  * It is what the client port makes of ACL SETUSER, ACL DELUSER, ACL LOAD and requirepass. */
 #include "common/memory.h"
+#include "server/kv/acl/kv_users.h"
 #include "server/kv/kv_execute.h"
-#include "server/kv/kv_users.h"
 
 static const struct kv_argument default_name = {(const u8 *)"default", 7};
 

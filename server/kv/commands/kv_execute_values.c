@@ -1,8 +1,8 @@
 /* kv_execute_values.c - handlers of the string commands. */
 #include "server/kv/commands/kv_execute_conditions.h"
-#include "server/kv/kv_float.h"
-#include "server/kv/kv_string.h"
 #include "server/kv/kv_wording.h"
+#include "server/kv/types/kv_float.h"
+#include "server/kv/types/kv_string.h"
 
 static struct kv_item *find(struct kv *kv, const struct kv_argument *key)
 {

@@ -5,7 +5,7 @@
 #define MAILRAFT_KV_EXECUTE_ZSETS_H
 
 #include "server/kv/commands/kv_execute_collections.h"
-#include "server/kv/kv_score.h"
+#include "server/kv/types/kv_score.h"
 
 /* Formats for entries of a sorted set's index. */
 extern const struct kv_format kv_zset_members;

@@ -6,8 +6,8 @@
 #include "server/replica/commands/hold.h"
 #include "server/replica/commands/own_writes.h"
 #include "server/replica/long_work.h"
-#include "server/rules/keep_alive.h"
-#include "server/rules/serve.h"
+#include "server/rules/requests/serve.h"
+#include "server/rules/safeguards/keep_alive.h"
 
 static void outcome_answer(void *context, struct command *command, const u8 *answer, size_t size)
 {

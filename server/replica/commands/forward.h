@@ -43,7 +43,7 @@
 #include "server/mail/mail.h"
 #include "server/replica/commands/pauses.h"
 #include "server/rules/outbox.h"
-#include "server/rules/read_index.h"
+#include "server/rules/requests/read_index.h"
 
 /* ---- at the follower ---- */
 

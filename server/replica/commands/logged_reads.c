@@ -2,8 +2,8 @@
 #include "server/replica/commands/logged_reads.h"
 
 #include "server/replica/commands/pending.h"
-#include "server/rules/lineage.h"
-#include "server/rules/reserve.h"
+#include "server/rules/membership/lineage.h"
+#include "server/rules/safeguards/reserve.h"
 
 enum { SMALL_REPLY_BYTES = 4 * 1024 }; /* sent without asking the transport, which takes a lock */
 

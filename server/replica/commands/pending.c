@@ -2,10 +2,10 @@
 #include "server/replica/commands/pending.h"
 
 #include "common/memory.h"
-#include "server/rules/dates.h"
-#include "server/rules/membership.h"
-#include "server/rules/readmission.h"
-#include "server/rules/reserve.h"
+#include "server/rules/identity/readmission.h"
+#include "server/rules/membership/membership.h"
+#include "server/rules/safeguards/reserve.h"
+#include "server/rules/time/dates.h"
 
 void pending_begin(struct raft *raft, struct leader_pending *lead, u64 now_ns)
 {

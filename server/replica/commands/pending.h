@@ -12,7 +12,7 @@
 #define MAILRAFT_REPLICA_PENDING_H
 
 #include "server/mail/command.h"
-#include "server/rules/serve.h"
+#include "server/rules/requests/serve.h"
 #include "server/rules/transfer.h"
 
 /* How long a leader whose log has no place for what it holds waits before it looks again. */

@@ -7,7 +7,7 @@
 #define MAILRAFT_REPLICA_READ_INDEX_FORMAT_H
 
 #include "common/value.h"
-#include "server/rules/read_index.h"
+#include "server/rules/requests/read_index.h"
 
 enum { READ_INDEX_SIZE = 32 };
 

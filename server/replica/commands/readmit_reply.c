@@ -4,7 +4,7 @@
 #include "common/value.h"
 #include "server/replica/commands/answers.h"
 #include "server/replica/replica.h"
-#include "server/rules/readmission.h"
+#include "server/rules/identity/readmission.h"
 
 void readmit_reply_check(struct server *server, struct leader_pending *lead, u64 now_ns)
 {

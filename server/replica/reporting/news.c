@@ -3,7 +3,7 @@
 
 #include "common/clock.h"
 #include "server/include/mailraft.h"
-#include "server/rules/lineage.h"
+#include "server/rules/membership/lineage.h"
 
 static void tell(const struct server *server, enum mailraft_event_kind kind, server_id whom,
                  u64 before, u64 now)

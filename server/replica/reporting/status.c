@@ -8,9 +8,9 @@
 #include "server/replica/freshness.h"
 #include "server/replica/reporting/tolerance.h"
 #include "server/replica/snapshots/snapshot.h"
-#include "server/rules/dates.h"
+#include "server/rules/identity/trust.h"
 #include "server/rules/reason_text.h"
-#include "server/rules/trust.h"
+#include "server/rules/time/dates.h"
 
 /* ---- the server itself ---- */
 

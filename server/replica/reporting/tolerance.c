@@ -1,7 +1,7 @@
 /* tolerance.c - see tolerance.h. */
 #include "server/replica/reporting/tolerance.h"
 
-#include "server/rules/trust.h"
+#include "server/rules/identity/trust.h"
 
 bool tolerance_is_voting(const struct raft *raft)
 {

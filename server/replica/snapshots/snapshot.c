@@ -6,7 +6,7 @@
 #include "server/replica/batch.h"
 #include "server/replica/commands/answers.h"
 #include "server/replica/snapshots/corruption.h"
-#include "server/rules/lineage.h"
+#include "server/rules/membership/lineage.h"
 
 enum {
     RETRY_NS = 1000 * 1000 * 1000, /* after a snapshot that could not be written */

@@ -1,5 +1,5 @@
 /* check_kv_float.c - sums as x86-64's long double has them, on any processor. */
-#include "server/kv/kv_float.h"
+#include "server/kv/types/kv_float.h"
 
 #include <ctype.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* check_kv_groups.c - the cost of consumer groups, and streams from before them. The replies are
  * compared with Redis in test_redis_groups.py. */
-#include "server/kv/kv_groups.h"
+#include "server/kv/types/kv_groups.h"
 #include "test/unit/support/kv_unit.h"
 
 static struct kv_collection with_pending(struct kv_forest *forest, u64 count,

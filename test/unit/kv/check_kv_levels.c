@@ -4,7 +4,7 @@
  * upgrade would lose acknowledged writes. Never edit a released level's list: add a level. */
 #include <stdio.h>
 
-#include "server/rules/configuration.h"
+#include "server/rules/membership/configuration.h"
 #include "test/unit/support/kv_unit.h"
 
 static const char *const commands_by_level[FEATURE_NEWEST + 1] = {

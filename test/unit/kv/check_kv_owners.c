@@ -1,5 +1,5 @@
 /* check_kv_owners.c - whose a client's session is, and who else may use it. */
-#include "server/kv/kv_sessions.h"
+#include "server/kv/sessions/kv_sessions.h"
 
 #include "test/unit/support/kv_snapshot_unit.h"
 

@@ -1,6 +1,6 @@
 /* check_kv_score.c - scores are read and written as a correctly rounding C library does it. */
-#include "server/kv/kv_float.h"
-#include "server/kv/kv_score.h"
+#include "server/kv/types/kv_float.h"
+#include "server/kv/types/kv_score.h"
 
 #include <math.h>
 #include <stdio.h>

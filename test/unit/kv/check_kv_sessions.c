@@ -1,5 +1,5 @@
 /* check_kv_sessions.c - clients' sessions: whose answers are kept, who forgets, who ends first. */
-#include "server/kv/kv_sessions.h"
+#include "server/kv/sessions/kv_sessions.h"
 
 #include "common/memory.h"
 #include "common/rng.h"

@@ -1,5 +1,5 @@
 /* check_kv_streams.c - streams. test_redis_collections.py compares all commands with Redis. */
-#include "server/kv/kv_stream.h"
+#include "server/kv/types/kv_stream.h"
 #include "test/unit/support/kv_collection_story.h"
 
 #define TOP "18446744073709551615"

@@ -1,7 +1,7 @@
 /* check_kv_tree.c - seeded random operations on trees and their copies, compared with an array. */
 #include "common/memory.h"
 #include "common/rng.h"
-#include "server/kv/kv_collection.h"
+#include "server/kv/types/kv_collection.h"
 #include "test/unit/support/unit.h"
 
 enum { ENTRIES_MAX = 6000, COPIES = 3, STEPS = 24000, POOL_SIZE = 400 * 1024 };

@@ -1,5 +1,5 @@
 /* check_kv_users.c - who may do what, as part of the replicated state. */
-#include "server/kv/kv_users.h"
+#include "server/kv/acl/kv_users.h"
 
 #include "test/unit/support/kv_snapshot_unit.h"
 

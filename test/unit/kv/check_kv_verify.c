@@ -1,6 +1,6 @@
 /* check_kv_verify.c - the verifier accepts exactly the snapshots that restore their source. */
 #include "server/kv/kv_transaction.h"
-#include "server/kv/kv_verify.h"
+#include "server/kv/snapshot/kv_verify.h"
 #include "test/unit/support/kv_snapshot_unit.h"
 
 /* Each row stores the text MARK in another kind of place. */

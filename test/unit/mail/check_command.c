@@ -1,6 +1,6 @@
 /* check_command.c - commands, their one answer, and lists of them. */
 #include "server/mail/command.h"
-#include "server/rules/membership.h"
+#include "server/rules/membership/membership.h"
 
 #include "test/unit/support/unit.h"
 #include <stdio.h>

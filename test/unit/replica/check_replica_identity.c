@@ -3,7 +3,7 @@
 #include "server/replica/identity.h"
 
 #include "server/replica/elections.h"
-#include "server/rules/peer_identity.h"
+#include "server/rules/identity/peer_identity.h"
 #include "test/unit/support/server_unit.h"
 
 #define METADATA "write metadata, sync metadata, write metadata, sync metadata"

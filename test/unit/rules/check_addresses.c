@@ -1,7 +1,7 @@
 /* check_addresses.c - which cluster an empty server joins, and where a copy may dial. */
 #include <stdio.h>
 
-#include "server/rules/addresses.h"
+#include "server/rules/membership/addresses.h"
 #include "test/unit/support/unit.h"
 
 static const struct origin automatic = {.automatic = true};

@@ -1,5 +1,5 @@
 /* check_bootstrap.c - first start, restore on every server, and server IDs in any order. */
-#include "server/rules/bootstrap.h"
+#include "server/rules/membership/bootstrap.h"
 #include "test/unit/support/unit.h"
 
 static struct raft raft;

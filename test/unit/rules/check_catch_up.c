@@ -1,6 +1,6 @@
 /* check_catch_up.c - rounds, and when a server is ready for a vote (thesis §4.2.1). */
-#include "server/rules/catch_up.h"
-#include "server/rules/trust.h"
+#include "server/rules/identity/trust.h"
+#include "server/rules/membership/catch_up.h"
 #include "test/unit/support/leader_unit.h"
 
 /* Server 3 catches up: it holds everything through `match_index` at this time. */

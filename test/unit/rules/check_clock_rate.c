@@ -1,7 +1,7 @@
 /* check_clock_rate.c - how fast a follower's clock goes, told by entries that come more or less
  * late.
  */
-#include "server/rules/clock_rate.h"
+#include "server/rules/time/clock_rate.h"
 
 #include "test/unit/support/rules_unit.h"
 

@@ -1,5 +1,5 @@
 /* check_configuration.c - members, quorums of one and of two voter sets, and the encoding. */
-#include "server/rules/configuration.h"
+#include "server/rules/membership/configuration.h"
 
 #include "test/unit/support/unit.h"
 

@@ -1,7 +1,7 @@
 /* check_date_marks.c - when the leader writes dates into the log. */
-#include "server/rules/date_marks.h"
-#include "server/rules/dates.h"
-#include "server/rules/ticks.h"
+#include "server/rules/time/date_marks.h"
+#include "server/rules/time/dates.h"
+#include "server/rules/time/ticks.h"
 
 #include "test/unit/support/leader_unit.h"
 

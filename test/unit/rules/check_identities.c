@@ -1,11 +1,11 @@
 /* check_identities.c - what a leader logs about who the servers are, and how one that is not
  * recognised becomes a voter again. */
-#include "server/rules/identities.h"
+#include "server/rules/identity/identities.h"
 
-#include "server/rules/kinship.h"
-#include "server/rules/lineage.h"
-#include "server/rules/readmission.h"
-#include "server/rules/trust.h"
+#include "server/rules/identity/kinship.h"
+#include "server/rules/identity/readmission.h"
+#include "server/rules/identity/trust.h"
+#include "server/rules/membership/lineage.h"
 #include "test/unit/support/leader_unit.h"
 
 /* Server `id` shows itself on this directory, in this start, by a program of this feature level. */

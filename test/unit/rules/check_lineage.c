@@ -1,6 +1,6 @@
 /* check_lineage.c - which configuration is in force, and which one after entries are gone. */
-#include "server/rules/lineage.h"
-#include "server/rules/trust.h"
+#include "server/rules/identity/trust.h"
+#include "server/rules/membership/lineage.h"
 
 #include "test/unit/support/rules_unit.h"
 

@@ -1,6 +1,6 @@
 /* check_lost_commit.c - a follower that is ahead of its leader. */
-#include "server/rules/lost_commit.h"
-#include "server/rules/trust.h"
+#include "server/rules/identity/trust.h"
+#include "server/rules/safeguards/lost_commit.h"
 #include "test/unit/support/leader_unit.h"
 
 static const struct append_request older = {.checks_commit = false};

@@ -1,8 +1,8 @@
 /* check_membership.c - how a leader changes who the members are (§6, thesis chapter 4). */
-#include "server/rules/membership.h"
+#include "server/rules/membership/membership.h"
 
-#include "server/rules/catch_up.h"
-#include "server/rules/reconfigure.h"
+#include "server/rules/membership/catch_up.h"
+#include "server/rules/membership/reconfigure.h"
 #include "test/unit/support/leader_unit.h"
 
 static u64 now_ns;

@@ -1,5 +1,5 @@
 /* check_quota.c - how the leader derives the quota. */
-#include "server/rules/quota.h"
+#include "server/rules/safeguards/quota.h"
 
 #include "test/unit/support/leader_unit.h"
 

@@ -1,5 +1,5 @@
 /* check_read_lease.c - reads that need no round of messages. */
-#include "server/rules/read_lease.h"
+#include "server/rules/requests/read_lease.h"
 
 #include "server/rules/election.h"
 #include "server/rules/install.h"

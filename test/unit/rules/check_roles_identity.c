@@ -1,6 +1,6 @@
 /* check_roles_identity.c - what is seen of others, and what they are told. Who is recognised is
  * check_trust.c's. */
-#include "server/rules/peer_identity.h"
+#include "server/rules/identity/peer_identity.h"
 
 #include "test/unit/support/roles_unit.h"
 

@@ -1,9 +1,9 @@
 /* check_roles_serve.c - what a leader's Raft says to clients: indexes and rounds. Which transfers
  * and readmissions are possible is check_transfer.c's and check_identities.c's. */
-#include "server/rules/serve.h"
+#include "server/rules/requests/serve.h"
 
+#include "server/rules/identity/trust.h"
 #include "server/rules/replicate.h"
-#include "server/rules/trust.h"
 #include "test/unit/support/roles_unit.h"
 
 static struct transfer transfer;

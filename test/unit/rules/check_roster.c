@@ -1,6 +1,6 @@
 /* check_roster.c - a leader's peers follow its configuration, and who leaves hears of it. */
-#include "server/rules/lineage.h"
-#include "server/rules/reconfigure.h"
+#include "server/rules/membership/lineage.h"
+#include "server/rules/membership/reconfigure.h"
 #include "test/unit/support/leader_unit.h"
 
 /* A leader of `servers`, all of whose log is committed, that may change its members. */

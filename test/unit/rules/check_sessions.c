@@ -1,5 +1,5 @@
 /* check_sessions.c - which writes are executed, decided by the log alone. */
-#include "server/rules/sessions.h"
+#include "server/rules/requests/sessions.h"
 
 #include "test/unit/support/rules_unit.h"
 

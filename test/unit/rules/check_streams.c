@@ -1,7 +1,7 @@
 /* check_streams.c - one server's stream of writes to the leader: what the leader takes, and, with
  * taker and leader together over a network that does what it likes, that nothing is appended twice
  * or behind what was sent later. */
-#include "server/rules/streams.h"
+#include "server/rules/requests/streams.h"
 
 #include "common/rng.h"
 #include "server/mail/transport.h"

@@ -1,7 +1,7 @@
 /* check_ticks.c - how time passes in the log. */
-#include "server/rules/dates.h"
-#include "server/rules/keep_alive.h"
-#include "server/rules/ticks.h"
+#include "server/rules/safeguards/keep_alive.h"
+#include "server/rules/time/dates.h"
+#include "server/rules/time/ticks.h"
 
 #include "test/unit/support/leader_unit.h"
 

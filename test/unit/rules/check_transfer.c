@@ -1,5 +1,5 @@
 /* check_transfer.c - a leadership handed over, by the leader's side of it (thesis §3.10). */
-#include "server/rules/backlog.h"
+#include "server/rules/safeguards/backlog.h"
 #include "server/rules/transfer.h"
 #include "test/unit/support/leader_unit.h"
 

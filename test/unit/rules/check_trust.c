@@ -1,7 +1,7 @@
 /* check_trust.c - who is recognised, what counts, who is told. */
-#include "server/rules/lineage.h"
-#include "server/rules/rollback.h"
-#include "server/rules/trust.h"
+#include "server/rules/identity/rollback.h"
+#include "server/rules/identity/trust.h"
+#include "server/rules/membership/lineage.h"
 #include "test/unit/support/leader_unit.h"
 
 /* Start number `count` of a directory whose starts so far had the ids base + 1 .. base + count. */

@@ -1,7 +1,7 @@
 /* check_sim_chaos.c - what plans contain, and how faults overlap. */
 #include "test/unit/support/unit.h"
 
-#include "server/rules/membership.h"
+#include "server/rules/membership/membership.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 
 static const struct chaos_scope everything = {

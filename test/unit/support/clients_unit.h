@@ -16,7 +16,7 @@
 #include "server/clients/clients.h"
 #include "server/clients/commands.h"
 #include "server/clients/commands/status_text.h"
-#include "server/rules/membership.h"
+#include "server/rules/membership/membership.h"
 #include "test/unit/support/unit.h"
 
 enum { SECONDS_MAX = 120 };

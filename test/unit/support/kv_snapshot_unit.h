@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "common/rng.h"
-#include "server/kv/kv_snapshot.h"
+#include "server/kv/snapshot/kv_snapshot.h"
 #include "test/unit/support/kv_unit.h"
 
 /* Takes the next piece and checks its size. */

@@ -5,8 +5,8 @@
 
 #include "common/memory.h"
 #include "common/quota.h"
+#include "server/kv/acl/kv_users.h"
 #include "server/kv/kv_transaction.h"
-#include "server/kv/kv_users.h"
 #include "tools/lib/explain/json.h"
 
 enum {

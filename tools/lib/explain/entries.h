@@ -3,8 +3,8 @@
 #define MAILRAFT_TOOLS_EXPLAIN_ENTRIES_H
 
 #include "common/text.h"
-#include "server/rules/configuration.h"
-#include "server/rules/sessions.h"
+#include "server/rules/membership/configuration.h"
+#include "server/rules/requests/sessions.h"
 
 enum { TEXT_SIZE = 1024 };
 

@@ -6,7 +6,7 @@
 #include "common/crc32c.h"
 #include "server/kv/kv.h"
 #include "server/kv/kv_clock.h"
-#include "server/rules/lineage.h"
+#include "server/rules/membership/lineage.h"
 #include "tools/raftsim/checks/checks_see.h"
 #include "tools/raftsim/checks/dates.h"
 #include "tools/raftsim/checks/tiny_budgets.h"

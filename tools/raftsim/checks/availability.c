@@ -1,7 +1,7 @@
 /* availability.c - see availability.h. */
 #include "tools/raftsim/checks/availability.h"
 
-#include "server/rules/trust.h"
+#include "server/rules/identity/trust.h"
 #include "tools/raftsim/checks/checks_see.h"
 #include "tools/raftsim/faults/diverge.h"
 

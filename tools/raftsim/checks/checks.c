@@ -1,7 +1,7 @@
 /* checks.c - the judge. Read it beside Figure 3 of the paper, property by property; what Raft needs
  * beyond the figure (what is promised is on disk, leaders know when they are cut off, progress)
  * stands below it. What the judge sees, and how it keeps it, is in checks_see.c. */
-#include "server/rules/lineage.h"
+#include "server/rules/membership/lineage.h"
 #include "server/storage/inside.h"
 #include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/checks/checks_see.h"

@@ -2,7 +2,7 @@
 #include "tools/raftsim/checks/checks_see.h"
 #include "tools/raftsim/faults/diverge.h"
 
-#include "server/rules/lineage.h"
+#include "server/rules/membership/lineage.h"
 #include "server/storage/inside.h"
 
 #include <stdlib.h>

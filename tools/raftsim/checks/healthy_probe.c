@@ -1,8 +1,8 @@
 /* healthy_probe.c - the fault-free phase at the end of a chaos run. See healthy.h. */
 #include <string.h>
 
-#include "server/rules/kinship.h"
-#include "server/rules/membership.h"
+#include "server/rules/identity/kinship.h"
+#include "server/rules/membership/membership.h"
 #include "tools/raftsim/checks/checks_see.h"
 
 enum { POLL_MS = 25, LOAD_MS = 500, LOAD_PER_SECOND_MIN = 100, SYNC_MS_MIN = 30, SYNC_MS_MAX = 60 };

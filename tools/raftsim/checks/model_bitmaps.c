@@ -1,7 +1,7 @@
 /* model_bitmaps.c - the model's commands on bitmaps and HyperLogLogs.
  *
  * It takes the format of a HyperLogLog from kv_hll.h, which the tests compare with Redis. */
-#include "server/kv/kv_hll.h"
+#include "server/kv/types/kv_hll.h"
 #include "tools/raftsim/checks/model_state.h"
 #include "tools/raftsim/world/world.h"
 

@@ -3,7 +3,7 @@
 #define MAILRAFT_SIM_MODEL_STATE_H
 
 #include "common/crc32c.h"
-#include "server/kv/kv_stream.h"
+#include "server/kv/types/kv_stream.h"
 #include "tools/raftsim/checks/model.h"
 
 enum { MODEL_ARGUMENTS_MAX = 12, MODEL_OK = 0, MODEL_NULL = -1, MODEL_ABORTED = -2 };

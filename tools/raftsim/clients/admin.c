@@ -3,7 +3,7 @@
 
 #include "server/include/mailraft.h"
 #include "server/mail/status.h"
-#include "server/rules/bootstrap.h"
+#include "server/rules/membership/bootstrap.h"
 #include "tools/raftsim/world/inside.h"
 
 /* A barrier's `slot` is the newest index acknowledged to any client before it was sent. */

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "common/value.h"
-#include "server/kv/kv_stream.h"
+#include "server/kv/types/kv_stream.h"
 #include "tools/raftsim/world/inside.h"
 
 enum { CLIENTS = 3, KEYS = 4, MEMBERS = 12, PIPELINE = 8, PADDING_MAX = 1500, SEQUENCE_MAX = 500 };

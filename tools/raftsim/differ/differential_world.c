@@ -8,7 +8,7 @@
 
 #include "common/crc32c.h"
 #include "server/kv/kv_transaction.h"
-#include "server/rules/membership.h"
+#include "server/rules/membership/membership.h"
 #include "tools/raftsim/differ/differential_inside.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* exceptions.c - see exceptions.h. */
 #include "tools/raftsim/explore/exceptions.h"
 
-#include "server/rules/trust.h"
+#include "server/rules/identity/trust.h"
 #include "tools/raftsim/explore/moves.h"
 #include "tools/raftsim/world/inside.h"
 

@@ -1,9 +1,9 @@
 /* situation.c - see situation.h. */
 #include "tools/raftsim/explore/situation.h"
 
-#include "server/rules/lineage.h"
-#include "server/rules/rollback.h"
-#include "server/rules/trust.h"
+#include "server/rules/identity/rollback.h"
+#include "server/rules/identity/trust.h"
+#include "server/rules/membership/lineage.h"
 #include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/world/inside.h"
 

@@ -1,6 +1,6 @@
 /* chaos_admin.c - what operators do during chaos: transfers, membership changes, upgrades, queries.
  */
-#include "server/rules/membership.h"
+#include "server/rules/membership/membership.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 
 /* ---- leadership ---- */

@@ -1,5 +1,5 @@
 /* chaos_directory.c - data directories that are lost, rolled back or mounted in the wrong place. */
-#include "server/rules/trust.h"
+#include "server/rules/identity/trust.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 
 /* ---- lost data ---- */

@@ -1,5 +1,5 @@
 /* chaos_diverge.c - corrupts one voter's state in whatever cluster the faults have left behind. */
-#include "server/rules/membership.h"
+#include "server/rules/membership/membership.h"
 #include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 #include "tools/raftsim/faults/diverge.h"

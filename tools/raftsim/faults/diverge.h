@@ -2,7 +2,7 @@
 #ifndef MAILRAFT_SIM_DIVERGE_H
 #define MAILRAFT_SIM_DIVERGE_H
 
-#include "server/rules/digest.h"
+#include "server/rules/safeguards/digest.h"
 #include "tools/raftsim/world/cluster.h"
 
 /* Sets the key "corrupt" to the server's ID, bypassing the log. */

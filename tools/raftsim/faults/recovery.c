@@ -3,7 +3,7 @@
 
 #include "common/clock.h"
 #include "server/library/salvage.h"
-#include "server/rules/bootstrap.h"
+#include "server/rules/membership/bootstrap.h"
 #include "tools/raftsim/world/inside.h"
 
 void members_configuration(cluster_set voters, struct configuration *configuration)

@@ -3,7 +3,7 @@
  * Server N runs on host "sim-N", or on "new-N" once it is relocated. Ports are ignored. */
 #include <string.h>
 
-#include "server/rules/kinship.h"
+#include "server/rules/identity/kinship.h"
 #include "tools/raftsim/world/inside.h"
 
 static struct address_book book_of(const struct sim_server *server)

@@ -27,7 +27,7 @@
 
 #include "common/report.h"
 #include "server/clients/ordering.h"
-#include "server/rules/addresses.h"
+#include "server/rules/membership/addresses.h"
 #include "server/server.h"
 #include "tools/lib/history/history.h"
 #include "tools/raftsim/checks/checks.h"

@@ -6,9 +6,9 @@
 #include "common/crc32c.h"
 #include "common/value.h"
 #include "server/kv/kv.h"
-#include "server/rules/lineage.h"
-#include "server/rules/rollback.h"
-#include "server/rules/trust.h"
+#include "server/rules/identity/rollback.h"
+#include "server/rules/identity/trust.h"
+#include "server/rules/membership/lineage.h"
 #include "tools/raftsim/world/inside.h"
 
 #define U64 "%" PRIu64

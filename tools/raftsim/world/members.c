@@ -1,8 +1,8 @@
 /* members.c - who belongs to the cluster, as the judge has seen it, and orders to change that. */
 #include <stdio.h>
 
-#include "server/rules/lineage.h"
-#include "server/rules/membership.h"
+#include "server/rules/membership/lineage.h"
+#include "server/rules/membership/membership.h"
 #include "tools/raftsim/world/inside.h"
 
 /* ---- who they are ---- */

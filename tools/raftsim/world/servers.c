@@ -5,7 +5,7 @@
 
 #include "common/crc32c.h"
 #include "server/rules/entry.h"
-#include "server/rules/lineage.h"
+#include "server/rules/membership/lineage.h"
 #include "tools/raftsim/faults/malformed.h"
 #include "tools/raftsim/world/inside.h"
 

@@ -1,0 +1,268 @@
+/* kv_hll.c - the format of kv_hll.h. kv_hll_estimate.c has the estimator. */
+#include "server/kv/types/kv_hll.h"
+
+enum {
+    ENCODING_AT = 4,
+    CACHE_AT = 8,
+    INDEX_BITS = 14,
+    RANK_BITS = 6,
+    RANK_MASK = 63,
+    SPARSE_SIZE_MAX = 3000, /* Redis' default hll-sparse-max-bytes */
+    SPARSE_RANK_MAX = 32,
+    SHORT_ZEROS_MAX = 64,
+    RANKED_RUN_MAX = 4,
+    COALESCE_STEPS = 5
+};
+
+static const u8 magic[] = {'H', 'Y', 'L', 'L'};
+
+/* ---- the header ---- */
+
+bool kv_hll_header_is_valid(const u8 header[KV_HLL_HEADER_SIZE], u64 size)
+{
+    if (size < KV_HLL_HEADER_SIZE || memcmp(header, magic, sizeof(magic)) != 0)
+        return false;
+    return kv_hll_is_dense(header) ? size == KV_HLL_DENSE_SIZE : header[ENCODING_AT] == 1;
+}
+
+bool kv_hll_is_dense(const u8 header[KV_HLL_HEADER_SIZE])
+{
+    return header[ENCODING_AT] == 0;
+}
+
+bool kv_hll_cached(const u8 header[KV_HLL_HEADER_SIZE], i64 *estimate)
+{
+    *estimate = (i64)load_u64(header + CACHE_AT);
+    return *estimate >= 0;
+}
+
+bool kv_hll_invalidate(u8 header[KV_HLL_HEADER_SIZE])
+{
+    u64 cache = load_u64(header + CACHE_AT);
+    store_u64(header + CACHE_AT, cache | ((u64)1 << 63));
+    return cache >> 63 == 0;
+}
+
+/* ---- hashing ---- */
+
+/* Austin Appleby's MurmurHash64A, with the seed that the format prescribes. */
+static u64 murmur(const u8 *data, u32 size)
+{
+    const u64 factor = 0xC6A4A7935BD1E995U;
+    const u32 shift = 47;
+    u64 hash = 0xADC83B19U ^ (size * factor);
+    for (; size >= 8; data += 8, size -= 8) {
+        u64 word = load_u64(data) * factor;
+        hash = (hash ^ ((word ^ (word >> shift)) * factor)) * factor;
+    }
+    if (size > 0) {
+        u8 tail[8] = {0};
+        memcpy(tail, data, size);
+        hash = (hash ^ load_u64(tail)) * factor;
+    }
+    hash = (hash ^ (hash >> shift)) * factor;
+    return hash ^ (hash >> shift);
+}
+
+struct kv_hll_register kv_hll_register_of(const struct kv_argument *element)
+{
+    u64 hash = murmur(element->data, element->size);
+    u64 rest = (hash >> INDEX_BITS) | ((u64)1 << (64 - INDEX_BITS));
+    return (struct kv_hll_register){(u32)(hash % KV_HLL_REGISTERS),
+                                    (u8)(__builtin_ctzll(rest) + 1)};
+}
+
+/* ---- dense values ---- */
+
+static u32 shift_of(u32 index)
+{
+    return index * RANK_BITS % 8;
+}
+
+struct kv_hll_range kv_hll_dense_range(u32 index)
+{
+    return (struct kv_hll_range){KV_HLL_HEADER_SIZE + (index * RANK_BITS / 8),
+                                 shift_of(index) + RANK_BITS > 8 ? 2 : 1};
+}
+
+bool kv_hll_dense_raise(u8 *range, struct kv_hll_register to)
+{
+    u32 shift = shift_of(to.index);
+    bool is_split = kv_hll_dense_range(to.index).size == 2;
+    u32 bits = is_split ? load_u16(range) : range[0];
+    u32 rank = (bits >> shift) & RANK_MASK;
+    if (rank >= to.rank)
+        return false;
+    bits += (to.rank - rank) << shift;
+    range[0] = (u8)bits;
+    if (is_split)
+        range[1] = (u8)(bits >> 8);
+    return true;
+}
+
+static bool raise_dense(struct kv_hll *hll, struct kv_hll_register to)
+{
+    return kv_hll_dense_raise(hll->bytes + kv_hll_dense_range(to.index).offset, to);
+}
+
+/* Three bytes hold four registers. */
+static void merge_dense(const u8 *packed, u8 *ranks)
+{
+    for (u32 index = 0; index < KV_HLL_REGISTERS; packed += 3) {
+        u32 bits = load_u16(packed) | ((u32)packed[2] << 16);
+        for (u32 i = 0; i < 4; i++, index++, bits >>= RANK_BITS)
+            ranks[index] = (u8)u64_max(ranks[index], bits & RANK_MASK);
+    }
+}
+
+/* ---- sparse values ---- */
+
+struct run {
+    u32 length; /* registers */
+    u32 size;   /* bytes */
+    u8 rank;
+};
+
+/* As in Redis, a second byte that is cut off counts as 0. */
+static inline struct run run_at(const struct kv_hll *hll, u32 offset)
+{
+    u32 first = hll->bytes[offset];
+    if (first >= 0x80)
+        return (struct run){(first & 3) + 1, 1, (u8)(((first >> 2) & 31) + 1)};
+    if (first < 0x40)
+        return (struct run){first + 1, 1, 0};
+    if (offset + 1 == hll->size)
+        return (struct run){((first & 63) << 8) + 1, 1, 0};
+    return (struct run){(((first & 63) << 8) | hll->bytes[offset + 1]) + 1, 2, 0};
+}
+
+/* Returns the number of bytes written; none for an empty run. */
+static u32 write_run(u8 *to, u8 rank, u32 length)
+{
+    if (length == 0)
+        return 0;
+    if (rank == 0 && length > SHORT_ZEROS_MAX) {
+        to[0] = (u8)(0x40 | ((length - 1) >> 8));
+        to[1] = (u8)(length - 1);
+        return 2;
+    }
+    to[0] = (u8)((rank == 0 ? 0 : 0x80 | ((rank - 1U) << 2)) | (length - 1));
+    return 1;
+}
+
+static void splice(struct kv_hll *hll, u32 offset, u32 removed, const u8 *added, u32 added_size)
+{
+    u8 *at = hll->bytes + offset;
+    memmove(at + added_size, at + removed, hll->size - offset - removed);
+    memcpy(at, added, added_size);
+    hll->size = hll->size - removed + added_size;
+}
+
+/* Joins neighbouring runs of the same rank. It stops where Redis does, to get the same bytes. */
+static void coalesce(struct kv_hll *hll, u32 offset)
+{
+    for (u32 step = 0; step < COALESCE_STEPS && offset + 1 < hll->size; step++) {
+        const struct run run = run_at(hll, offset);
+        const struct run next = run_at(hll, offset + 1);
+        u8 joined[2] = {0};
+        if (run.rank != 0 && next.rank == run.rank && run.length + next.length <= RANKED_RUN_MAX)
+            splice(hll, offset, 2, joined, write_run(joined, run.rank, run.length + next.length));
+        else
+            offset += run.size;
+    }
+}
+
+static enum kv_hll_result promote(struct kv_hll *hll, struct kv_hll_register to)
+{
+    if (!kv_hll_make_dense(hll))
+        return KV_HLL_CORRUPT;
+    (void)raise_dense(hll, to);
+    return KV_HLL_CHANGED;
+}
+
+static enum kv_hll_result raise_sparse(struct kv_hll *hll, struct kv_hll_register to)
+{
+    if (to.rank > SPARSE_RANK_MAX)
+        return promote(hll, to);
+    u32 offset = KV_HLL_HEADER_SIZE;
+    u32 previous = offset;
+    u32 before = to.index; /* registers between the start of `run` and the wanted one */
+    struct run run = {0};
+    for (; offset < hll->size; offset += run.size) {
+        run = run_at(hll, offset);
+        if (before < run.length)
+            break;
+        before -= run.length;
+        previous = offset;
+    }
+    if (offset == hll->size)
+        return KV_HLL_CORRUPT;
+    if (run.rank >= to.rank)
+        return KV_HLL_UNCHANGED;
+    u8 split[6];
+    u32 size = write_run(split, run.rank, before);
+    size += write_run(split + size, to.rank, 1);
+    size += write_run(split + size, run.rank, run.length - before - 1);
+    if (size > run.size && hll->size + size - run.size > SPARSE_SIZE_MAX)
+        return promote(hll, to);
+    splice(hll, offset, run.size, split, size);
+    coalesce(hll, previous);
+    return KV_HLL_CHANGED;
+}
+
+static bool merge_sparse(const struct kv_hll *hll, u8 *ranks)
+{
+    u32 index = 0;
+    for (u32 offset = KV_HLL_HEADER_SIZE; offset < hll->size;) {
+        const struct run run = run_at(hll, offset);
+        if (run.length > KV_HLL_REGISTERS - index)
+            return false;
+        for (u32 i = index; run.rank != 0 && i < index + run.length; i++)
+            ranks[i] = (u8)u64_max(ranks[i], run.rank);
+        index += run.length;
+        offset += run.size;
+    }
+    return index == KV_HLL_REGISTERS;
+}
+
+/* ---- whole values ---- */
+
+void kv_hll_init(struct kv_hll *hll)
+{
+    memset(hll->bytes, 0, KV_HLL_HEADER_SIZE);
+    memcpy(hll->bytes, magic, sizeof(magic));
+    hll->bytes[ENCODING_AT] = 1;
+    hll->size =
+        KV_HLL_HEADER_SIZE + write_run(hll->bytes + KV_HLL_HEADER_SIZE, 0, KV_HLL_REGISTERS);
+}
+
+enum kv_hll_result kv_hll_raise(struct kv_hll *hll, struct kv_hll_register to)
+{
+    if (!kv_hll_is_dense(hll->bytes))
+        return raise_sparse(hll, to);
+    return raise_dense(hll, to) ? KV_HLL_CHANGED : KV_HLL_UNCHANGED;
+}
+
+bool kv_hll_make_dense(struct kv_hll *hll)
+{
+    if (kv_hll_is_dense(hll->bytes))
+        return true;
+    u8 ranks[KV_HLL_REGISTERS] = {0};
+    if (!merge_sparse(hll, ranks))
+        return false;
+    hll->bytes[ENCODING_AT] = 0;
+    hll->size = KV_HLL_DENSE_SIZE;
+    memset(hll->bytes + KV_HLL_HEADER_SIZE, 0, KV_HLL_DENSE_SIZE - KV_HLL_HEADER_SIZE);
+    for (u32 index = 0; index < KV_HLL_REGISTERS; index++)
+        if (ranks[index] != 0)
+            (void)raise_dense(hll, (struct kv_hll_register){index, ranks[index]});
+    return true;
+}
+
+bool kv_hll_merge(const struct kv_hll *hll, u8 ranks[KV_HLL_REGISTERS])
+{
+    if (!kv_hll_is_dense(hll->bytes))
+        return merge_sparse(hll, ranks);
+    merge_dense(hll->bytes + KV_HLL_HEADER_SIZE, ranks);
+    return true;
+}

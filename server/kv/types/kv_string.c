@@ -1,0 +1,235 @@
+/* kv_string.c - see kv_string.h. */
+#include "server/kv/types/kv_string.h"
+
+/* ---- pages ---- */
+
+static struct kv_argument page_key(u64 number, u8 bytes[KV_PAGE_KEY_SIZE])
+{
+    store_u64(bytes, __builtin_bswap64(number));
+    return (struct kv_argument){bytes, KV_PAGE_KEY_SIZE};
+}
+
+static void read_one_page(const struct kv_tree *pages, u64 offset, u8 *to, u64 size)
+{
+    u8 bytes[KV_PAGE_KEY_SIZE];
+    const struct kv_argument key = page_key(offset / KV_PAGE_SIZE, bytes);
+    struct kv_entry page;
+    if (kv_tree_find(pages, &key, NULL, &page))
+        memcpy(to, page.value.data + (offset % KV_PAGE_SIZE), size);
+}
+
+static void read_pages(const struct kv_tree *pages, u64 offset, u8 *to, u64 size)
+{
+    memset(to, 0, size);
+    if ((offset % KV_PAGE_SIZE) + size <= KV_PAGE_SIZE) {
+        read_one_page(pages, offset, to, size);
+        return;
+    }
+    u8 bytes[KV_PAGE_KEY_SIZE];
+    const struct kv_argument key = page_key(offset / KV_PAGE_SIZE, bytes);
+    struct kv_cursor cursor;
+    struct kv_entry page;
+    u64 rank = 0;
+    (void)kv_tree_find(pages, &key, &rank, NULL);
+    for (kv_cursor_open(&cursor, pages, rank, false); kv_cursor_next(&cursor, &page);) {
+        u64 start = __builtin_bswap64(load_u64(page.key.data)) * KV_PAGE_SIZE;
+        u64 from = u64_max(start, offset);
+        u64 end = u64_min(start + KV_PAGE_SIZE, offset + size);
+        if (from >= end)
+            return;
+        memcpy(to + (from - offset), page.value.data + (from - start), end - from);
+    }
+}
+
+static void write_one_page(struct kv_tree *pages, u64 offset, const u8 *data, u64 size)
+{
+    static const u8 zeros[KV_PAGE_SIZE];
+    u8 bytes[KV_PAGE_KEY_SIZE];
+    u8 page[KV_PAGE_SIZE];
+    const struct kv_entry entry = {page_key(offset / KV_PAGE_SIZE, bytes), {page, sizeof(page)}};
+    struct kv_path path;
+    memcpy(page, kv_tree_seek(pages, &entry.key, &path) ? path.entry.value.data : zeros,
+           sizeof(page));
+    memcpy(page + (offset % KV_PAGE_SIZE), data, size);
+    if (memcmp(page, zeros, sizeof(page)) != 0)
+        kv_tree_put_at(pages, &path, &entry);
+    else if (path.found)
+        kv_tree_remove_at(pages, &path);
+}
+
+static void write_pages(struct kv_tree *pages, u64 offset, const u8 *data, u64 size)
+{
+    for (u64 done = 0; done < size;) {
+        u64 part = u64_min(size - done, KV_PAGE_SIZE - ((offset + done) % KV_PAGE_SIZE));
+        write_one_page(pages, offset + done, data + done, part);
+        done += part;
+    }
+}
+
+/* ---- reading ---- */
+
+static void read_flat(const u8 *value, u64 value_size, u64 offset, u8 *to, u64 size)
+{
+    u64 present = u64_min(size, value_size - u64_min(value_size, offset));
+    if (present > 0)
+        memcpy(to, value + offset, present);
+    memset(to + present, 0, size - present);
+}
+
+void kv_string_read(const struct kv_item *item, u64 offset, u8 *to, u64 size)
+{
+    if (item == NULL) {
+        memset(to, 0, size);
+    } else if (item->paged) {
+        struct kv_forest uncounted = {0}; /* callers pay by the byte, whatever the form */
+        const struct kv_collection pages = kv_item_collection(item, &uncounted);
+        read_pages(&pages.entries, offset, to, size);
+    } else {
+        read_flat(kv_value_data(item), item->size, offset, to, size);
+    }
+}
+
+bool kv_string_equals(const struct kv_item *item, const struct kv_argument *value)
+{
+    if (kv_string_size(item) != value->size)
+        return false;
+    if (value->size > 0 && !item->paged)
+        return memcmp(kv_value_data(item), value->data, value->size) == 0;
+    for (u64 offset = 0; offset < value->size; offset += KV_STRING_CHUNK_SIZE) {
+        u8 chunk[KV_STRING_CHUNK_SIZE];
+        u64 size = u64_min(value->size - offset, sizeof(chunk));
+        kv_string_read(item, offset, chunk, size);
+        if (memcmp(chunk, value->data + offset, size) != 0)
+            return false;
+    }
+    return true;
+}
+
+void kv_string_reply(struct buffer *answer, const struct kv_item *item, u64 offset, u64 size)
+{
+    if (item != NULL && !item->paged)
+        value_bytes(answer, kv_value_data(item) + offset, size);
+    else if (answer != NULL)
+        kv_string_read(item, offset, value_bytes_reserve(answer, size), size);
+}
+
+bool kv_afford_bytes(const struct execution *execution, u64 bytes)
+{
+    if (!kv_afford(execution, bytes / KV_VISIT_WORK, 0))
+        return false;
+    kv_forest_note_work(&execution->kv->forest, bytes);
+    return true;
+}
+
+/* Above 512 MiB Redis fails too, so there it is an ordinary error. */
+bool kv_string_fits(const struct execution *execution, u64 size)
+{
+    static const char error[] = "ERR string exceeds maximum allowed size (max-value-bytes)";
+    if (size <= u64_min(execution->limit, KV_VALUE_SIZE_MAX))
+        return true;
+    if (size > 512 * MIB)
+        value_error(execution->answer, "%s", error);
+    else
+        kv_refuse(execution->kv, execution->answer, "%s", error);
+    return false;
+}
+
+/* ---- changing ---- */
+
+bool kv_string_open(const struct execution *execution, u32 argument, struct kv_string *string)
+{
+    string->place = kv_place_of(execution, argument);
+    string->size = kv_string_size(string->place.item);
+    string->execution = execution;
+    string->editing = false;
+    string->in_place = false;
+    return kv_has_type(execution, string->place.item, KV_TYPE_STRING);
+}
+
+void kv_string_get(const struct kv_string *string, u64 offset, u8 *to, u64 size)
+{
+    if (!string->editing)
+        kv_string_read(string->place.item, offset, to, size);
+    else if (string->size < KV_APART_MIN)
+        read_flat(string->small, string->size, offset, to, size);
+    else
+        read_pages(&string->pages.entries, offset, to, size);
+}
+
+static void share_pages(struct kv_string *string, const struct kv_item *item)
+{
+    struct kv *kv = string->execution->kv;
+    string->pages = kv_item_collection(item, &kv->forest);
+    if (item->revision != kv->now.id.index)
+        kv->journal.shared_bytes += item->size;
+    string->in_place = kv_may_edit_in_place(kv, item);
+    if (!string->in_place)
+        kv_collection_hold(&string->pages);
+}
+
+/* Zeros take no memory, but the quotas count them, and are checked only once per entry. */
+static bool begin_pages(struct kv_string *string, u64 size)
+{
+    const struct execution *execution = string->execution;
+    const struct kv_item *item = string->place.item;
+    u64 padding = size - string->size;
+    u64 converted = item != NULL && item->paged ? 0 : string->size;
+    if (!kv_afford(execution, converted / KV_VISIT_WORK, converted / KV_PAGE_SIZE) ||
+        !kv_afford_memory(execution, converted + padding))
+        return false;
+    execution->kv->journal.bytes += padding;
+    string->pages = kv_collection_of(KV_TYPE_STRING, &execution->kv->forest);
+    if (item != NULL && item->paged)
+        share_pages(string, item);
+    else if (item != NULL)
+        write_pages(&string->pages.entries, 0, kv_value_data(item), item->size);
+    return true;
+}
+
+bool kv_string_edit(struct kv_string *string, u64 size)
+{
+    size = u64_max(size, string->size);
+    if (string->editing) {
+        ASSERT(size == string->size);
+        return true;
+    }
+    if (size > string->size && !kv_string_fits(string->execution, size))
+        return false;
+    if (size >= KV_APART_MIN) {
+        if (!begin_pages(string, size))
+            return false;
+    } else {
+        if (!kv_afford_memory(string->execution, size)) /* the journal keeps each version */
+            return false;
+        kv_string_read(string->place.item, 0, string->small, size);
+    }
+    string->size = (u32)size;
+    string->editing = true;
+    return true;
+}
+
+void kv_string_put(struct kv_string *string, u64 offset, const u8 *data, u64 size)
+{
+    ASSERT(string->editing && offset + size <= string->size);
+    if (string->size >= KV_APART_MIN)
+        write_pages(&string->pages.entries, offset, data, size);
+    else if (size > 0)
+        memcpy(string->small + offset, data, size);
+}
+
+void kv_string_commit(struct kv_string *string, const char *event)
+{
+    struct kv *kv = string->execution->kv;
+    const struct kv_place *place = &string->place;
+    if (!string->editing)
+        return;
+    string->editing = false;
+    if (string->size < KV_APART_MIN)
+        kv_change(kv, place->key, place->hash, place->item,
+                  &(const struct kv_argument){string->small, string->size});
+    else if (string->in_place)
+        kv_update_pages(kv, place->item, &string->pages, string->size, event);
+    else
+        kv_put_pages(kv, place->key, place->hash, place->item, &string->pages, string->size,
+                     place->item != NULL ? kv_item_due(place->item) : 0, event);
+}

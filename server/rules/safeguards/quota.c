@@ -1,0 +1,111 @@
+/* quota.c - see quota.h. */
+#include "server/rules/safeguards/quota.h"
+
+#include "server/rules/identity/trust.h"
+#include "server/rules/membership/lineage.h"
+#include "server/rules/safeguards/lua_agreement.h"
+#include "server/rules/safeguards/reserve.h"
+
+/* Memory that a server needs apart from its state: stacks, the log cache, queues and clients. */
+#define MEMORY_RESERVE (256 * MIB)
+
+/* A measured quota is logged again once it has moved by more than 1/DRIFT_DIVISOR. */
+enum { DRIFT_DIVISOR = 16 };
+
+/* A voter's disk counts until it has been silent for this many election timeouts. */
+enum { ABSENT_TIMEOUTS = 10 };
+
+/* Half of what the reserve leaves. The other half absorbs fragmentation, the spare capacity of
+ * appended values, and the old values that a snapshot in progress keeps alive. */
+static u64 derive(u64 memory_bytes)
+{
+    return u64_max(memory_bytes / 8, (memory_bytes - u64_min(memory_bytes, MEMORY_RESERVE)) / 2);
+}
+
+/* 0 means no limit, in both arguments. */
+static void tighten(u64 *limit, u64 other)
+{
+    if (other != 0 && (*limit == 0 || other < *limit))
+        *limit = other;
+}
+
+static struct quota quota_of(const struct capacity *capacity)
+{
+    return (struct quota){.derived_bytes = derive(capacity->memory_bytes),
+                          .configured_bytes = capacity->maxmemory,
+                          .disk_bytes = capacity->disk_bytes};
+}
+
+static u64 disk_quota(const struct raft *raft, const struct leadership *leadership)
+{
+    u64 logged = raft->usage.quota.disk_bytes;
+    u64 assumed = logged != 0 ? logged : raft->capacity.disk_bytes; /* until a peer reports */
+    u64 absence_ns = ABSENT_TIMEOUTS * raft->election_timeout_ns_max;
+    u64 carried[SERVERS_MAX];
+    for (u32 p = 0; p < raft->configuration.count; p++) {
+        const struct progress *peer = &leadership->peers[p];
+        u64 bytes = peer->capacity_known ? peer->capacity.disk_bytes : assumed;
+        if (peer->id == raft->self)
+            bytes = raft->capacity.disk_bytes;
+        carried[p] = bytes != 0 ? bytes : UINT64_MAX;
+        if (peer->id != raft->self && leadership->awake_ns > peer->contact_ns + absence_ns)
+            carried[p] = 0;
+    }
+    u64 bytes = trust_quorum_value(raft, carried);
+    if (bytes == 0) /* no quorum answers */
+        return logged;
+    return bytes != UINT64_MAX ? bytes : 0;
+}
+
+static struct quota wanted_quota(const struct raft *raft, const struct leadership *leadership)
+{
+    const struct configuration *members = &raft->configuration;
+    struct quota wanted = quota_of(&raft->capacity);
+    wanted.advisory = raft->usage.quota.advisory;
+    member_set voters = members->voters | members->voters_old;
+    for (u32 p = 0; p < members->count; p++) {
+        const struct progress *peer = &leadership->peers[p];
+        if (peer->id == raft->self || (voters >> p & 1) == 0)
+            continue;
+        const struct quota limit =
+            peer->capacity_known ? quota_of(&peer->capacity) : raft->usage.quota;
+        tighten(&wanted.derived_bytes, limit.derived_bytes);
+        tighten(&wanted.configured_bytes, limit.configured_bytes);
+    }
+    wanted.disk_bytes = disk_quota(raft, leadership);
+    wanted.lua = lua_agreement_wanted(raft, leadership);
+    return wanted;
+}
+
+static bool has_drifted(u64 logged, u64 wanted)
+{
+    return u64_max(logged, wanted) - u64_min(logged, wanted) > logged / DRIFT_DIVISOR;
+}
+
+bool quota_is_due(const struct raft *raft, const struct leadership *leadership)
+{
+    /* raft->usage is current only when every earlier quota entry has been applied. */
+    if (!raft->usage.supported ||
+        raft->last_applied < u64_max(leadership->first_index, leadership->quota_index) ||
+        lineage_at(raft, raft->last_applied)->feature < FEATURE_QUOTAS ||
+        !reserve_admits_routine(raft, leadership, QUOTA_SIZE_MAX))
+        return false;
+    const struct quota *logged = &raft->usage.quota;
+    const struct quota wanted = wanted_quota(raft, leadership);
+    return logged->configured_bytes != wanted.configured_bytes ||
+           logged->lua.cluster != wanted.lua.cluster ||
+           logged->lua.fingerprint != wanted.lua.fingerprint ||
+           has_drifted(logged->derived_bytes, wanted.derived_bytes) ||
+           has_drifted(logged->disk_bytes, wanted.disk_bytes);
+}
+
+u64 quota_settle(struct raft *raft, struct leadership *leadership)
+{
+    if (!quota_is_due(raft, leadership))
+        return 0;
+    const struct quota wanted = wanted_quota(raft, leadership);
+    u8 payload[QUOTA_SIZE_MAX];
+    u32 size = quota_encode(&wanted, payload);
+    leadership->quota_index = leadership_append_own(raft, leadership, ENTRY_QUOTA, payload, size);
+    return leadership->quota_index;
+}

@@ -1,0 +1,95 @@
+/* ticks.c - see ticks.h. */
+#include "server/rules/time/ticks.h"
+
+#include "server/rules/safeguards/reserve.h"
+#include "server/rules/time/date_marks.h"
+#include "server/rules/time/dates.h"
+
+/* While anything is due some time, there is an entry as often as this. */
+#define TICK_NS NS_PER_S
+
+/* Between ticks for things that are due one soon after the other: so many small lives cost an idle
+ * disk no more than a hundred syncs a second. */
+#define PAUSE_NS (10 * NS_PER_MS)
+
+/* A new leader ticks after this time, and then at doubling intervals, so that log time advances
+ * even if no leader lasts for TICK_NS. */
+#define FIRST_TICK_NS (125 * NS_PER_MS)
+
+/* When the next expiry date needs a tick. Clocks can jump, so it looks at most TICK_NS ahead. */
+static u64 date_tick_due_ns(const struct raft *raft, const struct leadership *leadership)
+{
+    if (raft->due_date_ms == 0)
+        return UINT64_MAX;
+    u64 due_ms = raft->due_date_ms;
+    if (due_ms > leadership->tick_date_ms) /* otherwise the last tick left some keys over */
+        due_ms = u64_max(due_ms, leadership->tick_date_ms + PAUSE_NS / NS_PER_MS);
+    u64 wait_ms = due_ms - u64_min(due_ms, dates_majority_ms(raft, leadership));
+    return leadership_time_ns(leadership) + u64_min(wait_ms, TICK_NS / NS_PER_MS) * NS_PER_MS;
+}
+
+static u64 ttl_tick_due_ns(const struct raft *raft, const struct leadership *leadership)
+{
+    const struct log *log = &raft->log;
+    if (raft->due_ns == 0)
+        return UINT64_MAX;
+    u64 last_ns = log_time_at(log, log->last_index);
+    /* The last entry's time was enough for it: if that is applied, there was more to do than one
+     * entry does. */
+    if (raft->due_ns <= last_ns)
+        return raft->last_applied == log->last_index ? last_ns : last_ns + TICK_NS;
+    u64 interval_ns = u64_min(u64_max(last_ns - leadership->base_time_ns, FIRST_TICK_NS), TICK_NS);
+    return u64_min(u64_max(raft->due_ns, last_ns + PAUSE_NS), last_ns + interval_ns);
+}
+
+static u32 payload_size(const struct raft *raft)
+{
+    return raft->due_date_ms != 0 ? sizeof(u64) : 0;
+}
+
+static bool may_tick(const struct raft *raft, const struct leadership *leadership)
+{
+    return leadership->tick_index <= raft->last_applied &&
+           reserve_admits_routine(raft, leadership, payload_size(raft));
+}
+
+/* The log's time at which a tick is due; UINT64_MAX: none is. */
+static u64 tick_due_ns(const struct raft *raft, const struct leadership *leadership)
+{
+    if ((raft->due_ns == 0 && raft->due_date_ms == 0) || !may_tick(raft, leadership))
+        return UINT64_MAX;
+    return u64_min(ttl_tick_due_ns(raft, leadership), date_tick_due_ns(raft, leadership));
+}
+
+static void append_tick(struct raft *raft, struct leadership *leadership)
+{
+    u8 payload[sizeof(u64)];
+    leadership->tick_date_ms = payload_size(raft) > 0 ? dates_majority_ms(raft, leadership) : 0;
+    store_u64(payload, leadership->tick_date_ms);
+    leadership->next_mark_ms = date_marks_now_ms(raft, leadership);
+    leadership->tick_index =
+        leadership_append_own(raft, leadership, ENTRY_NOOP, payload, payload_size(raft));
+}
+
+u64 ticks_settle(struct raft *raft, struct leadership *leadership)
+{
+    bool marks_date = date_marks_due(raft, leadership) && may_tick(raft, leadership);
+    if (!marks_date && leadership_time_ns(leadership) < tick_due_ns(raft, leadership))
+        return 0;
+    append_tick(raft, leadership);
+    return leadership->tick_index;
+}
+
+void ticks_before_transfer(struct raft *raft, struct leadership *leadership)
+{
+    if (tick_due_ns(raft, leadership) != UINT64_MAX)
+        append_tick(raft, leadership);
+}
+
+u64 ticks_next_ns(const struct raft *raft, const struct leadership *leadership)
+{
+    u64 at_ns = tick_due_ns(raft, leadership);
+    return at_ns == UINT64_MAX
+               ? UINT64_MAX
+               : leadership->began_ns + (at_ns - u64_min(at_ns, leadership->base_time_ns));
+}
