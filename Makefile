@@ -203,7 +203,7 @@ $(B)/raftsim: $(call object,$(wildcard tools/raftsim/live/*.c)) $(B)/tools/rafts
 $(B)/tools/raftctl/web/live.o: tools/raftctl/web/live.html
 	@mkdir -p $(@D)
 	$(Q)ld -r -b binary -z noexecstack $< -o $@
-$(B)/raftctl: $(call object,$(wildcard tools/raftctl/web/*.c)) $(B)/tools/raftctl/web/live.o
+$(B)/raftctl: $(call object,$(wildcard tools/raftctl/*/*.c)) $(B)/tools/raftctl/web/live.o
 LIBS_raftctl := $(WEB_LIBS) -ljansson
 LIBS_raftsim := $(WEB_LIBS) -ljansson
 

@@ -1,0 +1,285 @@
+/* archiver.c - see archiver.h. */
+#include "tools/raftctl/backup/archiver.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "common/clock.h"
+#include "common/memory.h"
+#include "tools/lib/explain/judge.h"
+#include "tools/raftctl/backup/archive.h"
+#include "tools/raftctl/backup/archive_bases.h"
+#include "tools/raftctl/backup/archive_feed.h"
+#include "tools/raftctl/backup/archive_holds.h"
+#include "tools/raftctl/permanent.h"
+
+#define POLL_NS    (100 * NS_PER_MS)
+#define RETRY_NS   (250 * NS_PER_MS)
+#define REPEAT_NS  (10 * NS_PER_S) /* before the same error is printed again */
+#define MEMBERS_NS (5 * NS_PER_S)
+#define METRICS_NS NS_PER_S
+
+static const char lock_name[] = "archive.lock";
+
+struct archiver {
+    struct raftctl *raftctl;
+    u32 named; /* targets from the command line or the configuration */
+    struct vfs *vfs;
+    struct archive_writer writer;
+    struct archive_feed feed;
+    struct archive_holds holds;
+    struct archive_bases bases;
+    struct buffer records;
+    u64 next;            /* the first entry that is not archived; 0: not chosen yet */
+    u64 base_needed;     /* a new base must reach this entry, as after a gap; 0: one does */
+    u64 current_wall_ns; /* writes acknowledged before this time are archived */
+    bool started;        /* a server has accepted the archiver */
+    server_id failed;    /* whose feed failed last */
+    u64 members_due_ns;
+    u64 metrics_due_ns;
+    struct error printed; /* the last transient error, */
+    u64 printed_ns;       /* and when it was printed */
+};
+
+/* ---- the directory ---- */
+
+static enum error_code lock_directory(struct vfs *vfs, struct error *error)
+{
+    struct vfs_file *file = NULL;
+    enum error_code code = vfs_open(vfs, lock_name, VFS_CREATE, &file, error);
+    vfs_close(file);
+    code = error_forgive(error, code, ERROR_EXISTS);
+    if (code == ERROR_NONE)
+        code = vfs_lock(vfs, lock_name, error);
+    if (code == ERROR_LOCKED)
+        return error_set(error, code, "another raftctl is archiving into %s", vfs->root);
+    return code;
+}
+
+static enum error_code open_directory(struct archiver *archiver, struct error *error)
+{
+    const char *directory = archiver->raftctl->file;
+    struct archive archive = {0};
+    enum error_code code = vfs_posix_create(directory, &archiver->vfs, error);
+    if (code == ERROR_NONE)
+        code = lock_directory(archiver->vfs, error);
+    /* Only under the lock: in another container, a running archiver's process ID looks unused. */
+    if (code == ERROR_NONE)
+        code = series_prepare(archiver->raftctl, error);
+    if (code == ERROR_NONE)
+        code = archive_list(archiver->vfs, &archive, error);
+    if (code == ERROR_NONE)
+        code = archive_resume(archiver->vfs, &archive, &archiver->writer, &archiver->next, error);
+    archive_deinit(&archive);
+    return code;
+}
+
+/* A new file begins after each base, so that rotation can remove whole files. */
+static enum error_code note_base(struct archiver *archiver, struct error *error)
+{
+    struct archive archive = {0};
+    enum error_code code = archive_list(archiver->vfs, &archive, error);
+    if (code == ERROR_NONE && archive.base_count > 0 &&
+        archive.bases[archive.base_count - 1].last.index >= archiver->base_needed)
+        archiver->base_needed = 0;
+    /* No reason to exit: each restart would take a base, and rotate an older one out. */
+    if (code == ERROR_NONE && archiver->raftctl->keep != 0 &&
+        archive_trim(archiver->vfs, &archive, error) != ERROR_NONE) {
+        error_print("raftctl", error);
+        error_clear(error);
+    }
+    archive_deinit(&archive);
+    return code == ERROR_NONE ? archive_writer_close(&archiver->writer, error) : code;
+}
+
+/* ---- choosing a server ---- */
+
+/* A server other than `except` that had the next entry at the last ask_all, or NULL. */
+static const struct target *find_holder(const struct archiver *archiver, server_id except)
+{
+    const struct raftctl *raftctl = archiver->raftctl;
+    for (u32 i = 0; i < raftctl->target_count; i++) {
+        const struct target *target = &raftctl->targets[i];
+        if (!target_is_valid(target) || target->answered_id == except ||
+            server_incarnation(target) != archiver->writer.incarnation)
+            continue;
+        struct log_range entries = server_final_entries(target);
+        if (entries.first <= archiver->next && archiver->next <= entries.last)
+            return target;
+    }
+    return NULL;
+}
+
+/* Prefers the leader. Another server helps out if there is none, or if the leader just failed. */
+static enum error_code open_feed(struct archiver *archiver, struct error *error)
+{
+    const struct target *server = ask_for_leader(archiver->raftctl);
+    if (server == NULL || server->answered_id == archiver->failed) {
+        const struct target *holder = find_holder(archiver, archiver->failed);
+        server = holder != NULL ? holder : server;
+    }
+    archiver->failed = SERVER_NONE;
+    if (server == NULL)
+        return no_leader_error(archiver->raftctl, error);
+    return archive_feed_open(&archiver->feed, archiver->raftctl, server, error);
+}
+
+/* ---- copying ---- */
+
+/* The feed's server has compacted the next entry. */
+static enum error_code bridge_or_skip(struct archiver *archiver, struct error *error)
+{
+    struct archive_feed *feed = &archiver->feed;
+    struct archive_writer *writer = &archiver->writer;
+    ask_all(archiver->raftctl);
+    const struct target *holder = find_holder(archiver, feed->server.answered_id);
+    if (holder != NULL)
+        return archive_feed_open(feed, archiver->raftctl, holder, error);
+    if (archive_feed_refresh(feed, writer->incarnation, &writer->end, error) != ERROR_NONE ||
+        archive_writer_close(writer, error) != ERROR_NONE)
+        return error->code;
+    u64 first = u64_max(server_final_entries(&feed->server).first, archiver->next + 1);
+    if (writer->end.last.index != 0)
+        (void)fprintf(stderr,
+                      "raftctl: gap in %s: entries %" PRIu64 "..%" PRIu64 " were compacted before "
+                      "they were archived; recovery is possible again from the next base backup\n",
+                      archiver->vfs->root, archiver->next, first - 1);
+    archiver->next = first;
+    archiver->base_needed = first - 1;
+    return ERROR_NONE;
+}
+
+/* Copies one chunk. Sets `*idle` if the server had no more. */
+static enum error_code copy_entries(struct archiver *archiver, bool *idle, struct error *error)
+{
+    struct archive_feed *feed = &archiver->feed;
+    struct archive_writer *writer = &archiver->writer;
+    struct buffer *records = &archiver->records;
+    u64 wall_ns = clock_wall_ns();
+    if ((feed->connection == NULL && open_feed(archiver, error) != ERROR_NONE) ||
+        archive_feed_refresh(feed, writer->incarnation, &writer->end, error) != ERROR_NONE)
+        return error->code;
+    struct log_range entries = server_final_entries(&feed->server);
+    writer->incarnation = server_incarnation(&feed->server);
+    /* Entries before the first base cannot be recovered, but they carry its term's date. */
+    if (archiver->next == 0)
+        archiver->next = entries.first;
+    if (archiver->next <= entries.last) {
+        if (archive_feed_read(feed, archiver->next, &writer->end, records, error) != ERROR_NONE)
+            return error->code;
+        if (records->size == 0)
+            return bridge_or_skip(archiver, error);
+        /* If these entries continue another history, replay must not start before them. */
+        if (feed->unverified && archiver->next == writer->end.last.index + 1)
+            archiver->base_needed = archiver->next;
+        feed->unverified = false;
+        if (archive_writer_append(writer, records->data, records->size, error) != ERROR_NONE)
+            return error->code;
+        archiver->next = writer->end.last.index + 1;
+    }
+    archiver->started = true;
+    *idle = archiver->next > entries.last;
+    bool leads = strcmp(feed->server.state, "leader") == 0;
+    if (*idle && leads && archiver->base_needed == 0)
+        archiver->current_wall_ns = wall_ns;
+    enum error_code code =
+        archive_bases_start(&archiver->bases, archiver->raftctl, writer->incarnation, error);
+    if (*idle && !leads)
+        archive_feed_close(feed);
+    return code;
+}
+
+/* ---- the loop ---- */
+
+/* Returns a permanent error, and prints a transient one unless it just did. */
+static enum error_code tolerate(struct archiver *archiver, struct error *error)
+{
+    u64 now_ns = clock_monotonic_ns();
+    if (!archiver->started || error->code == ERROR_MISMATCH)
+        return error->code;
+    if (strcmp(error->text, archiver->printed.text) == 0 &&
+        now_ns < archiver->printed_ns + REPEAT_NS) {
+        error_clear(error);
+        return ERROR_NONE;
+    }
+    archiver->printed = *error;
+    archiver->printed_ns = now_ns;
+    return tolerate_if_transient(archiver->raftctl, error);
+}
+
+static void write_metrics(struct archiver *archiver)
+{
+    struct backup_metrics metrics = archiver->bases.metrics;
+    struct error error = {0};
+    u64 now_ns = clock_monotonic_ns();
+    if (metrics.backup_wall_ns == 0 || now_ns < archiver->metrics_due_ns)
+        return;
+    archiver->metrics_due_ns = now_ns + METRICS_NS;
+    metrics.archive_wall_ns = u64_max(archiver->current_wall_ns, metrics.backup_wall_ns);
+    if (backup_metrics_write(archiver->raftctl, &metrics, &error) != ERROR_NONE) {
+        error_print("raftctl", &error);
+        archiver->metrics_due_ns = now_ns + REPEAT_NS;
+    }
+}
+
+static enum error_code maintain(struct archiver *archiver, struct error *error)
+{
+    bool saved;
+    if (archive_bases_collect(&archiver->bases, &saved, error) != ERROR_NONE ||
+        (saved && note_base(archiver, error) != ERROR_NONE &&
+         tolerate(archiver, error) != ERROR_NONE))
+        return error->code;
+    if (archiver->base_needed != 0 && !archiver->bases.running)
+        archive_bases_hurry(&archiver->bases);
+    if (clock_monotonic_ns() >= archiver->members_due_ns) {
+        ask_follow_members(archiver->raftctl, archiver->named);
+        archiver->members_due_ns = clock_monotonic_ns() + MEMBERS_NS;
+    }
+    if (archiver->started)
+        archive_holds_renew(&archiver->holds, archiver->raftctl, archiver->next);
+    write_metrics(archiver);
+    return ERROR_NONE;
+}
+
+static void pause_for(u64 ns)
+{
+    const struct timespec pause = {.tv_nsec = (long)ns};
+    (void)nanosleep(&pause, NULL);
+}
+
+static enum error_code follow(struct archiver *archiver, struct error *error)
+{
+    while (maintain(archiver, error) == ERROR_NONE) {
+        bool idle = false;
+        if (copy_entries(archiver, &idle, error) != ERROR_NONE) {
+            archiver->failed = archiver->feed.server.answered_id;
+            archive_feed_close(&archiver->feed);
+            if (tolerate(archiver, error) != ERROR_NONE)
+                break;
+            pause_for(RETRY_NS);
+        } else if (idle) {
+            pause_for(POLL_NS);
+        }
+    }
+    return error->code;
+}
+
+enum error_code archiver_run(struct raftctl *raftctl, struct error *error)
+{
+    struct archiver *archiver = memory_alloc_zero(1, sizeof(*archiver));
+    archiver->raftctl = raftctl;
+    archiver->named = raftctl->target_count;
+    buffer_init(&archiver->records);
+    if (open_directory(archiver, error) == ERROR_NONE)
+        (void)follow(archiver, error);
+    archive_bases_deinit(&archiver->bases);
+    archive_holds_deinit(&archiver->holds);
+    archive_feed_close(&archiver->feed);
+    vfs_close(archiver->writer.handle);
+    buffer_deinit(&archiver->records);
+    if (archiver->vfs != NULL)
+        vfs_posix_destroy(archiver->vfs);
+    memory_free(archiver);
+    return error_add(error, "backup --follow");
+}

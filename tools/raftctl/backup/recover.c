@@ -1,0 +1,278 @@
+/* recover.c - see recover.h. */
+#include "tools/raftctl/backup/recover.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "server/kv/kv.h"
+#include "server/kv/lua/script.h"
+#include "server/library/salvage.h"
+#include "server/replica/lua_build.h"
+#include "tools/raftctl/backup/backup.h"
+#include "tools/raftctl/backup/backup_stream.h"
+#include "tools/raftctl/backup/log_source.h"
+
+#define SEE_VERIFY "\"raftctl backup --verify %s\" lists what can be recovered"
+
+static enum error_code not_covered(const struct log_source *source)
+{
+    return source->corrupt ? ERROR_CORRUPT : ERROR_MISSING;
+}
+
+/* ---- from a date to an index ---- */
+
+struct search {
+    const struct log_dates *dates;
+    u64 through_ms;
+    u64 seen;     /* the last entry visited */
+    u64 found;    /* the last one that is not after the date */
+    u64 found_ms; /* its date */
+    bool passed;  /* an entry after the date follows `found` */
+    bool unknown; /* between those two, a command is undated or entries are missing */
+    bool done;    /* a command after the date was reached; a clock set back changes nothing now */
+};
+
+static void search_entry(void *context, const struct entry *entry)
+{
+    struct search *search = context;
+    if (search->done)
+        return;
+    u64 date_ms = log_dates_find(search->dates, entry->id.term, entry->time_ns);
+    bool is_command = entry->type == ENTRY_COMMAND;
+    if (!search->passed && (entry->id.index != search->seen + 1 || (date_ms == 0 && is_command)))
+        search->unknown = true;
+    search->seen = entry->id.index;
+    if (date_ms > search->through_ms) {
+        search->passed = true;
+        search->done = is_command;
+    } else if (date_ms != 0) {
+        search->found = entry->id.index;
+        search->found_ms = date_ms;
+        search->passed = search->unknown = false;
+    }
+}
+
+static enum error_code find_date(struct log_source *source, u64 through_ms, u64 *index,
+                                 struct error *error)
+{
+    const struct archive *archive = &source->archive;
+    const char *directory = source->vfs->root;
+    struct search search = {.dates = &source->dates, .through_ms = through_ms};
+    const struct entry_visitor visitor = {search_entry, &search};
+    char date[DATE_TEXT_SIZE];
+    if (log_source_read_dates(source, error) != ERROR_NONE ||
+        log_source_scan(source, (struct log_range){0}, &visitor, error) != ERROR_NONE)
+        return error->code;
+    if (source->dates.count == 0)
+        return error_set(error, not_covered(source),
+                         "%s has no dates, which need feature level 9: give an index", directory);
+    if (search.found == 0)
+        return error_set(error, not_covered(source), "%s has no entry that early; " SEE_VERIFY,
+                         directory, directory);
+    bool base_is_later =
+        archive->base_count > 0 && archive->bases[archive->base_count - 1].last.index > search.seen;
+    if (search.unknown || (!search.passed && base_is_later))
+        return error_set(error, not_covered(source),
+                         "the writes after entry %" PRIu64 " (%s) are missing or undated: give an "
+                         "index; " SEE_VERIFY,
+                         search.found, date_format(search.found_ms, date), directory);
+    if (!search.passed)
+        (void)fprintf(stderr, "raftctl: warning: %s ends at %s, before the requested time\n",
+                      directory, date_format(search.found_ms, date));
+    *index = search.found;
+    return ERROR_NONE;
+}
+
+static void note_index(void *context, const struct entry *entry)
+{
+    u64 *last = context;
+    *last = u64_max(*last, entry->id.index);
+}
+
+static enum error_code find_index(const struct raftctl *raftctl, struct log_source *source,
+                                  u64 *index, struct error *error)
+{
+    const struct log_point *point = &raftctl->point;
+    const struct archive *archive = &source->archive;
+    u64 excluded = raftctl->excludes_point ? 1 : 0;
+    if (point->index != 0) {
+        *index = point->index - excluded;
+        return ERROR_NONE;
+    }
+    if (point->text != NULL)
+        return find_date(source, point->date_ms - excluded, index, error);
+    const struct entry_visitor visitor = {note_index, index};
+    *index = archive->base_count > 0 ? archive->bases[archive->base_count - 1].last.index : 0;
+    if (log_source_scan(source, (struct log_range){.first = *index}, &visitor, error) != ERROR_NONE)
+        return error->code;
+    if (source->corrupt)
+        return error_set(error, ERROR_CORRUPT,
+                         "%s is corrupt, so its last entries may be lost: give --through %" PRIu64
+                         " to accept that",
+                         source->vfs->root, *index);
+    return ERROR_NONE;
+}
+
+/* ---- replay ---- */
+
+struct replay {
+    struct salvage salvage;
+    u64 last;     /* the entry to stop at */
+    bool foreign; /* the base ends with another entry than the log has at that index */
+};
+
+static void replay_entry(void *context, const struct entry *entry)
+{
+    struct replay *replay = context;
+    const struct snapshot_head *head = &replay->salvage.head;
+    if (entry->id.index == replay->salvage.in_snapshot && head->last.index == entry->id.index)
+        replay->foreign = entry->id.term != head->last.term || entry->time_ns != head->time_ns;
+    if (entry->id.index == head->last.index + 1 && entry->id.index <= replay->last &&
+        !replay->foreign)
+        salvage_apply(&replay->salvage, entry);
+}
+
+/* Without an intact base the state is empty, which suffices for a data directory with entry 1. */
+static enum error_code load_base(struct log_source *source, const struct machine *empty,
+                                 struct replay *replay, struct error *error)
+{
+    struct snapshot_info info;
+    for (size_t i = source->archive.base_count; i-- > 0;) {
+        const struct archive_base *base = &source->archive.bases[i];
+        if (base->last.index > replay->last)
+            continue;
+        enum error_code code =
+            salvage_load_file(&replay->salvage, empty, source->vfs, base->path, &info, error);
+        if (code != ERROR_CORRUPT && code != ERROR_IO)
+            return code;
+        (void)error_add(error, "skipping a corrupt base");
+        error_print("raftctl", error);
+        error_clear(error);
+        source->corrupt = true;
+        salvage_deinit(&replay->salvage);
+    }
+    return salvage_load_file(&replay->salvage, empty, source->vfs, NULL, &info, error);
+}
+
+static enum error_code replay_log(struct log_source *source, struct replay *replay,
+                                  struct error *error)
+{
+    struct salvage *salvage = &replay->salvage;
+    const char *directory = source->vfs->root;
+    const struct entry_visitor visitor = {replay_entry, replay};
+    const struct log_range range = {salvage->in_snapshot, replay->last};
+    bool has_base = salvage->in_snapshot != 0;
+    if ((has_base || source->is_data_directory) &&
+        log_source_scan(source, range, &visitor, error) != ERROR_NONE)
+        return error->code;
+    if (salvage->error.code != ERROR_NONE) {
+        *error = salvage->error;
+        return error->code;
+    }
+    if (replay->foreign)
+        return error_set(error, ERROR_MISMATCH,
+                         "the base of entry %" PRIu64 " does not match the log: remove it from %s",
+                         salvage->in_snapshot, directory);
+    if (salvage->head.last.index == 0)
+        return error_set(error, not_covered(source),
+                         "%s has no base backup or snapshot through entry %" PRIu64 "; " SEE_VERIFY,
+                         directory, replay->last, directory);
+    if (salvage->head.last.index != replay->last)
+        return error_set(error, not_covered(source),
+                         "%s lacks entry %" PRIu64 ", which is needed to reach entry %" PRIu64
+                         "; " SEE_VERIFY,
+                         directory, salvage->head.last.index + 1, replay->last, directory);
+    if (!has_base)
+        memcpy(salvage->head.cluster_id, source->cluster_id, CLUSTER_ID_SIZE);
+    if (replay->last > source->committed)
+        (void)fprintf(stderr,
+                      "raftctl: warning: this server did not record that the entries after %" PRIu64
+                      " were committed; they are included\n",
+                      source->committed);
+    /* The log holds scripts, not their results. */
+    const struct quota_usage usage = salvage->machine->ops->usage(salvage->machine);
+    return lua_build_check(&usage.quota.lua, salvage->head.configuration.incarnation,
+                           script_fingerprint(SCRIPT_FINGERPRINT_LEVEL), error);
+}
+
+/* ---- the file ---- */
+
+static bool give_state(void *context, u64 bytes_max, struct buffer *to)
+{
+    struct machine *machine = context;
+    return machine->ops->snapshot_next(machine, bytes_max, to);
+}
+
+/* Storage writes a snapshot only into a directory's `snapshots`, hence the scratch directory. */
+static enum error_code write_in(const struct raftctl *raftctl, const char *scratch,
+                                const struct salvage *salvage, struct error *error)
+{
+    struct machine *machine = salvage->machine;
+    const struct snapshot_giver giver = {give_state, machine};
+    struct snapshot_info info;
+    struct vfs *vfs;
+    char name[SNAPSHOT_PATH_SIZE];
+    char path[PATH_MAX + SNAPSHOT_PATH_SIZE];
+    if (vfs_posix_create(scratch, &vfs, error) != ERROR_NONE)
+        return error->code;
+    machine->ops->snapshot_begin(machine);
+    enum error_code code = snapshot_write_all(vfs, &salvage->head, &giver, &info, error);
+    machine->ops->snapshot_end(machine);
+    snapshot_path(salvage->head.last, name);
+    (void)snprintf(path, sizeof(path), "%s/%s", scratch, name);
+    if (code == ERROR_NONE)
+        code = backup_rename(raftctl, path, error);
+    if (code == ERROR_NONE)
+        code = vfs_sync_directory(vfs, "..", error);
+    vfs_posix_destroy(vfs);
+    (void)unlink(path);
+    (void)snprintf(path, sizeof(path), "%s/snapshots", scratch);
+    (void)rmdir(path);
+    return code;
+}
+
+static enum error_code recover(const struct raftctl *raftctl, const char *scratch,
+                               struct error *error)
+{
+    struct machine *empty = kv_create();
+    struct log_source source;
+    struct replay replay = {0};
+    const struct salvage *salvage = &replay.salvage;
+    enum error_code code = log_source_open(&source, raftctl->from, error);
+    if (code == ERROR_NONE)
+        code = find_index(raftctl, &source, &replay.last, error);
+    if (code == ERROR_NONE)
+        code = load_base(&source, empty, &replay, error);
+    if (code == ERROR_NONE)
+        code = replay_log(&source, &replay, error);
+    if (code == ERROR_NONE)
+        code = write_in(raftctl, scratch, salvage, error);
+    if (code == ERROR_NONE)
+        printf("%s: the state of cluster %s through entry %" PRIu64 ", %" PRIu64
+               " keys, digest %016" PRIx64 "\n",
+               raftctl->file, salvage->head.cluster_id, replay.last, kv_key_count(salvage->machine),
+               salvage->machine->ops->digest(salvage->machine));
+    salvage_deinit(&replay.salvage);
+    log_source_close(&source);
+    empty->ops->destroy(empty);
+    return code;
+}
+
+enum error_code recover_run(struct raftctl *raftctl, struct error *error)
+{
+    char scratch[PATH_MAX];
+    if (backup_is_streamed(raftctl->file))
+        return error_set(error, ERROR_USAGE, "--from cannot write to standard output: name a file");
+    if (backup_check_free(raftctl, error) != ERROR_NONE)
+        return error->code;
+    if (snprintf(scratch, sizeof(scratch), "%s.part.XXXXXX", raftctl->file) >= (int)sizeof(scratch))
+        return error_set(error, ERROR_USAGE, "the file's name is too long");
+    if (mkdtemp(scratch) == NULL)
+        return error_set_errno(error, vfs_error_code(errno), errno, "%s", raftctl->file);
+    enum error_code code = recover(raftctl, scratch, error);
+    (void)rmdir(scratch);
+    return code == ERROR_NONE ? code : error_add(error, "backup --from");
+}

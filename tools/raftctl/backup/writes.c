@@ -1,0 +1,212 @@
+/* writes.c - see writes.h. */
+#include "tools/raftctl/backup/writes.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/memory.h"
+#include "server/kv/kv_store.h"
+#include "server/kv/kv_transaction.h"
+#include "tools/lib/explain/entries.h"
+#include "tools/lib/explain/json.h"
+#include "tools/raftctl/backup/log_source.h"
+#include "tools/raftctl/log.h"
+
+enum { OPTION_AROUND = 256, OPTION_WINDOW };
+enum { KEYS_SHOWN = 8, KEY_BYTES_SHOWN = 100 }; /* in text; JSON has all */
+
+#define WINDOW_NS (60 * NS_PER_S)
+
+const struct argp_option writes_options[] = {
+    {"around", OPTION_AROUND, "TIME", 0, "list only writes near TIME, such as " DATE_EXAMPLE, 0},
+    {"window", OPTION_WINDOW, "DURATION", 0, "how far before and after TIME (default: 1m)", 0},
+    {"json", 'j', NULL, 0, "print one JSON object per line", 0},
+    {0}};
+
+error_t writes_parse(int key, char *value, struct argp_state *state)
+{
+    struct raftctl *raftctl = state->input;
+    switch (key) {
+    case 'j':
+        raftctl->json = true;
+        return 0;
+    case OPTION_AROUND:
+        raftctl->point.text = value;
+        if (!date_parse(value, &raftctl->point.date_ms))
+            argp_error(state, "--around %s: expected a time with a zone, such as " DATE_EXAMPLE,
+                       value);
+        return 0;
+    case OPTION_WINDOW:
+        if (!quantity_parse_duration(value, &raftctl->window_ns) || raftctl->window_ns == 0)
+            argp_error(state, "--window %s: expected a duration, such as 10m", value);
+        return 0;
+    case ARGP_KEY_ARG:
+        if (state->arg_num == 0)
+            raftctl->from = value;
+        else if (state->arg_num > 1 || !log_parse_range(value, &raftctl->range))
+            argp_error(state, "%s: expected one FROM..TO, indexes of entries", value);
+        return 0;
+    case ARGP_KEY_END:
+        if (raftctl->from == NULL)
+            argp_error(state, "DIR is missing: an archive, or a stopped server's data directory");
+        if (raftctl->window_ns != 0 && raftctl->point.text == NULL)
+            argp_error(state, "--window needs --around");
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+struct listing {
+    const struct raftctl *raftctl;
+    const struct log_source *source;
+    u64 seen;    /* the last entry visited */
+    u64 undated; /* commands that --around could not place */
+};
+
+/* One command of an entry. */
+struct write {
+    u64 index;
+    u64 date_ms;
+    u8 database;
+    bool in_transaction;
+    bool committed;
+    struct kv_do call;
+};
+
+static bool is_key(const struct kv_do *call, u32 position)
+{
+    return kv_command_is_key(call->info, call->arguments, call->count, position);
+}
+
+static void print_text(const struct write *write)
+{
+    const struct kv_do *call = &write->call;
+    char date[DATE_TEXT_SIZE];
+    u32 keys = 0;
+    printf("%" PRIu64 " %s db %u %s%s", write->index, date_format(write->date_ms, date),
+           write->database, write->in_transaction ? "multi " : "", call->info->name);
+    for (u32 i = 0; i < call->count; i++) {
+        const struct kv_argument *key = &call->arguments[i];
+        char text[KEY_BYTES_SHOWN * TEXT_ESCAPE_FACTOR + 1];
+        if (is_key(call, i) && ++keys <= KEYS_SHOWN)
+            printf(" \"%s\"%s", escaped(key->data, key->size, text, sizeof(text)),
+                   key->size > KEY_BYTES_SHOWN ? "..." : "");
+    }
+    if (keys > KEYS_SHOWN)
+        printf(" and %u more", keys - KEYS_SHOWN);
+    printf("%s\n", write->committed ? "" : " (possibly uncommitted)");
+}
+
+/* A key that is not UTF-8 is given in its escaped form. */
+static json_t *json_key(const struct kv_argument *key)
+{
+    json_t *value = json_stringn((const char *)key->data, key->size);
+    if (value != NULL)
+        return value;
+    size_t size = (size_t)key->size * TEXT_ESCAPE_FACTOR + 1;
+    char *text = memory_alloc(size);
+    value = json_text(escaped(key->data, key->size, text, size));
+    memory_free(text);
+    return value;
+}
+
+static void print_json(const struct write *write)
+{
+    const struct kv_do *call = &write->call;
+    char date[DATE_TEXT_SIZE];
+    json_t *keys = json_array();
+    for (u32 i = 0; i < call->count; i++) {
+        if (is_key(call, i))
+            (void)json_array_append_new(keys, json_key(&call->arguments[i]));
+    }
+    json_t *when = write->date_ms != 0 ? json_text(date_format(write->date_ms, date)) : json_null();
+    json_print(JSON_FIELDS({"index", json_u64(write->index)}, {"date", when},
+                           {"db", json_u64(write->database)},
+                           {"command", json_text(call->info->name)}, {"keys", keys},
+                           {"multi", json_boolean(write->in_transaction)},
+                           {"committed", json_boolean(write->committed)}));
+}
+
+static void list_command(const struct listing *listing, struct write write, const u8 *data,
+                         size_t size)
+{
+    if (size < KV_ENCODING_HEADER_SIZE || data[0] == KV_ANSWERED)
+        return;
+    u32 capacity = (u32)u64_min(kv_command_count(data), size / sizeof(u32));
+    struct kv_argument *arguments = memory_alloc_zero(capacity + 1, sizeof(arguments[0]));
+    enum kv_command command = KV_NONE;
+    int count = kv_command_decode(data, size, &command, arguments, capacity);
+    if (count >= 0 && kv_command_info(command)->writes) {
+        write.database = kv_origin_of(data).database;
+        if (command != KV_RAFT_DO || kv_do_parse(arguments, (u32)count, &write.call) != NULL)
+            write.call = (struct kv_do){
+                .info = kv_command_info(command), .arguments = arguments, .count = (u32)count};
+        if (listing->raftctl->json)
+            print_json(&write);
+        else
+            print_text(&write);
+    }
+    memory_free(arguments);
+}
+
+static bool is_near(struct listing *listing, u64 date_ms)
+{
+    const struct raftctl *raftctl = listing->raftctl;
+    u64 window_ms = (raftctl->window_ns != 0 ? raftctl->window_ns : WINDOW_NS) / NS_PER_MS;
+    if (raftctl->point.text == NULL)
+        return true;
+    listing->undated += date_ms == 0;
+    return date_ms != 0 && date_ms + window_ms >= raftctl->point.date_ms &&
+           date_ms <= raftctl->point.date_ms + window_ms;
+}
+
+static void list_entry(void *context, const struct entry *entry)
+{
+    struct listing *listing = context;
+    const struct log_range *range = &listing->raftctl->range;
+    u64 index = entry->id.index;
+    if (listing->seen != 0 && index > listing->seen + 1)
+        (void)fprintf(stderr, "raftctl: gap: entries %" PRIu64 "..%" PRIu64 " are missing\n",
+                      listing->seen + 1, index - 1);
+    listing->seen = index;
+    if (entry->type != ENTRY_COMMAND || index < range->first ||
+        (range->last != 0 && index > range->last))
+        return;
+    const struct write write = {
+        .index = index,
+        .date_ms = log_dates_find(&listing->source->dates, entry->id.term, entry->time_ns),
+        .in_transaction = kv_transaction_is(entry->payload, entry->payload_size),
+        .committed = index <= listing->source->committed};
+    if (!is_near(listing, write.date_ms))
+        return;
+    if (!write.in_transaction) {
+        list_command(listing, write, entry->payload, entry->payload_size);
+        return;
+    }
+    struct kv_argument part;
+    size_t at = kv_transaction_first(entry->payload, entry->payload_size);
+    while (kv_transaction_next(entry->payload, entry->payload_size, &at, &part))
+        list_command(listing, write, part.data, part.size);
+}
+
+enum error_code writes_run(struct raftctl *raftctl, struct error *error)
+{
+    struct log_source source;
+    struct listing listing = {.raftctl = raftctl, .source = &source};
+    const struct entry_visitor visitor = {list_entry, &listing};
+    enum error_code code = log_source_open(&source, raftctl->from, error);
+    if (code == ERROR_NONE)
+        code = log_source_read_dates(&source, error);
+    if (code == ERROR_NONE)
+        code = log_source_scan(&source, raftctl->range, &visitor, error);
+    if (listing.undated > 0)
+        (void)fprintf(stderr,
+                      "raftctl: %" PRIu64 " commands have no date; omit --around to list them\n",
+                      listing.undated);
+    if (code == ERROR_NONE && source.corrupt)
+        code = error_set(error, ERROR_CORRUPT, "%s has corrupt files, so writes may be missing",
+                         raftctl->from);
+    log_source_close(&source);
+    return code;
+}

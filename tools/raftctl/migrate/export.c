@@ -1,0 +1,119 @@
+/* export.c - see export.h. */
+#include "tools/raftctl/migrate/export.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/progress_bar.h"
+#include "server/kv/snapshot/kv_export.h"
+#include "tools/raftctl/backup/backup.h"
+#include "tools/raftctl/migrate/key_writer.h"
+
+struct export
+{
+    struct endpoint backup;
+    struct key_writer writer;
+    struct progress_bar progress;
+    u64 keys;
+    u64 bound_keys; /* left out: without its session, a lock would never be released */
+    enum error_code code;
+    struct error *error;
+};
+
+error_t export_parse(int key, char *value, struct argp_state *state)
+{
+    struct raftctl *raftctl = state->input;
+    if (key == ARGP_KEY_NO_ARGS)
+        argp_error(state, "FILE is missing: create one with \"raftctl backup FILE\"");
+    if (key != ARGP_KEY_ARG)
+        return ARGP_ERR_UNKNOWN;
+    if (raftctl->file != NULL)
+        argp_error(state, "expected one FILE; the commands go to standard output");
+    raftctl->file = value;
+    return 0;
+}
+
+static enum error_code write_out(void *context, const struct buffer *commands, u32 count,
+                                 struct error *error)
+{
+    (void)context;
+    (void)count;
+    if (fwrite(commands->data, 1, commands->size, stdout) != commands->size || fflush(stdout) != 0)
+        return error_set_errno(error, ERROR_IO, errno, "standard output");
+    return ERROR_NONE;
+}
+
+static enum error_code export_key(struct export *export, const struct kv_exported *exported,
+                                  struct error *error)
+{
+    const struct key_visitor visitor = key_writer_visitor(&export->writer);
+    struct key key = {.name = exported->key};
+    /* Only databases with keys are selected: the destination may have fewer. */
+    if (export->keys == 0 || exported->database != export->backup.database)
+        key_writer_select(&export->writer, exported->database);
+    export->backup.database = exported->database;
+    enum error_code code = keys_describe(&export->backup, &key, 1, error);
+    key.date_ms = exported->date_ms;
+    if (code == ERROR_NONE)
+        code = keys_read(&export->backup, &key, 1, true, &visitor, error);
+    if (code == ERROR_NONE && key.problem[0] != '\0')
+        code = error_set(error, ERROR_FORMAT, "key \"%.*s\": %s", (int)u64_min(key.name.size, 100),
+                         (const char *)key.name.data, key.problem);
+    progress_bar_note(&export->progress, ++export->keys);
+    return code;
+}
+
+static bool visit_key(void *context, const struct kv_exported *exported)
+{
+    struct export *export = context;
+    export->bound_keys += exported->is_bound;
+    if (!exported->is_bound)
+        export->code = export_key(export, exported, export->error);
+    return export->code == ERROR_NONE;
+}
+
+static enum error_code export_all(const struct loaded_backup *loaded, struct error *error)
+{
+    struct export export = {
+        .backup = {.name = "backup", .machine = loaded->machine},
+        .writer = {.send = write_out, .command_bytes_max = UINT64_MAX},
+        .error = error,
+    };
+    export.backup.context = (struct machine_context){
+        .id = loaded->info.last, .time_ns = loaded->time_ns, .level = FEATURE_NEWEST};
+    progress_bar_begin(&export.progress, "export", 0, kv_key_count(loaded->machine));
+    export.progress.counts_keys = true;
+    kv_export(loaded->machine, visit_key, &export);
+    enum error_code code = export.code;
+    if (code == ERROR_NONE)
+        code = key_writer_flush(&export.writer, error);
+    progress_bar_end(&export.progress);
+    if (code == ERROR_NONE)
+        (void)fprintf(stderr, "exported %" PRIu64 " keys of cluster %s, as of entry %" PRIu64 "\n",
+                      export.keys, loaded->cluster_id, loaded->info.last.index);
+    if (code == ERROR_NONE && export.bound_keys > 0)
+        (void)fprintf(stderr, "left out %" PRIu64 " keys that are bound to sessions\n",
+                      export.bound_keys);
+    key_writer_reset(&export.writer);
+    endpoint_close(&export.backup);
+    return code;
+}
+
+enum error_code export_run(struct raftctl *raftctl, struct error *error)
+{
+    if (isatty(STDOUT_FILENO) == 1)
+        return error_set(error, ERROR_USAGE,
+                         "export: standard output is a terminal; redirect it to a file, or pipe it "
+                         "into redis-cli --pipe");
+    struct loaded_backup loaded;
+    enum error_code code = backup_load(raftctl->file, &loaded, error);
+    if (code == ERROR_NONE && loaded.custom)
+        code = error_set(error, ERROR_USAGE, "%s: a custom state machine has no keys to export",
+                         raftctl->file);
+    if (code == ERROR_NONE)
+        code = export_all(&loaded, error);
+    loaded.machine->ops->destroy(loaded.machine);
+    return code == ERROR_NONE ? code : error_add(error, "export");
+}

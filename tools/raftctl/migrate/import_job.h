@@ -1,0 +1,81 @@
+/* import_job.h - what all forms of raftctl import share: both connections, passes over pages of
+ * keys, and retries after a failover. All functions block, and fail as endpoint_take does. */
+#ifndef MAILRAFT_TOOLS_RAFTCTL_IMPORT_JOB_H
+#define MAILRAFT_TOOLS_RAFTCTL_IMPORT_JOB_H
+
+#include "common/progress_bar.h"
+#include "tools/raftctl/ask.h"
+#include "tools/raftctl/migrate/import_source.h"
+#include "tools/raftctl/migrate/import_survey.h"
+#include "tools/raftctl/migrate/key_writer.h"
+
+enum {
+    IMPORT_RETRY_MS = 200,
+    LISTED_MAX = 20 /* keys that differ, and keys that only the cluster has */
+};
+
+struct follow;
+
+struct import {
+    struct raftctl *raftctl;
+    struct source url;
+    struct endpoint source;
+    struct endpoint cluster;
+    struct kv_limits limits; /* the cluster's */
+    u64 maxmemory;
+    struct survey survey;
+    struct key_writer writer;
+    struct progress_bar progress;
+    bool shows_status; /* in place of the progress bar */
+    u32 database;
+    bool is_selected; /* that database, on both connections */
+    bool retrying;    /* the current step */
+    bool is_shard;    /* the source is one master of a Redis Cluster */
+
+    /* Both NULL without --follow. `attend` runs before each step and after each batch of writes. */
+    struct follow *follow;
+    enum error_code (*attend)(struct follow *follow, struct error *error);
+
+    u64 copied;
+    u64 bytes; /* of their names and elements */
+    u64 unfit; /* keys that cannot be copied whole */
+    u64 equal;
+    u64 different;
+    u64 extra; /* keys that only the cluster has */
+};
+
+void import_clear_progress(const struct import *import);
+/* Prints a line about a key of the current database. `reason` may be "". */
+void import_print_key(const struct import *import, const char *verdict, const struct key *key,
+                      const char *reason);
+
+/* For a reply, and for the retries of one step. */
+u64 import_patience_ns(const struct import *import);
+bool import_is_wanted(const struct import *import, u64 database);
+
+/* Opens both connections, and fills in the limits and the survey. Errors: also ERROR_USAGE. */
+WARN_UNUSED enum error_code import_survey(struct import *import, struct error *error);
+
+/* Runs the step with the database selected, and again on new connections while it returns
+ * ERROR_BUSY. */
+typedef enum error_code (*import_step)(struct import *import, void *context, struct error *error);
+WARN_UNUSED enum error_code import_retry(struct import *import, u32 database, import_step step,
+                                         void *context, struct error *error);
+
+struct pass {
+    const char *name;
+    bool scans_cluster;
+    enum error_code (*run)(struct import *import, struct key_page *page, struct error *error);
+};
+/* Scans each database, with one step for each page. */
+WARN_UNUSED enum error_code import_run_pass(struct import *import, const struct pass *pass,
+                                            struct error *error);
+
+/* Describes the source's keys, and marks those that are too large to be worth reading. */
+WARN_UNUSED enum error_code import_describe_source(struct import *import, struct key_page *page,
+                                                   struct error *error);
+/* Counts the keys of the cluster's page that the source lacks. --prune and --follow delete them. */
+WARN_UNUSED enum error_code import_find_extra(struct import *import, struct key_page *page,
+                                              struct error *error);
+
+#endif

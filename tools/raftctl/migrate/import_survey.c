@@ -1,0 +1,312 @@
+/* import_survey.c - see import_survey.h. */
+#include "tools/raftctl/migrate/import_survey.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "tools/raftctl/migrate/key_reader.h"
+
+enum {
+    PROBED_DATABASES_MAX = 4096,
+    /* A server that accepts this number ignores SELECT, and has one key space. */
+    IMPOSSIBLE_DATABASE = INT32_MAX
+};
+
+/* ---- INFO ---- */
+
+const char *survey_field(const struct answer *info, const char *name)
+{
+    char wanted[64];
+    (void)snprintf(wanted, sizeof(wanted), "\n%s:", name);
+    const char *found = strstr(info->text, wanted);
+    return found != NULL ? found + strlen(wanted) : "";
+}
+
+u64 survey_number(const struct answer *info, const char *name)
+{
+    return strtoull(survey_field(info, name), NULL, 10);
+}
+
+static bool field_is(const struct answer *info, const char *name, const char *value)
+{
+    return strncmp(survey_field(info, name), value, strlen(value)) == 0;
+}
+
+static bool is_mailraft(const struct answer *info)
+{
+    return survey_field(info, "raft_incarnation")[0] != '\0';
+}
+
+/* mailraft's cursors survive a restart, so its cluster UUID identifies it. */
+static void name_instance(const struct answer *info, char *to, size_t size)
+{
+    const char *id = survey_field(info, is_mailraft(info) ? "raft_incarnation" : "run_id");
+    (void)snprintf(to, size, "%.*s", (int)strcspn(id, "\r\n"), id);
+}
+
+/* `text` follows "dbN:". */
+static struct key_counts parse_counts(const char *text)
+{
+    struct key_counts counts = {0};
+    char *rest;
+    if (strncmp(text, "keys=", 5) != 0)
+        return counts;
+    counts.all = strtoull(text + 5, &rest, 10);
+    if (strncmp(rest, ",expires=", 9) == 0)
+        counts.persistent = counts.all - u64_min(counts.all, strtoull(rest + 9, NULL, 10));
+    return counts;
+}
+
+struct key_counts survey_counts(const struct answer *info, u64 first, u64 last)
+{
+    struct key_counts sum = {0};
+    for (const char *at = strstr(info->text, "\ndb"); at != NULL; at = strstr(at + 1, "\ndb")) {
+        char *rest;
+        u64 database = strtoull(at + 3, &rest, 10);
+        if (*rest != ':' || database < first || database > last)
+            continue;
+        const struct key_counts counts = parse_counts(rest + 1);
+        sum.all += counts.all;
+        sum.persistent += counts.persistent;
+    }
+    return sum;
+}
+
+static struct key_counts counts_of(const struct answer *info, u32 database)
+{
+    return survey_counts(info, database, database);
+}
+
+static enum error_code check_holds_data(const char *name, const struct answer *info,
+                                        struct error *error)
+{
+    if (field_is(info, "redis_mode", "sentinel") || field_is(info, "server_mode", "sentinel"))
+        return error_set(error, ERROR_USAGE,
+                         "%s is a Sentinel, which holds no data: import from the master, whose "
+                         "address SENTINEL GET-MASTER-ADDR-BY-NAME returns",
+                         name);
+    if (survey_number(info, "loading") != 0 || survey_number(info, "async_loading") != 0)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "%s is still loading its data: run this again when it has finished", name);
+    bool is_replica = field_is(info, "role", "slave") || field_is(info, "role", "replica");
+    if (is_replica && !is_mailraft(info) && !field_is(info, "master_link_status", "up"))
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "%s is a replica that is not synchronised with its master: wait, or "
+                         "import from the master. If it holds the only copy, run REPLICAOF NO ONE "
+                         "on it first",
+                         name);
+    return ERROR_NONE;
+}
+
+/* ---- databases ---- */
+
+enum selection {
+    SELECTED,
+    ABSENT, /* the source says that it has no such database */
+    REFUSED /* for another reason */
+};
+
+static enum error_code try_select(struct endpoint *source, u32 database, enum selection *selection,
+                                  struct error *error)
+{
+    char number[16];
+    struct answer *reply = NULL;
+    (void)snprintf(number, sizeof(number), "%u", database);
+    const struct kv_argument words[] = {word_of("SELECT"), word_of(number)};
+    endpoint_put(source, words, ARRAY_LENGTH(words));
+    enum error_code code = endpoint_take(source, &reply, error);
+    *selection = REFUSED;
+    if (code == ERROR_NONE && reply->kind != VALUE_ERROR)
+        *selection = SELECTED;
+    else if (code == ERROR_NONE && (strstr(reply->text, "out of range") != NULL ||
+                                    strstr(reply->text, "cluster mode") != NULL))
+        *selection = ABSENT;
+    answer_free(reply);
+    return code;
+}
+
+/* Whether the selected database has any key. */
+static enum error_code find_a_key(struct endpoint *source, bool *found, struct error *error)
+{
+    char cursor[CURSOR_SIZE] = "0";
+    enum error_code code;
+    do {
+        struct key_page page;
+        code = key_page_scan(source, cursor, &page, error);
+        *found = page.count > 0;
+        memcpy(cursor, page.next, CURSOR_SIZE);
+        key_page_free(&page);
+    } while (code == ERROR_NONE && !*found && strcmp(cursor, "0") != 0);
+    return code;
+}
+
+/* Prints the databases that INFO lists beyond mailraft's. Returns whether it counts any key. */
+static bool take_counts(struct survey *survey, const struct answer *info)
+{
+    bool has_counts = false;
+    for (const char *at = strstr(info->text, "\ndb"); at != NULL; at = strstr(at + 1, "\ndb")) {
+        char *rest;
+        u64 database = strtoull(at + 3, &rest, 10);
+        u64 keys = *rest == ':' ? parse_counts(rest + 1).all : 0;
+        has_counts = has_counts || keys > 0;
+        if (keys == 0 || database < KV_DATABASES || survey->only_database >= 0)
+            continue;
+        printf("does not fit: db %" PRIu64 ", %" PRIu64 " keys: mailraft has %d databases\n",
+               database, keys, KV_DATABASES);
+        survey->unfit += keys;
+    }
+    return has_counts;
+}
+
+/* The same for a source without key counts. */
+static enum error_code probe_further_databases(struct survey *survey, struct endpoint *source,
+                                               struct error *error)
+{
+    for (u32 database = KV_DATABASES; database < PROBED_DATABASES_MAX; database++) {
+        enum selection selection;
+        bool found = false;
+        enum error_code code = try_select(source, database, &selection, error);
+        if (code == ERROR_NONE && selection == SELECTED)
+            code = find_a_key(source, &found, error);
+        if (code != ERROR_NONE || selection != SELECTED)
+            return code;
+        if (found)
+            printf("does not fit: db %u: mailraft has %d databases\n", database, KV_DATABASES);
+        survey->unfit += found;
+    }
+    return error_set(error, ERROR_USAGE,
+                     "%s has too many databases to search: end the URL with a database number",
+                     source->name);
+}
+
+struct source_traits {
+    bool has_counts;
+    bool ignores_select;
+};
+
+static enum error_code survey_database(struct survey *survey, struct endpoint *source,
+                                       const struct answer *info, u32 database,
+                                       struct source_traits traits, struct error *error)
+{
+    struct key_counts counts = counts_of(info, database);
+    bool is_expected = database == 0 || counts.all > 0 || survey->only_database >= 0;
+    enum selection selection = ABSENT;
+    if ((database == 0 || !traits.ignores_select) &&
+        try_select(source, database, &selection, error) != ERROR_NONE)
+        return error->code;
+    if (selection != SELECTED && is_expected)
+        return error_set(error, ERROR_UNAVAILABLE, "%s: cannot select db %u", source->name,
+                         database);
+    if (selection == REFUSED && !traits.has_counts)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "%s: cannot select db %u, which may have keys: to import only db 0, end "
+                         "the URL with /0",
+                         source->name, database);
+    survey->databases[database].exists = selection == SELECTED;
+    survey->databases[database].is_read =
+        selection == SELECTED && (is_expected || !traits.has_counts);
+    survey->databases[database].persistent = counts.persistent;
+    survey->keys += counts.all;
+    return ERROR_NONE;
+}
+
+enum error_code survey_begin(struct survey *survey, struct endpoint *source,
+                             const struct answer *info, i64 only_database, struct error *error)
+{
+    enum selection impossible = REFUSED;
+    *survey = (struct survey){.only_database = only_database};
+    name_instance(info, survey->instance, sizeof(survey->instance));
+    enum error_code code = check_holds_data(source->name, info, error);
+    if (code == ERROR_NONE)
+        code = try_select(source, IMPOSSIBLE_DATABASE, &impossible, error);
+    if (code != ERROR_NONE)
+        return code;
+    const struct source_traits traits = {.has_counts = take_counts(survey, info),
+                                         .ignores_select = impossible == SELECTED};
+    for (u32 database = 0; database < KV_DATABASES && code == ERROR_NONE; database++) {
+        if (only_database < 0 || database == only_database)
+            code = survey_database(survey, source, info, database, traits, error);
+    }
+    if (code == ERROR_NONE && only_database < 0 && !traits.has_counts && !traits.ignores_select)
+        code = probe_further_databases(survey, source, error);
+    return code;
+}
+
+/* ---- later checks ---- */
+
+/* The caller frees `*info`, also after an error. */
+static enum error_code ask_again(const struct survey *survey, struct endpoint *source,
+                                 struct answer **info, struct error *error)
+{
+    char instance[sizeof(survey->instance)];
+    enum error_code code = endpoint_ask(source, "INFO", "all", info, error);
+    if (code != ERROR_NONE)
+        return code;
+    name_instance(*info, instance, sizeof(instance));
+    if (strcmp(instance, survey->instance) != 0)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "%s has restarted or failed over: check that it still has its data",
+                         source->name);
+    return check_holds_data(source->name, *info, error);
+}
+
+enum error_code survey_resume(const struct survey *survey, struct endpoint *source,
+                              struct error *error)
+{
+    struct answer *info = NULL;
+    enum error_code code = ask_again(survey, source, &info, error);
+    answer_free(info);
+    return code;
+}
+
+static enum error_code confirm_empty(struct endpoint *source, const struct answer *info,
+                                     u32 database, bool is_live, struct error *error)
+{
+    bool found = false;
+    enum error_code code = endpoint_select(source, database, error);
+    if (code == ERROR_NONE)
+        code = find_a_key(source, &found, error);
+    if (code != ERROR_NONE || !found)
+        return code;
+    if (counts_of(info, database).all == 0)
+        return error_set(error, ERROR_FORMAT,
+                         "db %u has keys that INFO does not count: import each database by ending "
+                         "the URL with its number",
+                         database);
+    return is_live ? ERROR_NONE
+                   : error_set(error, ERROR_FORMAT,
+                               "db %u has received keys since the import began: stop all writers "
+                               "and run it again",
+                               database);
+}
+
+/* Keys with a TTL may expire at any time, so only the others must have been found. */
+static enum error_code confirm_count(const struct survey *survey, const struct answer *info,
+                                     u32 database, struct error *error)
+{
+    u64 scanned = survey->databases[database].scanned;
+    u64 expected =
+        u64_max(survey->databases[database].persistent, counts_of(info, database).persistent);
+    if (scanned >= expected)
+        return ERROR_NONE;
+    return error_set(error, ERROR_FORMAT,
+                     "SCAN returned %" PRIu64 " keys of db %u, but INFO counted %" PRIu64
+                     " without a TTL: stop all writers and run it again",
+                     scanned, database, expected);
+}
+
+enum error_code survey_confirm(const struct survey *survey, struct endpoint *source, bool is_live,
+                               struct error *error)
+{
+    struct answer *info = NULL;
+    enum error_code code = ask_again(survey, source, &info, error);
+    for (u32 database = 0; database < KV_DATABASES && code == ERROR_NONE; database++) {
+        if (survey->databases[database].is_read && !is_live)
+            code = confirm_count(survey, info, database, error);
+        else if (!survey->databases[database].is_read && survey->databases[database].exists)
+            code = confirm_empty(source, info, database, is_live, error);
+    }
+    answer_free(info);
+    return code;
+}

@@ -1,0 +1,279 @@
+/* key_writer.c - see key_writer.h. */
+#include "tools/raftctl/migrate/key_writer.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/memory.h"
+
+enum {
+    COMMAND_BYTES = 64 * 1024, /* of the elements in one command, unless a single one is larger */
+    COMMAND_ARGUMENTS = 1000,
+    SEND_BYTES = 1024 * 1024,
+    FRAMING_BYTES = 128 /* a command's name, header and options, at most */
+};
+
+static const char *const add_commands[] = {
+    [KEY_STRING] = "SET", [KEY_LIST] = "RPUSH", [KEY_HASH] = "HSET",
+    [KEY_SET] = "SADD",   [KEY_ZSET] = "ZADD",  [KEY_STREAM] = "XADD"};
+
+static void put(struct key_writer *writer, const struct kv_argument *words, u32 count)
+{
+    command_encode(&writer->commands, words, count);
+    writer->command_count++;
+}
+
+void key_writer_select(struct key_writer *writer, u32 database)
+{
+    u8 digits[VALUE_NUMBER_SIZE];
+    const struct kv_argument words[] = {word_of("SELECT"),
+                                        {digits, value_format_number(database, digits)}};
+    put(writer, words, ARRAY_LENGTH(words));
+}
+
+void key_writer_delete(struct key_writer *writer, const struct key *key)
+{
+    const struct kv_argument words[] = {word_of("DEL"), key->name};
+    put(writer, words, ARRAY_LENGTH(words));
+}
+
+enum error_code key_writer_flush(struct key_writer *writer, struct error *error)
+{
+    if (writer->command_count == 0)
+        return ERROR_NONE;
+    enum error_code code =
+        writer->send(writer->context, &writer->commands, writer->command_count, error);
+    buffer_clear(&writer->commands);
+    writer->command_count = 0;
+    return code;
+}
+
+void key_writer_reset(struct key_writer *writer)
+{
+    buffer_deinit(&writer->commands);
+    buffer_deinit(&writer->arguments);
+    writer->command_count = writer->argument_count = 0;
+}
+
+static enum error_code flush_if_full(struct key_writer *writer, struct error *error)
+{
+    return writer->commands.size < SEND_BYTES ? ERROR_NONE : key_writer_flush(writer, error);
+}
+
+/* ---- elements ---- */
+
+static void gather(struct key_writer *writer, const struct kv_argument *words, u32 count)
+{
+    for (u32 i = 0; i < count; i++)
+        value_bytes(&writer->arguments, words[i].data, words[i].size);
+    writer->argument_count += count;
+}
+
+static void put_gathered(struct key_writer *writer, const struct key *key)
+{
+    if (writer->argument_count == 0)
+        return;
+    value_array(&writer->commands, writer->argument_count + 2U);
+    value_string(&writer->commands, add_commands[key->type]);
+    value_bytes(&writer->commands, key->name.data, key->name.size);
+    buffer_append(&writer->commands, writer->arguments.data, writer->arguments.size);
+    writer->command_count++;
+    buffer_clear(&writer->arguments);
+    writer->argument_count = 0;
+}
+
+/* Applies the checks of the destination's client port to a command with this one element. */
+static bool fits(const struct key_writer *writer, struct key *key, const struct kv_argument *words,
+                 u32 count, u64 command_bytes)
+{
+    if (writer->limits == NULL)
+        return true;
+    const struct kv_argument name = word_of(add_commands[key->type]);
+    const struct kv_command_info *info = kv_command_find(name.data, name.size);
+    struct kv_argument *arguments = memory_alloc((count + 1U) * sizeof(*arguments));
+    struct buffer refusal;
+    buffer_init(&refusal);
+    arguments[0] = key->name;
+    memcpy(arguments + 1, words, count * sizeof(*words));
+    if (!kv_command_check(writer->limits, info, arguments, count + 1, &refusal))
+        key_set_problem(key, "%.*s", (int)refusal.size - 3, (const char *)refusal.data + 1);
+    else if (command_bytes > writer->command_bytes_max)
+        key_set_problem(key, "an element needs a command of %" PRIu64 " bytes (client-input-bytes)",
+                        command_bytes);
+    buffer_deinit(&refusal);
+    memory_free(arguments);
+    return key->problem[0] == '\0';
+}
+
+static enum error_code write_element(void *context, struct key *key,
+                                     const struct kv_argument *words, u32 count,
+                                     struct error *error)
+{
+    struct key_writer *writer = context;
+    u64 bytes = 0;
+    for (u32 i = 0; i < count; i++)
+        bytes += words[i].size;
+    u64 command_bytes = FRAMING_BYTES + key->name.size + bytes + (u64)count * VALUE_AROUND_SIZE;
+    if (!fits(writer, key, words, count, command_bytes))
+        return ERROR_NONE;
+    writer->bytes += bytes;
+    if (key->elements == 0 && key->group_parts == 0 && key->type != KEY_STRING)
+        key_writer_delete(writer, key);
+    u64 bytes_max = u64_min(writer->command_bytes_max, (u64)COMMAND_BYTES + key->name.size);
+    if (key->type == KEY_STREAM || writer->argument_count >= COMMAND_ARGUMENTS ||
+        writer->arguments.size + command_bytes > bytes_max)
+        put_gathered(writer, key);
+    gather(writer, words, count);
+    if (key->type == KEY_STREAM)
+        (void)snprintf(writer->newest_id, CURSOR_SIZE, "%.*s", (int)words[0].size,
+                       (const char *)words[0].data);
+    return flush_if_full(writer, error);
+}
+
+/* ---- consumer groups ---- */
+
+static struct kv_argument number_word(i64 number, u8 digits[VALUE_NUMBER_SIZE])
+{
+    return (struct kv_argument){digits, value_format_number(number, digits)};
+}
+
+static void create_group(struct key_writer *writer, const struct key *key,
+                         const struct group_part *part)
+{
+    u8 digits[VALUE_NUMBER_SIZE];
+    const struct kv_argument words[] = {word_of("XGROUP"),
+                                        word_of("CREATE"),
+                                        key->name,
+                                        part->group,
+                                        part->id,
+                                        word_of("MKSTREAM"),
+                                        word_of("ENTRIESREAD"),
+                                        number_word(part->count, digits)};
+    if (key->group_parts == 0)
+        key_writer_delete(writer, key);
+    put(writer, words, part->count >= 0 ? 8 : 6);
+}
+
+/* XCLAIM needs the entry, but a pending one may have been deleted. So each is claimed on a
+ * placeholder, and the stream is emptied again before its real entries are added. */
+static void claim_placeholder(struct key_writer *writer, const struct key *key,
+                              const struct group_part *part)
+{
+    u8 digits[2][VALUE_NUMBER_SIZE];
+    const struct kv_argument add[] = {word_of("XADD"), key->name, word_of("MAXLEN"),
+                                      word_of("1"),    part->id,  word_of("x"),
+                                      word_of("x")};
+    const struct kv_argument claim[] = {
+        word_of("XCLAIM"),     key->name,
+        part->group,           part->consumer,
+        word_of("0"),          part->id,
+        word_of("IDLE"),       number_word(part->idle_ms, digits[0]),
+        word_of("RETRYCOUNT"), number_word(part->count, digits[1]),
+        word_of("FORCE"),      word_of("JUSTID")};
+    put(writer, add, ARRAY_LENGTH(add));
+    put(writer, claim, ARRAY_LENGTH(claim));
+}
+
+static enum error_code write_group_part(void *context, struct key *key,
+                                        const struct group_part *part, struct error *error)
+{
+    struct key_writer *writer = context;
+    const struct kv_argument create[] = {word_of("XGROUP"), word_of("CREATECONSUMER"), key->name,
+                                         part->group, part->consumer};
+    const struct kv_argument trim[] = {word_of("XTRIM"), key->name, word_of("MAXLEN"),
+                                       word_of("0")};
+    const struct kv_argument reset[] = {word_of("XSETID"), key->name, word_of("0-0")};
+    u64 name_bytes = u64_max(part->group.size, part->consumer.size);
+    if (writer->limits != NULL && name_bytes > writer->limits->value_bytes_max) {
+        key_set_problem(key,
+                        "a group or consumer has a name of %" PRIu64 " bytes (max-value-bytes)",
+                        name_bytes);
+    } else if (part->kind == GROUP_BEGIN) {
+        create_group(writer, key, part);
+    } else if (part->kind == GROUP_CONSUMER) {
+        put(writer, create, ARRAY_LENGTH(create));
+    } else if (part->kind == GROUP_PENDING) {
+        claim_placeholder(writer, key, part);
+    } else {
+        put(writer, trim, ARRAY_LENGTH(trim));
+        put(writer, reset, ARRAY_LENGTH(reset));
+    }
+    return flush_if_full(writer, error);
+}
+
+/* ---- the end of a key ---- */
+
+/* Compares two canonical IDs: runs of digits compare as numbers. */
+static bool stream_id_is_after(const char *id, const char *other)
+{
+    return strverscmp(id, other) > 0;
+}
+
+/* An entry that is added and deleted creates an empty stream, or raises the last ID of one. */
+static void restore_last_id(struct key_writer *writer, const struct key *key)
+{
+    bool is_known = key->last_id[0] != '\0' && strcmp(key->last_id, "0-0") != 0;
+    const char *newest = writer->newest_id;
+    if (key->elements > 0 && (!is_known || !stream_id_is_after(key->last_id, newest)))
+        return;
+    const struct kv_argument id = word_of(is_known ? key->last_id : "0-1");
+    const struct kv_argument add[] = {word_of("XADD"), key->name, id, word_of("x"), word_of("x")};
+    const struct kv_argument remove[] = {word_of("XDEL"), key->name, id};
+    put(writer, add, ARRAY_LENGTH(add));
+    put(writer, remove, ARRAY_LENGTH(remove));
+}
+
+/* A group's lag depends on these. Streams without groups do without, since they need Redis 7.0. */
+static void restore_counters(struct key_writer *writer, const struct key *key)
+{
+    u8 digits[VALUE_NUMBER_SIZE];
+    const char *last = key->elements > 0 ? writer->newest_id : "0-0";
+    if (stream_id_is_after(key->last_id, last))
+        last = key->last_id;
+    const struct kv_argument words[] = {
+        word_of("XSETID"),
+        key->name,
+        word_of(last),
+        word_of("ENTRIESADDED"),
+        number_word((i64)u64_max(key->entries_added, key->elements), digits),
+        word_of("MAXDELETEDID"),
+        word_of(key->deleted_id)};
+    bool has_deleted = key->deleted_id[0] != '\0' && !stream_id_is_after(key->deleted_id, last);
+    put(writer, words, has_deleted ? 7 : 5);
+}
+
+static enum error_code end_key(void *context, struct key *key, struct error *error)
+{
+    struct key_writer *writer = context;
+    bool is_dated = key->date_ms != 0;
+    i64 expiry_ms = is_dated ? (i64)key->date_ms : key_ttl_ms(key);
+    u8 digits[VALUE_NUMBER_SIZE];
+    const struct kv_argument ttl = {digits, value_format_number(expiry_ms, digits)};
+    const struct kv_argument expire[] = {word_of(is_dated ? "PEXPIREAT" : "PEXPIRE"), key->name,
+                                         ttl};
+    const struct kv_argument option[] = {word_of(is_dated ? "PXAT" : "PX"), ttl};
+    bool is_gone = key->elements == 0 && key->type != KEY_STREAM;
+    if (key->problem[0] != '\0' || expiry_ms == 0 || is_gone) {
+        buffer_clear(&writer->arguments);
+        writer->argument_count = 0;
+        key_writer_delete(writer, key);
+        return flush_if_full(writer, error);
+    }
+    if (key->elements == 0 && key->group_parts == 0)
+        key_writer_delete(writer, key);
+    if (key->type == KEY_STRING && expiry_ms > 0)
+        gather(writer, option, ARRAY_LENGTH(option));
+    put_gathered(writer, key);
+    if (key->group_parts > 0)
+        restore_counters(writer, key);
+    else if (key->type == KEY_STREAM)
+        restore_last_id(writer, key);
+    if (key->type != KEY_STRING && expiry_ms > 0)
+        put(writer, expire, ARRAY_LENGTH(expire));
+    return flush_if_full(writer, error);
+}
+
+struct key_visitor key_writer_visitor(struct key_writer *writer)
+{
+    return (struct key_visitor){write_group_part, write_element, end_key, writer};
+}

@@ -1,0 +1,34 @@
+/* key_writer.h - turns the keys that key_reader.h reads into commands that recreate them.
+ *
+ * A key's commands begin by replacing what has its name, so they can be repeated from there. */
+#ifndef MAILRAFT_TOOLS_RAFTCTL_KEY_WRITER_H
+#define MAILRAFT_TOOLS_RAFTCTL_KEY_WRITER_H
+
+#include "tools/raftctl/migrate/key_reader.h"
+
+struct key_writer {
+    /* Takes `count` encoded commands. */
+    enum error_code (*send)(void *context, const struct buffer *commands, u32 count,
+                            struct error *error);
+    void *context;
+    /* The destination's limits; a key that exceeds one gets a problem and is deleted. NULL: none.
+     */
+    const struct kv_limits *limits;
+    u64 command_bytes_max;
+    u64 bytes; /* of all elements so far */
+
+    struct buffer commands; /* not sent yet */
+    u32 command_count;
+    struct buffer arguments; /* encoded elements of the command that is being gathered */
+    u32 argument_count;
+    char newest_id[CURSOR_SIZE]; /* of the stream that is being written */
+};
+
+struct key_visitor key_writer_visitor(struct key_writer *writer);
+void key_writer_select(struct key_writer *writer, u32 database);
+void key_writer_delete(struct key_writer *writer, const struct key *key);
+WARN_UNUSED enum error_code key_writer_flush(struct key_writer *writer, struct error *error);
+/* Drops what is not sent, and frees the buffers. The writer remains usable. */
+void key_writer_reset(struct key_writer *writer);
+
+#endif
