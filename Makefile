@@ -188,7 +188,7 @@ $(B)/raftctl $(B)/raftsim: $(B)/tools/page/$(if $(MICROHTTPD),site,site_absent).
 LIVE := tools/raftsim/live
 LIVE_VARIANTS := $(foreach name,unchanged $(sort $(basename $(basename $(notdir $(wildcard $(LIVE)/mistakes/*.scn))))), \
 	$(B)/variants/per-state.$(name).c $(B)/variants/dispatch-mailbox.$(name).c)
-$(LIVE_VARIANTS) $(B)/variants/catalog.js &: tools/lib/harness/edits.py \
+$(LIVE_VARIANTS) $(B)/variants/catalog.js &: tools/mailraft/harness/edits.py \
 		$(wildcard $(LIVE)/generate/*.py $(LIVE)/*/*.scn server/per_state/*.c server/dispatch/*.c test/planted/flow-*.edit)
 	$(Q)PYTHONPATH=tools:$(LIVE) python3 -B -m generate $(B)/variants
 $(LIVE_VARIANTS:.c=.o): %.o: %.c $(B)/flags | $(B)/proto/raft.pb.h
@@ -226,13 +226,13 @@ $(addprefix $(B)/,$(filter-out raftsim,$(TOOLS_C))): $(B)/libworld.a
 $(B)/raftctl: $(SCENARIO)
 
 # The networks and the disks of raftstress.
-$(B)/proxy $(B)/switch: $(B)/%: $(B)/tools/stress/%.o $(B)/librooms.a $(B)/libworld.a
+$(B)/proxy $(B)/switch: $(B)/%: $(B)/tools/mailraft/stress/%.o $(B)/librooms.a $(B)/libworld.a
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $(call GROUP,$^) -o $@
 
 # ISO C has no way from what dlsym gives to a function.
-$(B)/disk.so: tools/stress/disk.c
-$(B)/count.so $(B)/slow.so: $(B)/%.so: tools/bench/%.c
+$(B)/disk.so: tools/mailraft/stress/disk.c
+$(B)/count.so $(B)/slow.so: $(B)/%.so: tools/mailraft/bench/%.c
 $(B)/disk.so $(B)/count.so $(B)/slow.so: $(B)/flags
 	@mkdir -p $(@D)
 	@echo "  LINK  $@"
@@ -359,14 +359,14 @@ unit-programs: $(addprefix $(B)/test/unit/,$(UNIT_TESTS))
 .PHONY: bound
 bound: $(B)/bound $(B)/load $(B)/machine $(B)/count.so $(B)/slow.so ## build raftbench's load generator and no-consensus baseline
 # liburing's inline functions take what its io_uring_get_sqe gives: never NULL with two in eight.
-$(B)/tools/bench/bound.o: COMPILE += -Wno-null-dereference
-$(B)/bound: $(B)/tools/bench/bound.o $(B)/librooms.a
+$(B)/tools/mailraft/bench/bound.o: COMPILE += -Wno-null-dereference
+$(B)/bound: $(B)/tools/mailraft/bench/bound.o $(B)/librooms.a
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $^ -luring -o $@
-$(B)/load: $(addprefix $(B)/tools/bench/,load.o load_resp.o load_etcd.o load_groups.o load_secure.o waits.o) $(B)/librooms.a $(B)/libworld.a
+$(B)/load: $(addprefix $(B)/tools/mailraft/bench/,load.o load_resp.o load_etcd.o load_groups.o load_secure.o waits.o) $(B)/librooms.a $(B)/libworld.a
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(SHARED_LIBS) -lnghttp2 -lm -o $@
-$(B)/machine: $(B)/tools/bench/machine.o
+$(B)/machine: $(B)/tools/mailraft/bench/machine.o
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $^ -o $@
 
@@ -374,15 +374,15 @@ $(B)/machine: $(B)/tools/bench/machine.o
 bench-small: all bound ## compare the cost of a write with the baseline and Redis (a minute)
 	tools/raftbench --build $(B) --only small
 
-$(B)/embedded: $(B)/tools/bench/embedded.o $(B)/libmailraft.a
+$(B)/embedded: $(B)/tools/mailraft/bench/embedded.o $(B)/libmailraft.a
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $^ $(SHARED_LIBS) -o $@
-$(B)/embedded_raft: $(B)/tools/bench/embedded_raft.o
+$(B)/embedded_raft: $(B)/tools/mailraft/bench/embedded_raft.o
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $^ -lraft -luv -o $@
 .PHONY: bench-embedded
 bench-embedded: $(B)/embedded $(B)/embedded_raft ## compare libmailraft's write speed with canonical/raft (tools/setup bench)
-	tools/bench/embedded.py $(B)
+	tools/mailraft/bench/embedded.py $(B)
 
 .PHONY: bench figures bench-kv
 bench: all bound ## fail on a slowdown relative to the baseline and Redis (two minutes; tools/setup bench)
@@ -394,27 +394,27 @@ bench-disks: all bound ## check the targets for slow and stopped disks, against 
 	    --versus build/previous/$(firstword $(RELEASE))-optimised/build/release
 FIGURES ?=
 figures: all bound ## measure the results in docs/performance.md and README.md (16 minutes; root; FIGURES=--resume|--smoke)
-	tools/bench/figures.py --build $(B) $(FIGURES)
+	tools/mailraft/bench/figures.py --build $(B) $(FIGURES)
 BENCH ?= 4000000 256
 bench-kv: $(B)/test/unit/bench_kv ## measure pauses and speed of a large store (BENCH="4000000 256" needs 5 GB)
 	@$< $(BENCH)
 
 .PHONY: bench-table
 bench-table: $(B)/test/unit/bench_kv ## measure the hash table at 10,000 to 10,000,000 keys, and Redis' memory (8 GB)
-	@tools/bench/table.py $<
+	@tools/mailraft/bench/table.py $<
 
 .PHONY: bench-collections
 bench-collections: $(B)/test/unit/bench_collections ## measure values of 10 million elements, and memory against Redis (3 GB)
-	@PYTHONPATH=tools python3 -B -m bench.value_types $<
+	@PYTHONPATH=tools python3 -B -m mailraft.bench.value_types $<
 
 .PHONY: bench-page
 bench-page: all ## measure size, load time and frame times of the HTML timeline (tools/setup look)
-	@PYTHONPATH=tools python3 -B -m bench.pages $(B)
+	@PYTHONPATH=tools python3 -B -m mailraft.bench.pages $(B)
 
 .PHONY: bench-check
 BENCH_CHECK ?= --operations 1000000 --clients 16
 bench-check: $(B)/raftcheck ## how long raftcheck takes for a million operations of raftstress's clients
-	PYTHONPATH=tools python3 -B -m stress.pretend $(BENCH_CHECK) $(B)/bench-check.jsonl
+	PYTHONPATH=tools python3 -B -m mailraft.stress.pretend $(BENCH_CHECK) $(B)/bench-check.jsonl
 	$< --verbose $(B)/bench-check.jsonl
 	@rm $(B)/bench-check.jsonl
 
@@ -568,7 +568,7 @@ compare: all ## the designs side by side: build/compare/report.md and report.htm
 
 .PHONY: mistakes
 mistakes: all ## plant the same mistakes in each design, and regenerate their table in docs/designs.md
-	@PYTHONPATH=tools python3 -B -m compare.mistakes $(B)
+	@PYTHONPATH=tools python3 -B -m mailraft.compare.mistakes $(B)
 
 .PHONY: pages
 pages: all ## generate slides and HTML timelines: build/pages/index.html
@@ -579,24 +579,24 @@ pages: all ## generate slides and HTML timelines: build/pages/index.html
 docs: $(B)/raftd $(B)/raftctl ## regenerate the command, setting, metric, scenario and raftctl references in docs/
 	@tools/docs/generate.py $(B)
 	@tools/docs/readme_excerpt.py
-	@tools/bench/publish.py
+	@tools/mailraft/bench/publish.py
 check-docs: $(B)/raftd $(B)/raftctl ## fail if a reference or quoted message is stale, or a link or installed example is broken
 	@tools/docs/generate.py --check $(B)
 	@tools/docs/readme_excerpt.py --check
-	@tools/bench/publish.py --check
+	@tools/mailraft/bench/publish.py --check
 	@tools/docs/check_links.py
 	@tools/docs/check_messages.py docs/log-messages.md
 	@scratch=$$(realpath "$$(mktemp -d)") && trap 'rm -rf "$$scratch"' EXIT && \
 	    $(MAKE) -s install-manual DESTDIR= PREFIX="$$scratch" && python3 -B tools/docs/check_installed.py "$$scratch"
 
 book: $(B)/raftsim ## "Raft in three control flows": build/book/index.html (tools/setup book)
-	@tools/book/build.py --build $(B) --out build/book
+	@tools/mailraft/book/build.py --build $(B) --out build/book
 
 # ---- lint ----
 C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,server/raftd/web.c tools/page/site.c),$(shell find common server test tools -name '*.[ch]' 2>/dev/null))
 C_SOURCES := $(filter %.c,$(C_FILES))
 PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/fuzz/* test/planted/* tools/* 2>/dev/null) \
-	$(wildcard test/process/*.py test/planted/*.py tools/*/*.py tools/lib/*/*.py)
+	$(wildcard test/process/*.py test/planted/*.py tools/*/*.py tools/mailraft/*/*.py)
 # cppcheck reads a file again for each #if in its headers. These only add annotations, tracing and extern "C".
 CPPCHECK_OMITS := -U__clang__ -URULE_WITNESS -U__cplusplus
 lint: lint-structure ## formatting, static analysis and structure of the whole tree (tools/setup lint)
@@ -629,7 +629,7 @@ lint-structure: all
 # Only what is shipped: gcc 12 does not see that the tests' and the simulator's allocations end the
 # program when they fail.
 analyze: $(B)/proto/raft.pb.h ## run gcc -fanalyzer on the server and tools, and clang's analyser in depth on new code
-	@printf '%s\n' $(filter-out test/% $(SIM_SOURCES) tools/lib/history/% tools/lib/scenario/% tools/bench/% tools/examples/%,$(C_SOURCES)) | xargs -P $(JOBS) -I FILE \
+	@printf '%s\n' $(filter-out test/% $(SIM_SOURCES) tools/lib/history/% tools/lib/scenario/% tools/mailraft/bench/% tools/examples/%,$(C_SOURCES)) | xargs -P $(JOBS) -I FILE \
 	    $(CC) $(STANDARD) -O2 -fanalyzer -Werror $(INCLUDES) -c FILE -o /dev/null
 	@echo "gcc -fanalyzer: clean"
 	ANALYSER_NODES=225000 test/lint-new

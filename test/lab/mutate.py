@@ -10,9 +10,9 @@ import tempfile
 sys.dont_write_bytecode = True
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
 
-from lab import piped  # noqa: E402
-from lab.lockstep.grader import Grader  # noqa: E402
-from lab.lockstep.syllabus import TESTS  # noqa: E402
+from mailraft.lab import piped  # noqa: E402
+from mailraft.lab.lockstep.grader import Grader  # noqa: E402
+from mailraft.lab.lockstep.syllabus import TESTS  # noqa: E402
 
 COMPARISONS = {ast.Lt: [ast.LtE], ast.LtE: [ast.Lt], ast.Gt: [ast.GtE], ast.GtE: [ast.Gt],
                ast.Eq: [ast.LtE, ast.GtE], ast.NotEq: [ast.Lt, ast.Gt]}

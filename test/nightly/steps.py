@@ -4,8 +4,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Iterable, Iterator
 
-from lab.course import LABS
-from lib.harness import edits
+from mailraft.lab.course import LABS
+from mailraft.harness import edits
 
 from .step import Load, Preparation, Step
 

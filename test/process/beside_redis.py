@@ -6,8 +6,8 @@ import shutil
 import socket
 
 from cluster import CALM, PATIENCE, Case, free_ports, wait_until
-from lib.harness import launcher, resp
-from lib.harness.resp import read_value
+from mailraft.harness import launcher, resp
+from mailraft.harness.resp import read_value
 
 
 def talk(port, data):

@@ -19,9 +19,9 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from lib.harness import TOP, disk, launcher
-from lib.harness.launcher import die_with_parent
-from lib.harness.patience import claim_free, free_ports
+from mailraft.harness import TOP, disk, launcher
+from mailraft.harness.launcher import die_with_parent
+from mailraft.harness.patience import claim_free, free_ports
 
 BUILD = os.path.abspath(os.environ.get("BUILD_DIR", "build/release"))
 RAFTD = os.path.join(BUILD, "raftd")

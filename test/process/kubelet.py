@@ -19,7 +19,7 @@ from pathlib import Path
 import redis
 
 from cluster import PATIENCE, RAFTDUMP, TOP, run, wait_until
-from lib.harness.launcher import LIBC
+from mailraft.harness.launcher import LIBC
 from sandbox import Sandboxes, pod_container
 
 CLONE_NEWNET = 0x40000000

@@ -4,7 +4,7 @@ import os
 from pathlib import Path
 
 from cluster import TOP, wait_until
-from lib.harness import browser
+from mailraft.harness import browser
 
 LIVE = Path(TOP, "tools/raftsim/live")
 DESIGNS = ("per-state", "dispatch-mailbox")

@@ -2,7 +2,7 @@
 are served, or refused with an error that says so, never left in doubt; leadership stays where it is,
 and memory within what cluster.conf promises."""
 from cluster import HEAVY, SLOW, Case
-from bench import adversary
+from mailraft.bench import adversary
 
 MIB = 1 << 20
 # Nobody is in doubt only because the machine is busy: honest writes wait behind some hundred MiB of

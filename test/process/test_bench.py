@@ -13,7 +13,7 @@ from collections import Counter
 from cluster import BUILD, CALM, RAFTD, SLOW, TOP, Case, run
 from test_tls import Tls
 
-from bench import clusters, reference, targets, turns
+from mailraft.bench import clusters, reference, targets, turns
 
 DATE_MARK_ENTRIES = 4096  # the leader adds a no-op after so many writes
 LOAD = os.path.join(BUILD, "load")
@@ -313,7 +313,7 @@ class Raftbench(Case):
 class Table(Case):
     @unittest.skipIf(shutil.which("redis-server") is None, "redis-server is not installed")
     def test_a_key_here_and_in_redis(self):
-        code, text = run(os.path.join(TOP, "tools", "bench", "table.py"),
+        code, text = run(os.path.join(TOP, "tools/mailraft/bench/table.py"),
                          os.path.join(BUILD, "test", "unit", "bench_kv"), "20000")
         self.assertEqual(code, 0, text)
         row = text.splitlines()[-1].strip("| ").split(" | ")

@@ -5,7 +5,7 @@ import time
 import unittest
 
 from cluster import BUILD, TOP, Case, run
-from lib.harness import browser
+from mailraft.harness import browser
 
 
 @unittest.skipUnless(all(map(importlib.util.find_spec, ("markdown_it", "pygments"))),
@@ -13,7 +13,7 @@ from lib.harness import browser
 class Book(Case):
     def build(self, *options):
         self.out = os.path.join(self.directory, "book")
-        return run(os.path.join(TOP, "tools/book/build.py"), "--build", BUILD, "--out", self.out, *options, timeout=300)
+        return run(os.path.join(TOP, "tools/mailraft/book/build.py"), "--build", BUILD, "--out", self.out, *options, timeout=300)
 
     def visit(self, page, url):
         page.order("Page.navigate", url=url)

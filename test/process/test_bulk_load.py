@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from cluster import PATIENCE, RAFTCTL, TOP, Case, die_with_parent, run, wait_until
-from stress.overload.client import Client, command
-from stress.overload.loads import Bulk, value
+from mailraft.stress.overload.client import Client, command
+from mailraft.stress.overload.loads import Bulk, value
 
 VALUE_BYTES = 20_000
 COUNT = int(os.environ.get("BULK_BYTES", 2_000_000_000)) // VALUE_BYTES

@@ -6,7 +6,7 @@ import pytest
 import redis
 
 from cluster import CALM, RAFTCTL, RAFTDUMP, Case, run, wait_until
-from lib.harness import launcher
+from mailraft.harness import launcher
 from test_disk_full import MIB, SmallDisks
 from test_maxmemory import OOM, SMALL
 from wire import Wire

@@ -29,7 +29,7 @@ def memory_peak(server):
 
 class Cost(Case):
     def slow_disk(self, **delays):
-        """Servers that start in this context have the disk of tools/bench/slow.c."""
+        """Servers that start in this context have the disk of tools/mailraft/bench/slow.c."""
         if SLOW > 1:
             self.skipTest("a sanitizer wants to be the first library")
         return unittest.mock.patch.dict(os.environ, LD_PRELOAD=os.path.join(BUILD, "slow.so"), **delays)

@@ -138,7 +138,7 @@ class Tools(Case):
 
     def test_how_far_a_measurement_is(self):
         words = ["/usr/bin/env", "PYTHONPATH=" + os.path.join(TOP, "tools"), sys.executable, "-B", "-c",
-                 "from lib.harness import progress; shown = progress.Progress(4); shown.next(); shown.next()"]
+                 "from mailraft.harness import progress; shown = progress.Progress(4); shown.next(); shown.next()"]
         measuring = Terminal(*words)
         self.assertEqual(measuring.exit_code(), 0)
         self.assertRegex(measuring.seen, rb"25%  run 2 of 4  \S+ each  \S+ to go")

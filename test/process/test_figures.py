@@ -11,11 +11,11 @@ from unittest import mock
 import pytest
 from cluster import BUILD, CALM, TOP, Case, run
 
-from bench import blocks, clusters, data_types, disks, faults, figures, host, publish, recovery, snapshots, spread
-from bench import turns
-from stress import checks
+from mailraft.bench import blocks, clusters, data_types, disks, faults, figures, host, publish, recovery, snapshots, spread
+from mailraft.bench import turns
+from mailraft.stress import checks
 
-PUBLISH = Path(TOP, "tools/bench/publish.py")
+PUBLISH = Path(TOP, "tools/mailraft/bench/publish.py")
 RATES = {"bound": (400, 800, 4000), "Redis": (100, 200, 1000), "per-state": (80, 190, 500), "etcd": (10, 10, 10),
          "dispatch": (40, 95, 250), "step": (80, 190, 500), "mailraft": (80, 190, 500)}
 

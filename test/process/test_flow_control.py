@@ -7,7 +7,7 @@ import socket
 import pytest
 
 from cluster import BUILD, CALM, HEAVY, SLOW, Case, wait_until
-from stress import network
+from mailraft.stress import network
 from wire import Wire
 
 SMALL = "client-input-bytes 2MiB\nmax-value-bytes 1MiB\nsegment-bytes 17MiB\n" \

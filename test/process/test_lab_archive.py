@@ -19,7 +19,7 @@ PYTHON = os.environ.get("LAB_PYTHON", sys.executable)
 SOLUTION = pathlib.Path(TOP, "test/lab/raft_per_state.py").read_text()
 CAMPAIGN = "votes = {self.me}"
 # Selects the transport that Windows uses.
-THREADED = ["-c", "import runpy, sys; sys.path.insert(0, 'grader/tools'); from lab import channel; "
+THREADED = ["-c", "import runpy, sys; sys.path.insert(0, 'grader/tools'); from mailraft.lab import channel; "
             "channel.Channel = channel.Threaded; del channel.select; runpy.run_path('raftlab.py')"]
 
 

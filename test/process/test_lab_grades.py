@@ -10,7 +10,7 @@ import sys
 import pytest
 
 from cluster import BUILD, TOP
-from lab.lockstep.syllabus import TESTS
+from mailraft.lab.lockstep.syllabus import TESTS
 
 SOLUTIONS = pathlib.Path(TOP, "test", "lab")
 sys.path.append(str(SOLUTIONS))

@@ -6,7 +6,7 @@ import unittest
 import pytest
 
 from cluster import CALM, RAFTCTL, Case, wait_until
-from lib.harness import browser
+from mailraft.harness import browser
 from sites import Sites
 
 

@@ -12,7 +12,7 @@ import types
 import redis
 
 from cluster import CALM, PATIENCE, RAFTCTL, RAFTD, Case, Load, Server, free_ports, run, wait_until
-from lib.harness import resp
+from mailraft.harness import resp
 from test_stop import CLIENTS, Talker
 
 REMOVED = 77

@@ -14,8 +14,8 @@ import redis
 
 from beside_redis import BesideRedis
 from cluster import PATIENCE, RAFTCTL, free_ports, run, wait_until
-from lib.harness import launcher
-from lib.harness.authority import Authority
+from mailraft.harness import launcher
+from mailraft.harness.authority import Authority
 
 BINARY = bytes(range(256))
 HOUR_MS = 3600 * 1000

@@ -10,7 +10,7 @@ import pytest
 
 from beside_redis import BesideRedis
 from cluster import CALM, PATIENCE, Case, free_ports, wait_until
-from lib.harness import launcher
+from mailraft.harness import launcher
 from wire import Wire
 
 

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 from unittest import mock
 
 from cluster import CALM, PATIENCE, RAFTCTL, Case, free_ports, run, wait_until
-from lib.harness.patience import Stuck
-from stress.rolling import Rolling
+from mailraft.harness.patience import Stuck
+from mailraft.stress.rolling import Rolling
 
 
 class Gates(Case):

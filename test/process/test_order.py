@@ -3,7 +3,7 @@ import threading
 import time
 
 from cluster import CALM, PATIENCE, RAFTCTL, Case, run, wait_until
-from lib.harness import resp
+from mailraft.harness import resp
 
 
 def send_together(connection, *commands):

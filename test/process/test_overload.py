@@ -9,13 +9,13 @@ from random import Random
 import pytest
 
 from cluster import BUILD, DESIGN, SLOW, TOP, run, wait_until
-from lib.harness import resp
-from stress.overload import plan as plans
-from stress.overload.client import OK, STREAM, Client, bulk, command, listed
-from stress.overload.command import judge
-from stress.overload.loads import KINDS, MIB, Bulk, Costly, Dice, Pops, value
-from stress.overload.plan import Link, Plan
-from stress.overload.systems import Mailraft, Redis
+from mailraft.harness import resp
+from mailraft.stress.overload import plan as plans
+from mailraft.stress.overload.client import OK, STREAM, Client, bulk, command, listed
+from mailraft.stress.overload.command import judge
+from mailraft.stress.overload.loads import KINDS, MIB, Bulk, Costly, Dice, Pops, value
+from mailraft.stress.overload.plan import Link, Plan
+from mailraft.stress.overload.systems import Mailraft, Redis
 
 RAFTSTRESS = os.path.join(TOP, "tools", "raftstress")
 pytestmark = [pytest.mark.extended, pytest.mark.skipif(SLOW > 1, reason="a sanitizer does not fit the memory limit")]

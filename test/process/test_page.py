@@ -5,7 +5,7 @@ import signal
 import unittest
 
 from cluster import BUILD, TOP, Case, run
-from lib.harness import browser
+from mailraft.harness import browser
 
 # What a person would do, and what is seen then.
 HANDS = """

@@ -5,7 +5,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-from lib.harness import compile_check, edits
+from mailraft.harness import compile_check, edits
 
 CODE = """/* first() is not here. */
 static int first(int a);

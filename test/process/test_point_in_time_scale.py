@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from cluster import BUILD, CALM, RAFTCTL, SLOW, die_with_parent, run, wait_until
-from lib.harness import launcher
+from mailraft.harness import launcher
 from test_disk_full import MIB, see_mounts_alone
 from test_point_in_time import SMALL_LOG, Archives, fill, sample
 

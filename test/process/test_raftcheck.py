@@ -103,7 +103,7 @@ class Raftcheck(unittest.TestCase):
 
     def pretend(self, *options):
         """Fills the file as raftstress's clients would."""
-        subprocess.run([sys.executable, "-m", "stress.pretend", *options, self.path], cwd="tools", check=True,
+        subprocess.run([sys.executable, "-m", "mailraft.stress.pretend", *options, self.path], cwd="tools", check=True,
                        timeout=600)
 
     def test_a_long_history_and_one_stale_read_in_it(self):

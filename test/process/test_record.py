@@ -14,7 +14,7 @@ import redis
 from cluster import BUILD, CALM, PATIENCE, SLOW, TOP, Case, die_with_parent, free_ports, run, wait_until
 
 TOOLS = os.path.join(TOP, "tools")
-from lib.harness import resp
+from mailraft.harness import resp
 
 RAFTRECORD = os.path.join(TOOLS, "raftrecord")
 RAFTCHECK = os.path.join(BUILD, "raftcheck")
@@ -243,7 +243,7 @@ class Record(Case):
         directory = os.path.join(self.directory, "clients")
         os.makedirs(directory)
         clients = subprocess.Popen(
-            [sys.executable, "-m", "stress.clients", directory], cwd=TOOLS, text=True,
+            [sys.executable, "-m", "mailraft.stress.clients", directory], cwd=TOOLS, text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, preexec_fn=die_with_parent)
         load = {"clients": 8, "first": 1, "addresses": ["127.0.0.1:%d" % port], "keys": 8, "rate": 50,
                 "key_seconds": 2, "timeout": 2 * SLOW, "patience": 1, "seed": 1,

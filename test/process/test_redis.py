@@ -15,7 +15,7 @@ import unittest
 
 from beside_redis import BesideRedis, read_value
 from cluster import CALM, PATIENCE
-from lib.harness import resp
+from mailraft.harness import resp
 
 STORY_COMMANDS = 100
 SECONDS = 20  # without COMMANDS: no more stories after that

@@ -14,7 +14,7 @@ import pytest
 from beside_redis import BesideRedis
 from cluster import CALM
 from collection_commands import CALL, CALL_RESP3, KEYS, TYPES, Draw, draw_steps
-from lib.harness import resp
+from mailraft.harness import resp
 from test_redis import Side, about, short
 
 UNORDERED = {b"HKEYS", b"HVALS", b"SMEMBERS", b"SUNION", b"SINTER", b"SDIFF"}

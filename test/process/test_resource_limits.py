@@ -9,7 +9,7 @@ import pytest
 import redis
 
 from cluster import CALM, RAFTCTL, SLOW, WAITS, limited, run, wait_until
-from lib.harness import resp
+from mailraft.harness import resp
 from test_disk_full import MIB, SETTINGS, SmallDisks, resize
 
 STACKS = 128 * MIB  # docs/sizing.md states this size and the next

@@ -7,7 +7,7 @@ from unittest import mock
 import redis
 
 from cluster import PATIENCE, RAFTCTL, Case, Server, free_http_base, run, wait_until
-from lib.harness import resp
+from mailraft.harness import resp
 
 
 def accepts(server: Server, password: str) -> bool:

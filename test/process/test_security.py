@@ -10,9 +10,9 @@ from unittest import mock
 import redis
 
 from cluster import BUILD, PATIENCE, RAFTCTL, RAFTD, Case, die_with_parent, run, wait_until
-from lib.harness import resp
-from lib.harness.authority import Authority
-from stress import attach
+from mailraft.harness import resp
+from mailraft.harness.authority import Authority
+from mailraft.stress import attach
 from test_tls import SETTINGS, Tls
 
 

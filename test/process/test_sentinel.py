@@ -10,7 +10,7 @@ import redis
 from redis.sentinel import Sentinel
 
 from cluster import CALM, PATIENCE, RAFTCTL, SLOW, TOP, Case, die_with_parent, run, wait_until
-from lib.harness.authority import Authority
+from mailraft.harness.authority import Authority
 
 HOST = "127.0.0.1"
 SHORT_WAITS = f"leader-wait {500 * SLOW}ms\nforward-timeout {SLOW}s\n"

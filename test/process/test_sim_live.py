@@ -8,7 +8,7 @@ import re
 import unittest
 
 from cluster import BUILD, TOP, Case, run, wait_until
-from lib.harness import browser
+from mailraft.harness import browser
 from sites import Sites
 
 RAFTSIM = os.path.join(BUILD, "raftsim")

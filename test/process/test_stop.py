@@ -8,7 +8,7 @@ import time
 
 import cluster
 from cluster import CALM, NOT_EXECUTED, PATIENCE, UNKNOWN, Case, Load, roaming, wait_until
-from lib.harness import resp
+from mailraft.harness import resp
 from test_tls import Tls
 
 CLIENTS = 32

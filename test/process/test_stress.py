@@ -17,8 +17,8 @@ import pytest
 from cluster import BUILD, PATIENCE, SLOW, TOP, Case, limited, run, wait_until
 from conftest import is_privileged
 
-from stress import checks, leases, nemeses, skew, vitals, workloads
-from stress.nemesis import OnNetwork
+from mailraft.stress import checks, leases, nemeses, skew, vitals, workloads
+from mailraft.stress.nemesis import OnNetwork
 
 RAFTSTRESS = os.path.join(TOP, "tools", "raftstress")
 LENIENT = ("--least", "5", "--progress", "%ds" % PATIENCE)  # the host may be overloaded

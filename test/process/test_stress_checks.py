@@ -16,11 +16,11 @@ import pytest
 
 from cluster import BUILD, PATIENCE, TOP, Case, run, wait_until
 
-from lib.harness import history, resp
-from lib.harness.patience import NotSetUp, Stuck
-from stress import attach, checks, directories, leases, nemesis, picture, recovery, servers, shortages, vitals
-from stress.run import Fault, Run
-from stress.steps import Steps
+from mailraft.harness import history, resp
+from mailraft.harness.patience import NotSetUp, Stuck
+from mailraft.stress import attach, checks, directories, leases, nemesis, picture, recovery, servers, shortages, vitals
+from mailraft.stress.run import Fault, Run
+from mailraft.stress.steps import Steps
 
 RAFTSTRESS = [sys.executable, os.path.join(TOP, "tools", "raftstress"), "run", "--build", BUILD, "--servers", "3"]
 SECOND = 10**9
@@ -179,7 +179,7 @@ class ServerChecks(WithServers):
         cluster = self.start("a")
         shortages.Descriptors(cluster, random.Random(1)).begin("all")
         second = shortages.Descriptors(cluster, random.Random(1))
-        with mock.patch("stress.shortages.answers", side_effect=AssertionError("it cannot reply")):
+        with mock.patch("mailraft.stress.shortages.answers", side_effect=AssertionError("it cannot reply")):
             second.begin("all")
             cluster[1].process.kill()
             cluster[1].process.wait()
@@ -232,7 +232,7 @@ class HistoryChecks(WithServers):
         self.assert_verdict(checks.ledgers([{"op": "append", "k": "ledger1", "st": "ok", "v": "1,"}]),
                             "unclear", "not read")
         self.assert_verdict(checks.terms(2, 0, 30, 6), "unclear", "no server")
-        with mock.patch("stress.leases.HOLDERS", 0):
+        with mock.patch("mailraft.stress.leases.HOLDERS", 0):
             held = leases.Leases(SimpleNamespace(clocks=None), 1)
         self.assert_verdict(held.judge(), "unclear", "0 keys")
         held.left.append(leases.Lease("lease", 100, 0))
@@ -282,8 +282,8 @@ class Verdicts(WithServers):
         one.healed_ns = history.now_ns()
         violation = checks.Verdict(checks.LINEARIZABLE, "BROKEN", "")
         one.judge_history = lambda: [violation]
-        with mock.patch("stress.checks.digests", side_effect=KeyError("a bug")), \
-                mock.patch("stress.checks.stop_all", return_value=["status -6"]):
+        with mock.patch("mailraft.stress.checks.digests", side_effect=KeyError("a bug")), \
+                mock.patch("mailraft.stress.checks.stop_all", return_value=["status -6"]):
             one.attempt(one.judge)
         self.assertIn(violation, one.verdicts)
         self.assertEqual(one.wrong, ["status -6"])

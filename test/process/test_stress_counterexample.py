@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 from cluster import BUILD, Case
 
-from lib.harness import history, resp
-from stress import checks, counterexample, locks, picture, queues, workload
+from mailraft.harness import history, resp
+from mailraft.stress import checks, counterexample, locks, picture, queues, workload
 
 SECOND = 10**9
 BEGAN = 86400 * SECOND

@@ -5,7 +5,7 @@ import unittest
 from pathlib import Path
 
 from cluster import BUILD, Case, run
-from lib.harness import disk
+from mailraft.harness import disk
 
 LARGE = 16 << 20
 

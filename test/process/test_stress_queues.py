@@ -5,9 +5,9 @@ from unittest import mock
 
 from cluster import PATIENCE, Case, free_ports, wait_until
 
-from lib.harness import launcher
-from stress import groups, queues
-from stress.workload import Reply
+from mailraft.harness import launcher
+from mailraft.stress import groups, queues
+from mailraft.stress.workload import Reply
 
 KINDS = (queues.Queues, queues.ListAppend, groups.Groups)
 
@@ -98,7 +98,7 @@ class OnRedis(Case):
     def test_one_server_passes(self):
         servers = [self.start()]
         for kind in KINDS:
-            with mock.patch("stress.queues.OPERATIONS_PER_KEY", 40):
+            with mock.patch("mailraft.stress.queues.OPERATIONS_PER_KEY", 40):
                 verdict = self.verdict(kind, servers)
             self.assertEqual(verdict.state, "kept", verdict)
             self.assertNotIn("skipped", verdict.words)
@@ -111,6 +111,6 @@ class OnRedis(Case):
     def test_two_unrelated_servers_fail(self):
         servers, seeds = [self.start(), self.start()], iter(range(1000))
         for kind in KINDS:
-            with mock.patch("stress.workload.SWITCH_ONE_IN", 1):
+            with mock.patch("mailraft.stress.workload.SWITCH_ONE_IN", 1):
                 wait_until(kind.name + " fails", lambda: self.verdict(kind, servers, next(seeds)).state == "BROKEN",
                            5 * PATIENCE)

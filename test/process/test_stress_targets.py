@@ -11,8 +11,8 @@ import pytest
 from cluster import BUILD, PATIENCE, RAFTD, TOP, Case, run, wait_until
 from conftest import is_privileged
 
-from lib.harness import browser, inputs
-from stress import compare, description, systems, target_run
+from mailraft.harness import browser, inputs
+from mailraft.stress import compare, description, systems, target_run
 
 RAFTSTRESS = [sys.executable, os.path.join(TOP, "tools", "raftstress")]
 LENIENT = ["--build", BUILD, "--least", "1", "--progress", f"{PATIENCE}s"]

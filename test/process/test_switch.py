@@ -1,4 +1,4 @@
-"""The switch of raftstress's hosts (tools/stress/switch.c), with sockets as hosts: what it does to packets,
+"""The switch of raftstress's hosts (tools/mailraft/stress/switch.c), with sockets as hosts: what it does to packets,
 and that it does nothing else. What real kernels and servers make of it is in test_stress."""
 import os
 import select
@@ -9,7 +9,7 @@ import unittest
 
 from cluster import BUILD, PATIENCE
 
-from stress import hosts
+from mailraft.stress import hosts
 
 FIN, SYN, RST, ACK = 1, 2, 4, 16
 MILLION = 1000000

@@ -15,7 +15,7 @@ import redis
 
 from cluster import (BUILD, CALM, PATIENCE, RAFTCLUSTER, RAFTCTL, RAFTD, TOP, Case, Load, free_ports, run,
                      wait_until)
-from lib.harness.authority import Authority
+from mailraft.harness.authority import Authority
 
 SETTINGS = """
 tls-cert-file {0}/{{id}}.crt

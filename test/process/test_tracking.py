@@ -11,7 +11,7 @@ import pytest
 
 from beside_redis import BesideRedis
 from cluster import CALM, RAFTCTL, TOP, Case, run, wait_until
-from lib.harness import resp
+from mailraft.harness import resp
 from test_divergence import NO_TRAIL, begin_dispute, compact_past, is_disputed
 from wire import Wire, as_text
 

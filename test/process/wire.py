@@ -2,7 +2,7 @@
 import socket
 
 from cluster import PATIENCE
-from lib.harness import resp
+from mailraft.harness import resp
 
 
 def as_text(value):

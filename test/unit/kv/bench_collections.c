@@ -4,7 +4,7 @@
  *   bench_collections memory COUNT ADD        prints the heap bytes that COUNT commands leave
  *
  * ADD and REMOVE are commands such as "sadd k member:#", where # becomes a running number. Times
- * are the thread's CPU time. tools/bench/value_types.py runs this for every type. */
+ * are the thread's CPU time. tools/mailraft/bench/value_types.py runs this for every type. */
 #include <inttypes.h>
 #include <malloc.h>
 #include <stdio.h>

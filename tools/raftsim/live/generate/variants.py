@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Iterator
 
-from lib.harness import edits
+from mailraft.harness import edits
 
 PROBED = ("server_collect", "server_next_mail", "server_put_back", "server_enter")
 COMMENT_OR_LITERAL = re.compile(r'''/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*\'''', re.S)

@@ -1,0 +1,1 @@
+"""The Python code of the tools. The scripts in tools/ start it."""

@@ -1,0 +1,101 @@
+"""What raftstress needs to know of a system in order to test it with GET and SET."""
+import contextlib
+from typing import Any, Protocol
+
+from mailraft.harness import resp
+
+
+class Store(Protocol):
+    """A client connection. Its methods raise OSError or resp.Refusal."""
+    address: str  # of the server that it talks to
+
+    def get(self, key: str) -> bytes | None: ...
+
+    def set(self, key: str, value: str) -> None: ...
+
+    def close(self) -> None: ...
+
+
+class RespStore:
+    def __init__(self, address: str, seconds: float) -> None:
+        self.address = address
+        self.connection = resp.Connection(address, seconds)
+
+    def get(self, key: str) -> bytes | None:
+        reply = self.connection.ask("GET", key)
+        return reply if reply is None or isinstance(reply, bytes) else str(reply).encode()
+
+    def set(self, key: str, value: str) -> None:
+        reply = self.connection.ask("SET", key, value)
+        if reply != b"OK":
+            raise ConnectionError(f"SET returned {reply!r} instead of OK")
+
+    def close(self) -> None:
+        self.connection.close()
+
+
+def overridden(defaults: dict[str, str], lines: list[str]) -> dict[str, str]:
+    """The settings after applying lines of the form "KEY VALUE"."""
+    return {**defaults, **{line.split()[0]: " ".join(line.split()[1:]) for line in lines}}
+
+
+class Target:
+    """A node has a `number`, a `host`, a client `address` and a `data` directory."""
+    name = ""
+    title = ""
+    programs: tuple[str, ...] = ()  # that must be on the PATH
+    is_control = False  # known not to be linearizable, so a comparison must catch it
+    port, peer_port = 6379, 7000
+    rejections: tuple[bytes, ...] = ()  # error prefixes that mean "not executed"; other errors are ambiguous
+    directory: str | None = None  # where its commands run; None: in the node's data directory
+
+    def __init__(self, build: str, settings: list[str]) -> None:
+        self.build, self.given = build, settings
+
+    def version(self) -> str:
+        return ""
+
+    def settings(self) -> str:
+        """For the report: everything that differs from the system's defaults."""
+        raise NotImplementedError
+
+    def timeouts(self) -> str:
+        """For the report: the timeouts that decide how soon a failed leader is replaced."""
+        raise NotImplementedError
+
+    def set_election_timeout(self, ms: int) -> None:
+        """Makes a server suspect its leader after `ms` of silence. Raises ValueError if the target cannot."""
+        raise NotImplementedError
+
+    def prepare(self, node: Any, nodes: list[Any]) -> list[str]:
+        """Writes the node's configuration. Returns the shell commands to run before its first start."""
+        return []
+
+    def commands(self, node: Any, nodes: list[Any]) -> list[str]:
+        """The shell commands of the node's processes. Faults hit all of them."""
+        raise NotImplementedError
+
+    def connect(self, node: Any, seconds: float) -> Store:
+        return RespStore(node.address, seconds)
+
+    def connect_for_audit(self, node: Any, seconds: float) -> Store:
+        """A connection with the system's strongest reads."""
+        return self.connect(node, seconds)
+
+    def connect_to_replica(self, node: Any, seconds: float) -> Store:
+        """A connection to this very node, whatever its role."""
+        return self.connect_for_audit(node, seconds)
+
+    def write(self, node: Any, seconds: float) -> None:
+        with contextlib.closing(self.connect(node, seconds)) as store:
+            store.set("probe", str(node.number))
+
+    def leads(self, node: Any) -> int | None:
+        """The node's term (0 if the system has none) if it claims to lead, otherwise None."""
+        raise NotImplementedError
+
+    def is_healthy(self, nodes: list[Any], leaders: list[Any]) -> bool:
+        """Whether the cluster is ready for another fault. May raise OSError or resp.Refusal instead."""
+        for node in nodes:
+            self.write(node, resp.STATUS_SECONDS)
+        return len(leaders) == 1

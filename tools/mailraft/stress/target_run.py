@@ -1,0 +1,240 @@
+"""A run against a target, with the same clients for every system. They use only GET and SET.
+
+Each client stays with one node. It reads and overwrites shared registers, and inserts keys that are never overwritten.
+An inserted key that no server returns at the end is a lost write."""
+import collections
+import contextlib
+import math
+import operator
+import os
+import random
+import threading
+import time
+from typing import Any
+
+from mailraft.harness import history, resp
+from mailraft.harness.patience import ANSWER_SECONDS, Patience, Stuck
+from mailraft.stress import checks
+from mailraft.stress.counterexample import finding
+from mailraft.stress.run import OPERATIONS_A_KEY, Run
+from mailraft.stress.target import Store
+from mailraft.stress.target_cluster import TargetCluster
+
+FAULTS = ("kill", "crashes", "pause", "stutter", "partition", "flap", "stall", "delay", "loss", "duplicate", "reorder",
+          "reset", "vanish")
+TIMEOUT_SECONDS = 1
+RETRY_SECONDS = 0.05
+REPLICA_SECONDS = 10
+INSERTED = "insert"  # the prefix of keys
+Operation = dict[str, Any]
+Example = list[Operation]  # the offending operation, then those that prove it
+
+
+def acknowledged(operations: list[Operation], kind: str) -> list[Operation]:
+    return [operation for operation in operations if operation["op"] == kind and operation["st"] == resp.DONE]
+
+
+def missing_writes(operations: list[Operation]) -> tuple[list[Example], list[Example], int]:
+    """The acknowledged inserts that no final read found, and those that only some found, each with the reads that
+    missed it. Also returns the number of inserts that were looked for."""
+    final = collections.defaultdict(list)
+    for read in acknowledged(operations, "get"):
+        if read["k"].startswith(INSERTED):
+            final[read["k"]].append(read)
+    inserts = sorted((write for write in acknowledged(operations, "set") if write["k"] in final),
+                     key=operator.itemgetter("t0"))
+    lost: list[Example] = []
+    partial: list[Example] = []
+    for write in inserts:
+        misses = [read for read in final[write["k"]] if read["out"] != write["v"]]
+        if misses:
+            (lost if len(misses) == len(final[write["k"]]) else partial).append([write, *misses])
+    return lost, partial, len(inserts)
+
+
+def stale_reads(operations: list[Operation]) -> tuple[list[Example], int]:
+    """The register reads whose value had certainly been overwritten before they began, each with the write that
+    replaced the value and the one that wrote it. Also returns the number of all register reads."""
+    writes = collections.defaultdict(list)
+    for write in acknowledged(operations, "set"):
+        writes[write["k"]].append(write)
+    reads = sorted((read for read in acknowledged(operations, "get") if not read["k"].startswith(INSERTED)),
+                   key=operator.itemgetter("t0"))
+    stale = []
+    for read in reads:
+        source = [write for write in writes[read["k"]] if write["v"] == read["out"]][:1]
+        written = source[0]["t1"] if source else -math.inf if read["out"] is None else math.inf
+        newer = [write for write in writes[read["k"]] if written < write["t0"] and write["t1"] < read["t0"]]
+        if newer:
+            stale.append([read, newer[0], *source])
+    return stale, len(reads)
+
+
+def first_of(examples: list[Example], sentence: str) -> list[str]:
+    return [finding(f"{len(examples)} of {sentence} {example[0]['k']}", *example) for example in examples[:1]]
+
+
+class Clients:
+    def __init__(self, options: Any, cluster: TargetCluster, directory: str) -> None:
+        os.makedirs(directory)
+        self.options, self.cluster, self.directory = options, cluster, directory
+        self.began = time.monotonic()
+        self.over = threading.Event()
+        self.counts = [dict.fromkeys((resp.DONE, resp.UNKNOWN, resp.REFUSED), 0) for _ in range(options.clients)]
+        self.finished: list[int] = []
+        self.threads = [threading.Thread(target=self.work, args=(number,), daemon=True)
+                        for number in range(options.clients)]
+        for thread in self.threads:
+            thread.start()
+
+    def total(self) -> tuple[int, ...]:
+        return tuple(map(sum, zip(*(counts.values() for counts in self.counts))))
+
+    def tell(self, servers: object) -> None:
+        """The members of a target never change."""
+
+    def stop(self) -> bool:
+        """Returns whether every client has written its history."""
+        self.over.set()
+        for thread in self.threads:
+            thread.join()
+        return len(self.finished) == len(self.threads)
+
+    def choose(self, dice: random.Random, unique: str) -> tuple[str, ...]:
+        key_seconds = OPERATIONS_A_KEY * self.options.keys / self.options.rate
+        register = f"key{dice.randrange(self.options.keys)}.{int((time.monotonic() - self.began) / key_seconds)}"
+        return dice.choice((("get", register), ("get", register), ("set", register, unique),
+                            ("set", INSERTED + unique, unique)))
+
+    def work(self, number: int) -> None:
+        target, node = self.cluster.target, self.cluster.servers[number % len(self.cluster.servers)]
+        dice = random.Random(f"{self.options.seed} {number}")
+        store: Store | None = None
+        serial, client = 0, number + 1
+        with contextlib.closing(history.Recorder(os.path.join(self.directory, f"{client}.history"))) as recorder:
+            while not self.over.wait(dice.uniform(0, 2 * self.options.clients / self.options.rate)):
+                try:
+                    store = store or target.connect(node, TIMEOUT_SECONDS)
+                except (OSError, resp.Refusal):
+                    time.sleep(RETRY_SECONDS)
+                    continue
+                serial += 1
+                status = self.execute(store, self.choose(dice, f"{number + 1}.{serial}"), recorder, client)
+                self.counts[number][status] += 1
+                if status != resp.DONE:
+                    client += len(self.threads) if status == resp.UNKNOWN else 0  # the old one may still be active
+                    store.close()
+                    store = None
+                    time.sleep(RETRY_SECONDS)
+        if store:
+            store.close()
+        self.finished.append(number)
+
+    def execute(self, store: Store, operation: tuple[str, ...], recorder: Any, client: int) -> str:
+        t0, value = history.now_ns(), None
+        recorder.via = store.address
+        status: str = resp.DONE
+        try:
+            if operation[0] == "get":
+                value = store.get(operation[1])
+            else:
+                store.set(*operation[1:])
+        except resp.Refusal as refusal:
+            status = resp.REFUSED if refusal.args[0].startswith(self.cluster.target.rejections) else resp.UNKNOWN
+        except OSError:
+            status = resp.UNKNOWN
+        recorder.add(client, operation, t0, status, value)
+        return status
+
+
+class TargetRun(Run):
+    def make_cluster(self) -> TargetCluster:
+        return TargetCluster(self.directory, self.options.build, self.options.servers, self.options.system)
+
+    def start_cluster(self) -> None:
+        self.cluster.found()
+        self.cluster.wait_for_leader(60)
+
+    def start_clients(self) -> None:
+        self.clients = Clients(self.options, self.cluster, os.path.join(self.directory, "clients"))
+
+    def rest(self) -> None:
+        """Every system meets every fault in a healthy state, however long its recovery takes."""
+        self.cluster.wait_for_leader()
+        self.observe(min(self.options.interval / 2, 2))
+
+    def wait_until_healthy(self) -> None:
+        self.cluster.wait_for_leader()
+
+    def read_all(self, keys: set[str], path: str) -> None:
+        """Reads every key through the leader, then asks the other nodes for the inserts that it lacks."""
+        with contextlib.closing(history.Recorder(path)) as recorder:
+            left, patience = sorted(keys), Patience(60)
+            missing: list[str] = []
+            while left:
+                node = self.cluster.leader() or self.dice.choice(self.cluster.servers)
+                try:
+                    self.read_each(self.cluster.target.connect_for_audit(node, ANSWER_SECONDS), left, recorder, missing)
+                except (OSError, resp.Refusal) as error:
+                    if not patience.is_left():
+                        raise Stuck(f"after healing, {len(left)} keys cannot be read: {error}") from None
+            for other in [other for other in self.cluster.servers if missing and other is not node]:
+                self.read_replica(other, list(missing), recorder)
+
+    def read_replica(self, node: Any, left: list[str], recorder: Any) -> None:
+        patience = Patience(REPLICA_SECONDS)
+        while left:
+            try:
+                self.read_each(self.cluster.target.connect_to_replica(node, ANSWER_SECONDS), left, recorder, [])
+            except resp.Refusal:
+                return  # a follower may refuse reads
+            except OSError:
+                if not patience.is_left():
+                    self.say(f"server {node.number} does not reply to the final reads")
+                    return
+
+    @staticmethod
+    def read_each(store: Store, left: list[str], recorder: Any, missing: list[str]) -> None:
+        """Removes each key from `left` once it is read, and adds absent inserts to `missing`. Closes the store."""
+        with contextlib.closing(store):
+            recorder.via = store.address
+            while left:
+                t0, value = history.now_ns(), store.get(left[-1])
+                recorder.add(history.CLIENTS_END, ("get", left[-1]), t0, resp.DONE, value)
+                key = left.pop()
+                if key.startswith(INSERTED) and value != key.removeprefix(INSERTED).encode():
+                    missing.append(key)
+
+    def judge(self) -> None:
+        self.cluster.look_for_ends()
+        self.cluster.stop()
+        super().judge()
+
+    def check_servers(self) -> None:
+        self.check([self.progress])
+
+    def check_history(self) -> list[Any]:
+        (lost, partial, inserts), (stale, reads) = missing_writes(self.operations), stale_reads(self.operations)
+        self.measures = {"lost": len(lost), "partial": len(partial), "inserts": inserts, "stale": len(stale),
+                         "reads": reads}
+        return [checks.linearizable(self.options.build, self.history, self.began_ns),
+                checks.decided(checks.NONE_LOST, first_of(lost, f"{inserts} inserted keys, such as"),
+                               inserts, f"{inserts} inserted keys"),
+                checks.decided(checks.NONE_STALE,
+                               first_of(stale, f"{reads} reads, such as one of")
+                               + first_of(partial, f"{inserts} inserted keys are missing on some servers, such as"),
+                               reads, f"{reads} reads")]
+
+    def complaints(self) -> list[Any]:
+        return []
+
+    def why(self) -> str:
+        return ""
+
+    def what_was_done(self) -> None:
+        """Scenarios are for mailraft only."""
+
+    def system(self) -> dict[str, object]:
+        target = self.cluster.target
+        return {"title": target.title, "version": target.version(), "settings": target.settings(),
+                "timeouts": target.timeouts(), **self.measures}
