@@ -189,7 +189,7 @@ LIVE := tools/raftsim/live
 LIVE_VARIANTS := $(foreach name,unchanged $(sort $(basename $(basename $(notdir $(wildcard $(LIVE)/mistakes/*.scn))))), \
 	$(B)/variants/per-state.$(name).c $(B)/variants/dispatch-mailbox.$(name).c)
 $(LIVE_VARIANTS) $(B)/variants/catalog.js &: tools/mailraft/harness/edits.py \
-		$(wildcard $(LIVE)/generate/*.py $(LIVE)/*/*.scn server/per_state/*.c server/dispatch/*.c test/planted/flow-*.edit)
+		$(wildcard $(LIVE)/generate/*.py $(LIVE)/*/*.scn server/per_state/*.c server/dispatch/*.c test/planted/designs/flow-*.edit)
 	$(Q)PYTHONPATH=tools:$(LIVE) python3 -B -m generate $(B)/variants
 $(LIVE_VARIANTS:.c=.o): %.o: %.c $(B)/flags | $(B)/proto/raft.pb.h
 	$(Q)$(CC) $(COMPILE_GENERATED) -w -O0 -MMD -MP -c $< -o $@

@@ -135,7 +135,7 @@ def fuzz() -> Iterator[Step]:
 
 
 def mutants(kinds: tuple[str, ...], per_step: int, load: Load) -> Iterator[Step]:
-    every = [edits.Mistake(str(path)) for path in Path("test/planted").glob("*.edit")]
+    every = [edits.Mistake(str(path)) for path in Path("test/planted").glob("*/*.edit")]
     # Sorted, so that few steps run the same checker on unmodified code.
     chosen = sorted((each.judge, each.name) for each in every if each.judge and each.judge[0] in kinds)
     names = [name for _, name in chosen]

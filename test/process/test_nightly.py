@@ -140,7 +140,7 @@ def test_the_real_steps_parse_and_name_every_mutant_once(monkeypatch: pytest.Mon
     subprocess.run(["bash", "-n"], input="\n".join(commands), text=True, check=True)
     named = [name for command in commands if command.startswith("test/planted/run")
              for name in command.partition(" build/release ")[2].split()]
-    assert sorted(named) == sorted(path.stem for path in Path("test/planted").glob("*.edit"))
+    assert sorted(named) == sorted(path.stem for path in Path("test/planted").glob("*/*.edit"))
 
 
 def test_steps_share_the_machine_as_their_loads_allow() -> None:

@@ -1,6 +1,6 @@
 """The same control-flow mistakes in each design: how many lines each takes, and which test catches it.
 
-A mistake is the mutant test/planted/flow-NAME-DESIGN.edit. `make mistakes` runs them all, and writes the table in
+A mistake is the mutant test/planted/designs/flow-NAME-DESIGN.edit. `make mistakes` runs them all, and writes the table in
 docs/designs.md, from which the report takes it."""
 import re
 import subprocess
@@ -36,7 +36,7 @@ def mutant(mistake: str, design: str) -> str:
 
 def changed_lines(mistake: str, design: str) -> list[str]:
     """The mutant as the lines of a diff."""
-    text = Path(f"test/planted/{mutant(mistake, design)}.edit").read_text()
+    text = Path(f"test/planted/designs/{mutant(mistake, design)}.edit").read_text()
     return re.findall(r"^[-+ ].*", text.partition("\nedit ")[2], re.M)
 
 
@@ -68,7 +68,7 @@ def recorded() -> list[list[str]]:
 def problems() -> Iterator[str]:
     if [row[0] for row in recorded()] != [title for title, _ in MISTAKES.values()]:
         yield f"the table of mistakes in {DOCUMENT} is stale: run make mistakes"
-    planted = {path.stem for path in Path("test/planted").glob("flow-*.edit")}
+    planted = {path.stem for path in Path("test/planted").glob("*/flow-*.edit")}
     for name in sorted(planted ^ {name for design in DESIGNS for name in mutants(design)}):
         yield f"the mutant {name} must be both in test/planted and in tools/mailraft/compare/mistakes.py"
 

@@ -2,6 +2,7 @@
 
 An edit finds its place by the function and by the old lines, whatever stands around them, and however
 they are indented or broken; not finding them exactly once is an error."""
+import glob
 import os
 import re
 
@@ -10,6 +11,15 @@ DESIGNS = ("per-state", "dispatch", "dispatch-mailbox", "step", "mixed")
 
 class EditError(Exception):
     pass
+
+
+def path_of(top: str, name: str) -> str:
+    """The file of the mutant `name` in the tree `top`. Mutants are filed by module, and their names are unique."""
+    folder = os.path.join(top, "test", "planted")
+    found = glob.glob(os.path.join(glob.escape(folder), "*", glob.escape(name) + ".edit"))
+    if len(found) != 1:
+        raise EditError(f"{len(found)} files in the folders of {folder} are named {name}.edit; expected one")
+    return found[0]
 
 
 class Edit:

@@ -5,6 +5,8 @@ import os
 import textwrap
 from pathlib import Path
 
+from mailraft.harness import edits
+
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".."))
 HERE = os.path.join(ROOT, "tools", "lab")  # handouts, starter code and scenarios
 PYTHON_ONLY = not os.path.exists(os.path.join(HERE, "holes.txt"))  # the students' archive has no labs in C
@@ -197,7 +199,8 @@ JSON_RULES = {
 def borrowed_files():
     """The unit suites and mutants that the course shares with the project's tests. They are installed with it."""
     suites = [test.path for lab in LABS.values() for test in lab.tests if test.kind == "unit"]
-    mutants = ["test/planted/%s.edit" % one.planted for lab in LABS.values() for one in lab.exercises]
+    mutants = [os.path.relpath(edits.path_of(ROOT, one.planted), ROOT)
+               for lab in LABS.values() for one in lab.exercises]
     return suites + mutants + ["test/unit/support"]
 
 

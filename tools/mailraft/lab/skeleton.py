@@ -1,5 +1,4 @@
 """Makes a student's files from the shipped sources: with the holes of holes.txt, or with a mistake."""
-import os
 import textwrap
 
 from mailraft.lab.course import DESIGNS, EXIT_DATA, HERE, LABS, ROOT, Refused, read
@@ -83,7 +82,7 @@ def with_holes(lab, design):
 
 
 def mistake_of(exercise):
-    return edits.Mistake(os.path.join(ROOT, "test", "planted", exercise.planted + ".edit"))
+    return edits.Mistake(edits.path_of(ROOT, exercise.planted))
 
 
 def with_mistake(lab, design, exercise):

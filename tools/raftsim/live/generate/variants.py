@@ -27,7 +27,7 @@ class Design:
     def planted(self, mistake: str) -> dict[str, str] | None:
         """Returns None if the mutant does not apply. An experiment with the loops must not break the build."""
         try:
-            files = edits.planted(edits.Mistake(f"test/planted/flow-{mistake}-{self.mutant_suffix}.edit"), ".")
+            files = edits.planted(edits.Mistake(f"test/planted/designs/flow-{mistake}-{self.mutant_suffix}.edit"), ".")
         except (OSError, edits.EditError) as error:
             print(f"raftsim will lack the mistake {mistake} in {self.name}: {error}", file=sys.stderr)
             return None
