@@ -596,7 +596,7 @@ book: $(B)/raftsim ## "Raft in three control flows": build/book/index.html (tool
 C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,server/raftd/web.c tools/page/site.c),$(shell find common server test tools -name '*.[ch]' 2>/dev/null))
 C_SOURCES := $(filter %.c,$(C_FILES))
 PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/fuzz/* test/planted/* tools/* 2>/dev/null) \
-	$(wildcard test/process/*.py test/planted/*.py tools/*/*.py tools/mailraft/*/*.py)
+	$(wildcard test/process/*.py test/process/*/*.py test/planted/*.py tools/*/*.py tools/mailraft/*/*.py)
 # cppcheck reads a file again for each #if in its headers. These only add annotations, tracing and extern "C".
 CPPCHECK_OMITS := -U__clang__ -URULE_WITNESS -U__cplusplus
 lint: lint-structure ## formatting, static analysis and structure of the whole tree (tools/setup lint)

@@ -1,6 +1,6 @@
 /* check_clients_pubsub.c - tests of server/clients/push/pubsub.c and pubsub_commands.c: what
- * redis-server does alike is compared with it (test/process/test_alike.py); here is what it cannot
- * show. */
+ * redis-server does alike is compared with it (test/process/redis/test_alike.py); here is what it
+ * cannot show. */
 #include "test/unit/support/clients_unit.h"
 
 static u64 figure(int fd, const char *name)

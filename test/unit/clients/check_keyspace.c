@@ -1,5 +1,5 @@
 /* check_keyspace.c - tests of server/clients/push/keyspace.c: what redis-server does alike is
- * compared with it (test/process/test_watch.py); here is what it cannot show. */
+ * compared with it (test/process/redis/test_watch.py); here is what it cannot show. */
 #include "server/clients/push/keyspace.h"
 
 #include "test/unit/support/clients_unit.h"

@@ -11,7 +11,7 @@ import struct
 
 from cluster import CALM, PATIENCE, Case, limited, wait_until
 
-CORPUS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "fuzz", "corpus")
+CORPUS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "fuzz", "corpus")
 ROUNDS = 60
 SECRET = "a-value-that-nobody-else-may-read"
 

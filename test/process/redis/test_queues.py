@@ -12,7 +12,8 @@ import pytest
 
 from cluster import PATIENCE, RAFTCTL, TOP, Case, die_with_parent, run, wait_until
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+HERE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+SUPPORT = os.path.join(HERE, "support")
 NODE_PATH = os.path.join(TOP, "build", "node", "node_modules")
 RECORD_SIZE = 8  # of a line in the file of finished jobs
 BATCH = 10
@@ -104,7 +105,7 @@ class Queues:
         self.done, self.processes = os.path.join(self.directory, "done"), []
         open(self.done, "w").close()
         self.log = self.enterContext(open(os.path.join(self.directory, "log"), "a"))
-        self.environment = {**os.environ, "QUEUE_DONE": self.done, "PYTHONPATH": HERE, "PYTHONDONTWRITEBYTECODE": "1",
+        self.environment = {**os.environ, "QUEUE_DONE": self.done, "PYTHONPATH": SUPPORT, "PYTHONDONTWRITEBYTECODE": "1",
                             "NODE_PATH": NODE_PATH}
         self.addCleanup(lambda: print(self.output().replace("completed\n", "")[-3000:]))
         self.addCleanup(self.end_processes)
@@ -163,7 +164,7 @@ class Messenger(Queues, Case):
     server_count = 3
 
     def start_workers(self, cluster):
-        script = os.path.join(HERE, "messenger.php")
+        script = os.path.join(SUPPORT, "messenger.php")
         urls = [f"redis://127.0.0.1:{server.port}/jobs/workers/worker{server.number}" for server in cluster.servers]
         for url in urls:
             self.spawn("php", script, "work", url)

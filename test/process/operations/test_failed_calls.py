@@ -13,7 +13,7 @@ class FailedCalls(Case):
         self.top = pathlib.Path(self.directory)
         library = self.top / "failing_calls.so"
         subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", library,
-                        os.path.join(TOP, "test/process/failing_calls.c"), "-ldl"], check=True)
+                        os.path.join(TOP, "test/process/support/failing_calls.c"), "-ldl"], check=True)
         self.preload = {"LD_PRELOAD": str(library), "FAILING_CALLS": self.directory,
                         "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
 

@@ -419,5 +419,5 @@ class Libraries(Case):
     def test_redis_py(self):
         python = os.path.join(TOP, "build", "redis-py", "bin", "python")
         self.assertTrue(os.path.exists(python), "run tools/setup caching")
-        self.check(python, "-I", os.path.join(TOP, "test", "process", "caching_client.py"),
+        self.check(python, "-I", os.path.join(TOP, "test", "process", "support", "caching_client.py"),
                    settings="redis-version 7.4\n")

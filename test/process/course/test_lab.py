@@ -13,7 +13,7 @@ from cluster import BUILD, TOP, Case
 
 RAFTLAB = os.path.join(TOP, "tools", "raftlab")
 RAFTPIPE = shlex.quote(os.path.join(os.path.abspath(BUILD), "raftpipe")) + " --json"
-PAPER_RAFT = os.path.join(TOP, "test", "process", "paper_raft.py")
+PAPER_RAFT = os.path.join(TOP, "test", "process", "support", "paper_raft.py")
 ALL_LABS = bool(os.environ.get("ALL_LABS"))
 
 

@@ -12,7 +12,7 @@ import redis
 
 from cluster import PATIENCE, SLOW, TOP, Case, die_with_parent, limited, run, wait_until
 
-HERE = os.path.dirname(os.path.abspath(__file__))
+HERE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BACKLOG = 100_000
 MILLION = 1_000_000
 CHUNK = 5000

@@ -7,7 +7,7 @@ import redis
 
 from cluster import CALM, PATIENCE, RAFTCTL, RAFTD, Case, run, wait_until
 
-CHECK = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "tools", "package", "check-lua")
+CHECK = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../tools/package/check-lua")
 SCRIPT = "return redis.call('incr', 'runs')"
 
 

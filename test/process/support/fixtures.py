@@ -1,6 +1,6 @@
 """Writes a data fixture with the programs of an earlier build.
 
-    PYTHONPATH=tools BUILD_DIR=OLD_CHECKOUT/build/release /usr/bin/python3 test/process/fixtures.py N
+    PYTHONPATH=tools BUILD_DIR=OLD_CHECKOUT/build/release /usr/bin/python3 test/process/support/fixtures.py N
 
 creates test/compat/level-N.tar.xz: three data directories, a backup, and the contents that the earlier build
 reported for each. Every write command of that build appears both in a snapshot and in the log after it.
