@@ -1,0 +1,52 @@
+# Benchmarks. The top Makefile includes this file.
+
+.PHONY: bound
+bound: $(B)/bound $(B)/load $(B)/machine $(B)/count.so $(B)/slow.so ## build raftbench's load generator and no-consensus baseline
+
+.PHONY: bench-small
+bench-small: all bound ## compare the cost of a write with the baseline and Redis (a minute)
+	tools/raftbench --build $(B) --only small
+
+$(B)/embedded: $(B)/tools/mailraft/bench/embedded.o $(B)/libmailraft.a
+	@echo "  LINK  $@"
+	$(Q)$(CC) $(LINK) $^ $(SHARED_LIBS) -o $@
+$(B)/embedded_raft: $(B)/tools/mailraft/bench/embedded_raft.o
+	@echo "  LINK  $@"
+	$(Q)$(CC) $(LINK) $^ -lraft -luv -o $@
+.PHONY: bench-embedded
+bench-embedded: $(B)/embedded $(B)/embedded_raft ## compare libmailraft's write speed with canonical/raft (tools/setup bench)
+	tools/mailraft/bench/embedded.py $(B)
+
+.PHONY: bench figures bench-kv
+bench: all bound ## fail on a slowdown relative to the baseline and Redis (two minutes; tools/setup bench)
+	tools/raftbench --build $(B) --only quick --seconds 0.5
+.PHONY: bench-disks
+bench-disks: all bound ## check the targets for slow and stopped disks, against release 63c6b6f (five minutes)
+	@test/build-release --optimised $(firstword $(RELEASE)) build/previous/$(firstword $(RELEASE))-optimised
+	tools/raftbench --build $(B) --only disk-targets --rounds 10 \
+	    --versus build/previous/$(firstword $(RELEASE))-optimised/build/release
+FIGURES ?=
+figures: all bound ## measure the results in docs/performance.md and README.md (16 minutes; root; FIGURES=--resume|--smoke)
+	tools/mailraft/bench/figures.py --build $(B) $(FIGURES)
+BENCH ?= 4000000 256
+bench-kv: $(B)/test/unit/bench_kv ## measure pauses and speed of a large store (BENCH="4000000 256" needs 5 GB)
+	@$< $(BENCH)
+
+.PHONY: bench-table
+bench-table: $(B)/test/unit/bench_kv ## measure the hash table at 10,000 to 10,000,000 keys, and Redis' memory (8 GB)
+	@tools/mailraft/bench/table.py $<
+
+.PHONY: bench-collections
+bench-collections: $(B)/test/unit/bench_collections ## measure values of 10 million elements, and memory against Redis (3 GB)
+	@PYTHONPATH=tools python3 -B -m mailraft.bench.value_types $<
+
+.PHONY: bench-page
+bench-page: all ## measure size, load time and frame times of the HTML timeline (tools/setup look)
+	@PYTHONPATH=tools python3 -B -m mailraft.bench.pages $(B)
+
+.PHONY: bench-check
+BENCH_CHECK ?= --operations 1000000 --clients 16
+bench-check: $(B)/raftcheck ## how long raftcheck takes for a million operations of raftstress's clients
+	PYTHONPATH=tools python3 -B -m mailraft.stress.pretend $(BENCH_CHECK) $(B)/bench-check.jsonl
+	$< --verbose $(B)/bench-check.jsonl
+	@rm $(B)/bench-check.jsonl

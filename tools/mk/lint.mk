@@ -1,0 +1,42 @@
+# Linters and static analysis. The top Makefile includes this file.
+
+C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,server/raftd/web.c tools/page/site.c),$(shell find common server test tools -name '*.[ch]' 2>/dev/null))
+C_SOURCES := $(filter %.c,$(C_FILES))
+PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/fuzz/* test/planted/* tools/* 2>/dev/null) \
+	$(wildcard test/process/*.py test/process/*/*.py test/planted/*.py tools/*/*.py tools/mailraft/*/*.py)
+# cppcheck reads a file again for each #if in its headers. These only add annotations, tracing and extern "C".
+CPPCHECK_OMITS := -U__clang__ -URULE_WITNESS -U__cplusplus
+lint: lint-structure ## formatting, static analysis and structure of the whole tree (tools/setup lint)
+	clang-format --dry-run -Werror $(C_FILES)
+	@printf '%s\n' $(C_SOURCES) | xargs -P $(JOBS) -n 8 clang -fsyntax-only -Wthread-safety \
+	    -Wno-unknown-warning-option $(STANDARD) $(INCLUDES) -Iserver/include -Wall -Wextra -Werror
+	@echo "clang -Wthread-safety: clean"
+	find common server test tools -name '*.c' | xargs -P $(JOBS) -n 1 cppcheck --quiet --error-exitcode=1 --inline-suppr \
+	    --std=c11 -I. -I$(B)/proto $(CPPCHECK_OMITS) --enable=warning,portability --suppress=missingIncludeSystem
+	test/lint-new
+
+# The per-file linters are slow, so this gives them only the files with uncommitted changes; outside git, all.
+CHANGED = $(wildcard $(shell git status --porcelain --untracked-files=all --no-renames 2>/dev/null | cut -c4-))
+.PHONY: lint-quick lint-structure
+lint-quick: lint-structure
+	$(if $(filter %.c %.h,$(CHANGED)),clang-format --dry-run -Werror $(filter %.c %.h,$(CHANGED)))
+	$(if $(or $(CHANGED),$(if $(wildcard .git),,all)),test/lint-new $(CHANGED))
+lint-structure: all
+	@pyflakes3 $(PYTHON_FILES)
+	test/lint-tags
+	tools/raftcompare --check
+	tools/raftlab check
+	test/lint-rooms
+	test/lint-cycles $(B)
+	test/lint-states
+	test/lint-names
+	test/lint-sizes
+	test/planted/run --check $(B)
+
+# Only what is shipped: gcc 12 does not see that the tests' and the simulator's allocations end the
+# program when they fail.
+analyze: $(B)/proto/raft.pb.h ## run gcc -fanalyzer on the server and tools, and clang's analyser in depth on new code
+	@printf '%s\n' $(filter-out test/% $(SIM_SOURCES) tools/lib/history/% tools/lib/scenario/% tools/mailraft/bench/% tools/examples/%,$(C_SOURCES)) | xargs -P $(JOBS) -I FILE \
+	    $(CC) $(STANDARD) -O2 -fanalyzer -Werror $(INCLUDES) -c FILE -o /dev/null
+	@echo "gcc -fanalyzer: clean"
+	ANALYSER_NODES=225000 test/lint-new

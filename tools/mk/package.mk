@@ -1,0 +1,31 @@
+# Packages and their tests. The top Makefile includes this file.
+
+.PHONY: check-lua
+check-lua: $(B)/raftd ## fail if this build of Lua differs from the one pinned for the platform
+	@tools/package/check-lua $<
+
+.PHONY: dist deb
+dist: ## build a reproducible source tarball in build/package
+	@tools/package/dist build/package $(VERSION)
+deb: ## build Debian packages from the tracked files, in build/package (tools/setup package)
+	@tools/package/dist build/package $(VERSION) deb
+
+.PHONY: package-test trial reproducible
+package-test: deb ## install, upgrade under load and remove the packages in containers (root)
+	lintian --fail-on error,warning build/package/*.changes
+	@PACKAGES=$(CURDIR)/build/package test/run-process -j 1 $(B) test_package
+trial: deb ## test the packages through an upgrade, full disk, lost host, restore and CA rotation (root)
+	@PACKAGES=$(CURDIR)/build/package test/run-process -v -j 1 $(B) test_trial
+reproducible: deb ## build the packages again elsewhere, and compare every byte
+	@tools/package/dist build/package/again $(VERSION) deb
+	@for file in build/package/*.deb build/package/*.tar.gz; do \
+	    cmp "$$file" "build/package/again/$${file##*/}" || exit; done
+	@echo "the packages and the tarball are the same, byte for byte"
+
+.PHONY: kubernetes-test platform-test
+kubernetes-test: all previous-79b07cd ## test the manifests against Kubernetes' controllers (root; tools/setup kubernetes)
+	@MAKEFLAGS= make -s -C build/previous/79b07cd -j$(JOBS) WARNINGS= CFLAGS=-O0 build/release/raftctl >/dev/null
+	@PREVIOUS_RAFTD=$(CURDIR)/build/previous/79b07cd/build/release/raftd test/run-process -j 1 $(B) test_kubernetes.
+PLATFORM ?= image debian-13 arm64
+platform-test: ## build and run elsewhere: PLATFORM=image|debian-13|arm64 (root; tools/setup platforms)
+	@for platform in $(PLATFORM); do MAKEFLAGS= test/platforms/$$platform || exit; done
