@@ -2,7 +2,7 @@
  *
  * Every server runs a logged script, and runs it again at replay, so all must have a Lua that
  * computes the same. A fingerprint (server/kv/lua/script.h) identifies that. The leader logs the
- * record with the quotas (server/rules/lua_agreement.h). */
+ * record with the quotas (server/rules/safeguards/lua_agreement.h). */
 #ifndef MAILRAFT_COMMON_LUA_RECORD_H
 #define MAILRAFT_COMMON_LUA_RECORD_H
 

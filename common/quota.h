@@ -1,8 +1,8 @@
 /* quota.h - the limits on the size of the replicated state, as plain data.
  *
  * Each server reports its capacity to the leader. The leader derives a quota from the voters'
- * reports and appends it to the log (server/rules/quota.h). The state machine enforces the quota at
- * apply, so nothing local to a server ever decides the result of an entry.
+ * reports and appends it to the log (server/rules/safeguards/quota.h). The state machine enforces
+ * the quota at apply, so nothing local to a server ever decides the result of an entry.
  *
  * Quotas are in logical bytes, which the state machine counts identically on every build. */
 #ifndef MAILRAFT_COMMON_QUOTA_H

@@ -1,13 +1,13 @@
 /* access.h - who a client is, and what it may do.
  *
- * The users are the log's (kv/kv_users.h), as this server has applied it: login.h makes
+ * The users are the log's (kv/acl/kv_users.h), as this server has applied it: login.h makes
  * sure that they are current. Until the log has any, there is "default" alone, with the password of
  * cluster.conf. While that one has no password and may do everything, and there is nobody else,
  * nothing is looked at
  * (`guarded` is false). Then only clients of this very machine are let in, unless protected-mode is
  * off: a server must not be open to a whole network because nobody has thought of it.
  *
- * kv/kv_rules.h decides which commands a user may run.
+ * kv/acl/kv_rules.h decides which commands a user may run.
  * Without channel rules, patterns of keys hold for channels, too; what would show or touch keys
  * that cannot be told beforehand needs a pattern that holds for all of them.
  *

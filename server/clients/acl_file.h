@@ -1,7 +1,7 @@
 /* acl_file.h - reads a users.acl in the format of Redis' ACL SAVE.
  *
  * Each line is "user NAME RULE...". Unlike in cluster.conf, quotes have no meaning, and only a
- * whole line can be a comment. Its users have Redis' categories (kv/kv_rules.h).
+ * whole line can be a comment. Its users have Redis' categories (kv/acl/kv_rules.h).
  *
  * Thread: any. */
 #ifndef MAILRAFT_CLIENTS_ACL_FILE_H

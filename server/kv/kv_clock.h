@@ -1,7 +1,7 @@
 /* kv_clock.h - the wall clock inside an encoded command or transaction.
  *
  * The origin server writes its own clock there. The leader replaces it with the majority's
- * (rules/dates.h). Both functions accept any bytes.
+ * (rules/time/dates.h). Both functions accept any bytes.
  *
  * Thread: any. */
 #ifndef MAILRAFT_KV_CLOCK_H

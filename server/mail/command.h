@@ -141,7 +141,7 @@ server_id command_order_target(const struct command *command);
 struct span command_readmit_body(server_id target);
 bool command_order_is_readmit(const struct command *command);
 
-/* And of the third: how the members are to change (rules/membership.h). Little-endian:
+/* And of the third: how the members are to change (rules/membership/membership.h). Little-endian:
  *   u8 kind, u8 flags (1 learner, 2 force), u16 voters, u32 server, u32 replaced, u32 zero,
  *   u64 directory id, u64 patience in ns, u32 each voter, and the addresses for peers and for
  *   clients, each with its length (u8) before it */

@@ -63,7 +63,7 @@ struct frame_out {
     struct span spans[]; /* hold references */
 };
 
-/* Which addresses may be dialled (rules/addresses.h), and since when. */
+/* Which addresses may be dialled (rules/membership/addresses.h), and since when. */
 struct dialling {
     enum address_use use;
     u64 since_ns;

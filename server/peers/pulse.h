@@ -47,7 +47,7 @@ void pulse_note(struct pulse *pulse, const struct message *message);
  * nothing. */
 bool pulse_beat(struct pulse *pulse, u64 interval_ns, u64 now_ns, struct message *message);
 
-/* Turns such a message into a keep-alive (rules/keep_alive.h). */
+/* Turns such a message into a keep-alive (rules/safeguards/keep_alive.h). */
 void pulse_mark_busy(struct message *message, u64 busy_ns);
 
 #endif

@@ -19,7 +19,7 @@
 #define LOOK_NS    NS_PER_S       /* between two looks whether the other host is alive */
 #define SILENCE_NS (5 * NS_PER_S) /* after which it is not */
 
-/* The longest pause between the handshakes of a roll call (rules/bootstrap.h). */
+/* The longest pause between the handshakes of a roll call (rules/membership/bootstrap.h). */
 #define JOINING_PAUSE_NS (200 * NS_PER_MS)
 
 /* Says hello, and waits for the answer. */

@@ -209,7 +209,7 @@ static int join(struct raftd *raftd)
 }
 
 /* For --auto-init with --join, whose directory may never bootstrap, or with --bootstrap. The latter
- * is repeated after a lost disk, so it counts as automatic (rules/bootstrap.h). */
+ * is repeated after a lost disk, so it counts as automatic (rules/membership/bootstrap.h). */
 static bool create_if_empty(struct raftd *raftd)
 {
     const struct arguments *arguments = &raftd->arguments;

@@ -1,4 +1,5 @@
-/* ahead.h - keeps a server that was ahead of its leader (rules/lost_commit.h) out of the cluster.
+/* ahead.h - keeps a server that was ahead of its leader (rules/safeguards/lost_commit.h) out of the
+ * cluster.
  *
  * Its directory holds the only copy of committed entries. After a restart it could be elected and
  * contradict newer commits, or be overwritten by a snapshot. A marker file prevents that restart.

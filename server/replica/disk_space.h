@@ -3,7 +3,7 @@
  * The server reports the largest state that its disk can carry, from which the leader derives the
  * replicated quota. As the log nears the reserve, snapshots are taken early and trailing entries
  * are dropped. At the reserve, writes wait for that snapshot, or are rationed if it fails
- * (rules/reserve.h).
+ * (rules/safeguards/reserve.h).
  *
  * There is one exception: the log borrows a segment from the reserve if waiting is futile and the
  * cluster has needed that segment for two seconds.

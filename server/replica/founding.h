@@ -1,4 +1,5 @@
-/* founding.h - carries out the decisions of rules/bootstrap.h and rules/addresses.h in all designs.
+/* founding.h - carries out the decisions of rules/membership/bootstrap.h and
+ * rules/membership/addresses.h in all designs.
  *
  * Thread: the one that runs the server's rules. Both functions may block on the disk. */
 #ifndef MAILRAFT_REPLICA_FOUNDING_H

@@ -1,6 +1,6 @@
-/* identity.h - what follows from rules/trust.h for a server, alike in all designs: what is seen
- * of others is saved and logged, who is not recognised is notified, and a server that the others do
- * not recognise stops voting.
+/* identity.h - what follows from rules/identity/trust.h for a server, alike in all designs: what is
+ * seen of others is saved and logged, who is not recognised is notified, and a server that the
+ * others do not recognise stops voting.
  *
  * When the disk fails server->failure says why, the flush of this pile finds it before anything is
  * counted or said, and the server stops.

@@ -1,8 +1,8 @@
 /* long_work.h - keeps a server alive while its state machine executes a long entry or read.
  *
  * The state machine reports progress from inside the command (machine.h). Each heartbeat interval,
- * that thread then sends keep-alives (rules/keep_alive.h), resets the watchdog and pauses clients'
- * timeouts. A thread that is stuck reports nothing, and so falls silent.
+ * that thread then sends keep-alives (rules/safeguards/keep_alive.h), resets the watchdog and
+ * pauses clients' timeouts. A thread that is stuck reports nothing, and so falls silent.
  *
  * Thread: the one that runs the server's rules. Never blocks. */
 #ifndef MAILRAFT_REPLICA_LONG_WORK_H

@@ -50,7 +50,8 @@ static void limit_pulse(struct server *server, u64 timeouts)
                                       timeouts * options->election_timeout_ns_max);
 }
 
-/* Each side of the comparison in rules/slow_disk.h errs towards keeping the present leader. */
+/* Each side of the comparison in rules/safeguards/slow_disk.h errs towards keeping the present
+ * leader. */
 static void note_sync_time(struct server *server)
 {
     const struct batch_times *times = &storage_timing(server->storage)->batches;

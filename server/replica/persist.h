@@ -24,7 +24,7 @@
  * A flush is also inline on a fast disk that no snapshot keeps busy, where that saves a hand-off,
  * and once a batch has been in flight for STALLED_TIMEOUTS. The server then falls silent until its
  * disk recovers, so that no client or peer keeps waiting for it. A leader has tried to transfer
- * leadership by then (rules/slow_disk.h).
+ * leadership by then (rules/safeguards/slow_disk.h).
  *
  * Thread: the one that runs the server's rules. */
 #ifndef MAILRAFT_REPLICA_PERSIST_H

@@ -61,7 +61,7 @@ struct server_options {
     u64 heartbeat_ns;
     u64 memory_bytes; /* as in struct capacity */
     u64 maxmemory;
-    u64 read_lease_ns;         /* reads without a round (rules/read_lease.h); 0: none */
+    u64 read_lease_ns;         /* reads without a round (rules/requests/read_lease.h); 0: none */
     u64 leader_wait_ns;        /* how long a command waits for a leader to be known */
     u64 forward_timeout_ns;    /* how long a forwarded command waits for its answer */
     u64 message_entries_max;   /* in one AppendEntries; 0: no limit */
@@ -116,7 +116,7 @@ struct server_world {
      */
     void (*tell)(void *context, const struct mailraft_event *event);
     void *tell_context;
-    bool serves_when_diverged; /* only raise the alarm (rules/divergence.h) */
+    bool serves_when_diverged; /* only raise the alarm (rules/safeguards/divergence.h) */
     /* The `server` lines. Borrowed. NULL: it never bootstraps, and joins any cluster. */
     const struct configuration *initial_members;
     bool confirms_bootstrap; /* a cluster that this server created alone is meant to exist */

@@ -18,13 +18,13 @@
  * old one's with two changes in the head: the new cluster's id, and the new cluster's configuration
  * as if it had come in the snapshot's last entry (its members are others, and the old configuration
  * may be in the middle of a change). The last entry keeps its term and time, because the state
- * machine continues from them; its index jumps forward (rules/bootstrap.h). The first batch
- * is a *beginning* behind the last entry (segment.c), so that the log's base is its id; the term is
- * its term, and nobody has voted in it. The first election is for the term after it, so no entry of
- * the new cluster has a term that the old one had given to that index or to one before.
+ * machine continues from them; its index jumps forward (rules/membership/bootstrap.h). The first
+ * batch is a *beginning* behind the last entry (segment.c), so that the log's base is its id; the
+ * term is its term, and nobody has voted in it. The first election is for the term after it, so no
+ * entry of the new cluster has a term that the old one had given to that index or to one before.
  *
  * Each restore founds its own incarnation. Restores of one backup converge on one of them
- * (rules/bootstrap.h); all others refuse each other.
+ * (rules/membership/bootstrap.h); all others refuse each other.
  *
  * The state may come from elsewhere than a file: from all that one server's log holds, when its
  * cluster has lost a majority for good (library/salvage.h). Then the term is that server's, too. */

@@ -1,4 +1,5 @@
-/* known_peers.h - the file `peers`: what this server has seen of the others (rules/rollback.h).
+/* known_peers.h - the file `peers`: what this server has seen of the others
+ * (rules/identity/rollback.h).
  *
  * What is on disk stands at the head of known_peers.c. Thread: the server's. All functions
  * block. */

@@ -19,8 +19,8 @@
  *      116    4  crc32c of the configuration
  *      120    4  size of the sessions, at most 4,096; before version 3: zero
  *      124    4  crc32c of the sessions; before version 3: zero
- *      128    -  the configuration, in the form of rules/configuration.h
- *        -    -  the sessions, in the form of rules/sessions.h
+ *      128    -  the configuration, in the form of rules/membership/configuration.h
+ *        -    -  the sessions, in the form of rules/requests/sessions.h
  *
  * Version 2 differs only in that its configuration is one that can change (feature level 2). It is
  * there for older programs: these refuse to start on it. By the configuration alone they would take

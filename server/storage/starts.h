@@ -1,5 +1,5 @@
 /* starts.h - the file `starts`: the start IDs that no longer fit into `metadata`
- * (rules/rollback.h).
+ * (rules/identity/rollback.h).
  *
  * Thread: the server's. Blocks. */
 #ifndef MAILRAFT_STORAGE_STARTS_H

@@ -52,15 +52,15 @@ struct metadata {
     struct entry_id acked_through; /* the log once held all through here; {0, 0}: it still does */
     /* Random ids of the last starts, newest first: starts[i] is that of start `start_count - i`;
      * 0: there was none, or a program made it that gave no ids. By them another server sees whether
-     * this directory is the one it met before (rules/trust.h). */
+     * this directory is the one it met before (rules/identity/trust.h). */
     u64 starts[METADATA_STARTS];
     bool non_voter; /* it was told that it is not what the others once met: it may not vote */
     bool blank; /* it belongs to no cluster yet: its log is empty, and it has promised nothing */
-    u64 incarnation;    /* of its cluster (rules/configuration.h); 0: not known */
+    u64 incarnation;    /* of its cluster (rules/membership/configuration.h); 0: not known */
     u64 removed;        /* index of the entry that removed it from the cluster; 0: none has */
     u64 readmitted;     /* as in struct identity */
     u64 voter_id;       /* the same */
-    u64 joined_through; /* as in struct identity (rules/trust.h) */
+    u64 joined_through; /* as in struct identity (rules/identity/trust.h) */
     struct origin origin;
 };
 

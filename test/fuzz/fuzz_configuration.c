@@ -1,4 +1,5 @@
-/* fuzz_configuration.c - the members, as entries and snapshots hold them (rules/configuration.h).
+/* fuzz_configuration.c - the members, as entries and snapshots hold them
+ * (rules/membership/configuration.h).
  */
 #include "server/rules/membership/configuration.h"
 

@@ -1,5 +1,5 @@
-/* fuzz_kv_state.c - a taken state, put into a machine (kv/kv_restore.c). Of an input the first
- * byte says how the rest is cut into pieces. */
+/* fuzz_kv_state.c - a taken state, put into a machine (kv/snapshot/kv_restore.c). Of an input the
+ * first byte says how the rest is cut into pieces. */
 #include "common/rng.h"
 #include "server/kv/snapshot/kv_snapshot.h"
 #include "server/kv/snapshot/kv_verify.h"

@@ -1,4 +1,5 @@
-/* member_commands.c - RAFT.MEMBER: orders to change who the members are (rules/membership.h).
+/* member_commands.c - RAFT.MEMBER: orders to change who the members are
+ * (rules/membership/membership.h).
  *
  * What kind an argument is shows by itself: a number is a server, what has a colon is an address,
  * the peers' before the clients', and a word is an option. */

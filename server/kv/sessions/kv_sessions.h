@@ -20,8 +20,8 @@
  * little later, as those that are due.
  *
  * All of this is part of the replicated state: what it does is a function of the log alone. (These
- * are not the sessions of servers, rules/sessions.h, which see to it that a write that one server
- * hands to another is executed once.)
+ * are not the sessions of servers, rules/requests/sessions.h, which see to it that a write that one
+ * server hands to another is executed once.)
  *
  * As it stands in a snapshot, little-endian: u32 number of sessions, then for each, by rising
  * number: u64 number, u64 time to live, u64 due time, u64 floor, u32 number of answers, u32 their

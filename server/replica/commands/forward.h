@@ -4,30 +4,30 @@
  * neither waits for the other's answer. It keeps what it sent, by call, until the reply comes; that
  * list is a `struct forwarding`, it belongs to one leader in one term, and ends with the follower's
  * loop. What has not been answered then waits for the next leader: reads leave no trace, and writes
- * have a session (rules/sessions.h), so that one which is in the log already is not executed twice.
- * Its answer comes from the leader, or from this server's own log, whichever is first. Only a write
- * without a session has an unknown outcome then. A leader that hands over to another server is not
- * lost, though: it answers what it has taken, and gives back the rest, so what was sent to it
- * outlives the term.
+ * have a session (rules/requests/sessions.h), so that one which is in the log already is not
+ * executed twice. Its answer comes from the leader, or from this server's own log, whichever is
+ * first. Only a write without a session has an unknown outcome then. A leader that hands over to
+ * another server is not lost, though: it answers what it has taken, and gives back the rest, so
+ * what was sent to it outlives the term.
  *
  * Orders that change who the members are go as writes do, once all servers know them
  * (FEATURE_MEMBERSHIP).
  *
- * Writes are one stream (rules/streams.h): they reach the leader's log in the order of their
- * serials. When one of them certainly will not (its message was not sent, the leader refused it, or
- * held it and gave it back), it and all behind it are taken back, to be sent again in their order,
- * under a higher attempt. When one is given up (no answer in time), what comes later goes under
- * a higher attempt, too, so that the one given up can arrive too late only. The message of reads
- * that must see a write names the newest write under way.
+ * Writes are one stream (rules/requests/streams.h): they reach the leader's log in the order of
+ * their serials. When one of them certainly will not (its message was not sent, the leader refused
+ * it, or held it and gave it back), it and all behind it are taken back, to be sent again in their
+ * order, under a higher attempt. When one is given up (no answer in time), what comes later goes
+ * under a higher attempt, too, so that the one given up can arrive too late only. The message of
+ * reads that must see a write names the newest write under way.
  *
  * A command without a reply may be sent again, and then takes effect later. So the reply to a read
  * is used only if all earlier commands of its connection have theirs. Otherwise the read is
  * deferred until they do, and is then sent again, along with the reads that follow it.
  *
  * A follower that is caught up does not send its reads. They form a *local* batch, whose FORWARD
- * asks only for a read index (rules/read_index.h), and are executed here once that is applied.
- * Until then a local batch is deferred, taken back, lost and timed out like any other. Two rules
- * keep a connection's reads from going back in time when the path changes:
+ * asks only for a read index (rules/requests/read_index.h), and are executed here once that is
+ * applied. Until then a local batch is deferred, taken back, lost and timed out like any other. Two
+ * rules keep a connection's reads from going back in time when the path changes:
  *
  * - The leader answers in order, so a read index covers what earlier forwarded reads have seen.
  * - This server's state may be newer than the leader's was when it answered a later read. So all

@@ -1,5 +1,5 @@
-/* own_writes.h - writes of this server's own clients, by their serials (rules/sessions.h): who
- * waits for the one that is executed, wherever it waits; and those that never will be.
+/* own_writes.h - writes of this server's own clients, by their serials (rules/requests/sessions.h):
+ * who waits for the one that is executed, wherever it waits; and those that never will be.
  *
  * Thread: the one that runs the server's rules. Never blocks. */
 #ifndef MAILRAFT_REPLICA_OWN_WRITES_H

@@ -1,5 +1,5 @@
-/* repair.h - what a server does about a diverged state (rules/divergence.h): it logs and stores the
- * verdict, and replaces the state when an operator orders that.
+/* repair.h - what a server does about a diverged state (rules/safeguards/divergence.h): it logs and
+ * stores the verdict, and replaces the state when an operator orders that.
  *
  * A repair takes a snapshot, keeps a copy of it, and then asks the leader for the leader's. Term
  * and vote are untouched. A restart cancels the repair but keeps the verdict.

@@ -1,5 +1,5 @@
 /* clusters.h - whether the servers that answer belong to one cluster: several may be called alike,
- * and each is known by its incarnation (server/rules/configuration.h). */
+ * and each is known by its incarnation (server/rules/membership/configuration.h). */
 #ifndef MAILRAFT_TOOLS_RAFTCTL_CLUSTERS_H
 #define MAILRAFT_TOOLS_RAFTCTL_CLUSTERS_H
 

@@ -1,4 +1,5 @@
-/* log_dates.h - the dates of log entries, derived from the marks among them (rules/date_marks.h).
+/* log_dates.h - the dates of log entries, derived from the marks among them
+ * (rules/time/date_marks.h).
  *
  * An entry is dated by the nearest mark of its own term. Log time omits elections and outages, so
  * marks of other terms say nothing about it. */

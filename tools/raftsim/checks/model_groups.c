@@ -5,7 +5,7 @@
 #include "tools/raftsim/checks/model_state.h"
 #include "tools/raftsim/world/world.h"
 
-/* Logical sizes of the records of server/kv/kv_groups.h, without IDs and consumers' names. */
+/* Logical sizes of the records of server/kv/types/kv_groups.h, without IDs and consumers' names. */
 enum { GROUP_BYTES = 42, CONSUMER_BYTES = 40, PENDING_BYTES = 48, CONSUMERS_MAX = 16 };
 
 struct pending {

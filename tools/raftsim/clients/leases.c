@@ -1,5 +1,6 @@
 /* leases.c - clients that hold keys which end by themselves, and the promise that is made to them:
- * what was set to live for some time, and was acknowledged, is there for so long (rules/ticks.h).
+ * what was set to live for some time, and was acknowledged, is there for so long
+ * (rules/time/ticks.h).
  *
  * Each holder sets a key of its own for a while, and asks for it until it is gone; then it takes
  * another one. Who finds nothing before that time has passed since it *sent* the command, by the

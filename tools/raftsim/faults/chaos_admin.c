@@ -91,7 +91,7 @@ static server_id unused_id(const struct cluster *cluster, struct rng *rng)
 }
 
 /* A server that joins has not met the lost start, so it would count a server that has not yet been
- * told of its loss (rules/trust.h). */
+ * told of its loss (rules/identity/trust.h). */
 static bool is_loss_unreported(const struct cluster *cluster)
 {
     for (cluster_set lost = cluster_lost(cluster); lost != 0; lost &= lost - 1) {
