@@ -12,6 +12,12 @@
 #include "common/text.h"
 #include "server/settings/overrides.h"
 #include "server/settings/rewrite.h"
+#include "tools/raftctl/subcommand.h"
+
+static struct {
+    const char *words[WORDS_MAX];
+    u32 word_count;
+} options;
 
 static const char default_path[] = "cluster.conf";
 
@@ -57,14 +63,15 @@ enum error_code conf_load_environment(struct raftctl *raftctl, struct error *err
 
 static enum error_code set_values(const void *context, struct buffer *text, struct error *error)
 {
-    const struct raftctl *raftctl = context;
-    for (u32 i = 1; i < raftctl->word_count; i += 2) {
-        const struct config_key *key = config_find(settings_table(), raftctl->words[i]);
-        const char *value = raftctl->words[i + 1];
+    (void)context;
+    const char *const *words = options.words;
+    for (u32 i = 1; i < options.word_count; i += 2) {
+        const struct config_key *key = config_find(settings_table(), words[i]);
+        const char *value = words[i + 1];
         struct buffer quoted;
         if (key == NULL || (key->flags & CONFIG_REPEATED) != 0)
             return error_set(error, ERROR_USAGE, "conf set: \"%.64s\" is not a single-line setting",
-                             raftctl->words[i]);
+                             words[i]);
         buffer_init(&quoted);
         config_quote(&quoted, value);
         bool is_bare = key->type != CONFIG_STRING && text_is_plain_word(value);
@@ -76,7 +83,8 @@ static enum error_code set_values(const void *context, struct buffer *text, stru
 
 static enum error_code add_server(const void *context, struct buffer *text, struct error *error)
 {
-    const char *const *words = ((const struct raftctl *)context)->words;
+    (void)context;
+    const char *const *words = options.words;
     char line[CONFIG_LINE_SIZE];
     if (!text_is_plain_word(words[1]) || !text_is_plain_word(words[2]) ||
         !text_is_plain_word(words[3]))
@@ -89,12 +97,11 @@ static enum error_code add_server(const void *context, struct buffer *text, stru
 static enum error_code remove_server(const void *context, struct buffer *text, struct error *error)
 {
     const struct raftctl *raftctl = context;
+    const char *const *words = options.words;
     u64 id;
-    if (quantity_parse_u64(raftctl->words[1], &id) && id > 0 &&
-        config_comment_out(text, "server", id))
+    if (quantity_parse_u64(words[1], &id) && id > 0 && config_comment_out(text, "server", id))
         return ERROR_NONE;
-    return error_set(error, ERROR_USAGE, "%s has no server %.32s", path_of(raftctl),
-                     raftctl->words[1]);
+    return error_set(error, ERROR_USAGE, "%s has no server %.32s", path_of(raftctl), words[1]);
 }
 
 static enum error_code edit(struct raftctl *raftctl, rewrite_editor *editor, struct error *error)
@@ -115,7 +122,7 @@ static enum error_code print_value(struct raftctl *raftctl, struct error *error)
     char value[CONFIG_LINE_SIZE];
     enum error_code code = conf_load(raftctl, error);
     if (code == ERROR_NONE)
-        code = settings_get(&raftctl->settings, raftctl->words[1], value, sizeof(value), error);
+        code = settings_get(&raftctl->settings, options.words[1], value, sizeof(value), error);
     if (code == ERROR_NONE)
         printf("%s\n", value);
     return code;
@@ -132,10 +139,10 @@ static enum error_code print_next_id(const struct raftctl *raftctl, struct error
     return code;
 }
 
-enum error_code conf_run(struct raftctl *raftctl, struct error *error)
+static enum error_code conf_run(struct raftctl *raftctl, struct error *error)
 {
-    u32 count = raftctl->word_count;
-    const char *action = count > 0 ? raftctl->words[0] : "";
+    u32 count = options.word_count;
+    const char *action = count > 0 ? options.words[0] : "";
     if (raftctl->target_count > 0)
         return error_set(error, ERROR_USAGE, "conf works on the file; for a server use CONFIG GET");
     if (strcmp(action, "get") == 0 && count == 2)
@@ -152,3 +159,32 @@ enum error_code conf_run(struct raftctl *raftctl, struct error *error)
                      "conf: expected get KEY, set KEY VALUE..., add-server N PEER CLIENT, "
                      "remove-server N or next-id");
 }
+
+static error_t parse_option(int key, char *value, struct argp_state *state)
+{
+    if (key != ARGP_KEY_ARG)
+        return parse_no_arguments(key, value, state);
+    if (options.word_count == ARRAY_LENGTH(options.words))
+        argp_error(state, "too many arguments");
+    else
+        options.words[options.word_count++] = value;
+    return 0;
+}
+
+const struct subcommand conf_command = {
+    .name = "conf",
+    .summary = "read or edit the configuration file",
+    .run = conf_run,
+    .is_offline = always_offline,
+    .argp = {
+        .parser = parse_option,
+        .args_doc = "get KEY\nset KEY VALUE [KEY VALUE...]\nadd-server N PEER "
+                    "CLIENT\nremove-server N\nnext-id",
+        .doc =
+            "Read or edit the configuration file, without contacting a server.\v"
+            "An edit keeps all other lines, and is refused if the result is invalid. remove-server "
+            "turns "
+            "the line into a comment; next-id prints an ID above all servers, including those.\n\n"
+            "Exit status: 0 success; 64 usage error; 66 missing file; 74 cannot write; 78 invalid "
+            "configuration.",
+        .children = connection_options}};

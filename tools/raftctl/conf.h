@@ -12,7 +12,4 @@ WARN_UNUSED enum error_code conf_load(struct raftctl *raftctl, struct error *err
 /* With -s: reads no file, but takes the password and TLS settings from the variables. */
 WARN_UNUSED enum error_code conf_load_environment(struct raftctl *raftctl, struct error *error);
 
-/* Carries out raftctl->words. Errors: ERROR_USAGE, and settings_load's. */
-WARN_UNUSED enum error_code conf_run(struct raftctl *raftctl, struct error *error);
-
 #endif

@@ -13,6 +13,11 @@
 #include "common/skew.h"
 #include "tools/lib/explain/judge.h"
 #include "tools/lib/scenario/scenario.h"
+#include "tools/raftctl/subcommand.h"
+
+static struct {
+    char fault[FAULT_TEXT_SIZE]; /* the arguments, joined by spaces */
+} options;
 
 /* A server, and what it does to messages. */
 struct party {
@@ -417,15 +422,15 @@ static void show(const struct network *network)
 }
 
 /* `network` is given what is in force then. */
-static enum error_code carry_out(struct raftctl *raftctl, struct network *network,
+static enum error_code carry_out(struct raftctl *raftctl, const char *text, struct network *network,
                                  struct error *error)
 {
     struct scenario *scenario = NULL;
     enum error_code code = look(raftctl, network, error);
-    bool orders = raftctl->fault[0] != '\0' && strcmp(raftctl->fault, "status") != 0;
+    bool orders = text[0] != '\0' && strcmp(text, "status") != 0;
     if (code != ERROR_NONE || !orders)
         return code;
-    code = parse_order(network, raftctl->fault, &scenario, error);
+    code = parse_order(network, text, &scenario, error);
     for (const struct statement *order = scenario != NULL ? scenario->first : NULL;
          order != NULL && code == ERROR_NONE; order = order->next)
         code = change(network, order, error);
@@ -436,33 +441,53 @@ static enum error_code carry_out(struct raftctl *raftctl, struct network *networ
     return code;
 }
 
-enum error_code fault_order(struct raftctl *raftctl, struct error *error)
+enum error_code fault_order(struct raftctl *raftctl, const char *text, struct error *error)
 {
     struct network network = {0};
-    return carry_out(raftctl, &network, error);
+    return carry_out(raftctl, text, &network, error);
 }
 
-enum error_code fault_run(struct raftctl *raftctl, struct error *error)
+static enum error_code fault_run(struct raftctl *raftctl, struct error *error)
 {
     struct network network = {0};
-    enum error_code code = carry_out(raftctl, &network, error);
+    enum error_code code = carry_out(raftctl, options.fault, &network, error);
     if (code == ERROR_NONE)
         show(&network);
     return code;
 }
 
-error_t fault_parse(int key, char *value, struct argp_state *state)
+static error_t parse_option(int key, char *value, struct argp_state *state)
 {
-    struct raftctl *raftctl = state->input;
     if (key == ARGP_KEY_INIT) {
-        state->child_inputs[0] = raftctl;
+        state->child_inputs[0] = state->input;
         return 0;
     }
     if (key != ARGP_KEY_ARG)
         return ARGP_ERR_UNKNOWN;
-    size_t used = strlen(raftctl->fault);
-    size_t left = sizeof(raftctl->fault) - used;
-    if ((size_t)snprintf(raftctl->fault + used, left, "%s%s", used > 0 ? " " : "", value) >= left)
+    size_t used = strlen(options.fault);
+    size_t left = sizeof(options.fault) - used;
+    if ((size_t)snprintf(options.fault + used, left, "%s%s", used > 0 ? " " : "", value) >= left)
         argp_error(state, "too many arguments");
     return 0;
 }
+
+const struct subcommand fault_command = {
+    .name = "fault",
+    .summary = "inject network and clock faults",
+    .run = fault_run,
+    .argp = {
+        .parser = parse_option,
+        .args_doc = "[status]\npartition 1,2 / 3,4,5\nisolate leader\ncut 1 to 3\njoin 1 to "
+                    "3\nring\nbridge 3\n"
+                    "delay all 5ms..20ms\nloss 2 to 4 10%\nduplicate all 2%\nreorder all "
+                    "10%\ncorrupt 2 1%\n"
+                    "clock 2 rate 1.2\n-- clock 2 jump -10s\nheal",
+        .doc =
+            "Inject, list or clear network and clock faults in a test cluster.\v"
+            "The servers must run with --allow-faults. The syntax is that of raftsim scenarios. "
+            "Name "
+            "servers by ID, or as leader, followers, majority, minority, random or all. Client "
+            "connections are unaffected.\n\n"
+            "Exit status: 0 success; 69 a server is unreachable or does not allow faults; 64 usage "
+            "error; 78 invalid configuration.",
+        .children = connection_options}};

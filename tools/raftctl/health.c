@@ -1,12 +1,15 @@
-/* health.c - see health.h.
+/* health.c - `raftctl health`: whether servers serve as they should, for scripts.
  *
  * A server says itself how it is (RAFT.HEALTH), also while its disk does not answer. */
-#include "tools/raftctl/health.h"
-
 #include <stdio.h>
 #include <string.h>
 
 #include "tools/lib/explain/judge.h"
+#include "tools/raftctl/subcommand.h"
+
+static struct {
+    bool voter; /* the server must also be a caught-up voter */
+} options;
 
 /* "disk:warn the disk is slow" as "  disk    warn  the disk is slow"; nothing for what is ok. */
 static void print_check(const char *line, size_t size)
@@ -52,7 +55,7 @@ static bool ask_health(const struct raftctl *raftctl, const struct target *targe
         printf("%s NOT READY\n  unreachable: %s\n", target->address, error.text);
         return false;
     }
-    bool ready = print_health(target, reply->text, raftctl->voter && !is_voting(target));
+    bool ready = print_health(target, reply->text, options.voter && !is_voting(target));
     answer_free(reply);
     return ready;
 }
@@ -77,14 +80,14 @@ static const struct target *find_members(struct raftctl *raftctl)
     return ask_leader(raftctl);
 }
 
-enum error_code health_run(struct raftctl *raftctl, struct error *error)
+static enum error_code health_run(struct raftctl *raftctl, struct error *error)
 {
     u32 asked = 0;
     u32 ready = 0;
     const struct target *leader = NULL;
     if (needs_members(raftctl))
         leader = find_members(raftctl);
-    else if (raftctl->voter)
+    else if (options.voter)
         ask_all(raftctl);
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
@@ -104,3 +107,32 @@ enum error_code health_run(struct raftctl *raftctl, struct error *error)
                          asked);
     return ERROR_NONE;
 }
+
+enum { OPTION_VOTER = 256 };
+
+static const struct argp_option option_table[] = {
+    {"voter", OPTION_VOTER, NULL, 0, "also require a caught-up voter whose vote counts", 0}, {0}};
+
+static error_t parse_option(int key, char *value, struct argp_state *state)
+{
+    if (key != OPTION_VOTER)
+        return parse_server_argument(key, value, state);
+    options.voter = true;
+    return 0;
+}
+
+const struct subcommand health_command = {
+    .name = "health",
+    .summary = "run health checks",
+    .run = health_run,
+    .argp = {
+        .options = option_table,
+        .parser = parse_option,
+        .args_doc = "[SERVER]",
+        .doc =
+            "Run health checks and print any problems.\v"
+            "SERVER is an ID or HOST:PORT (default: all members, or the servers given with -s).\n\n"
+            "Exit status: 0 healthy, possibly with warnings; 69 a server is unhealthy or "
+            "unreachable; 64 "
+            "usage error; 78 invalid configuration.",
+        .children = connection_options}};

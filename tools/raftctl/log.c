@@ -10,6 +10,12 @@
 #include <string.h>
 
 #include "tools/lib/explain/entries.h"
+#include "tools/raftctl/subcommand.h"
+
+static struct {
+    bool json;
+    struct log_range range;
+} options;
 
 enum { PIECE_BYTES = 256 * 1024 /* of records asked for at once; at least one comes */ };
 
@@ -48,9 +54,9 @@ static void learn_taker(struct caller *connection, const struct target *server, 
 }
 
 /* Prints the records up to `last`; moves `*next` behind them. */
-static enum error_code print(const struct raftctl *raftctl, struct caller *connection,
-                             const struct target *server, const struct answer *records, u64 last,
-                             struct takers *takers, u64 *next, struct error *error)
+static enum error_code print(struct caller *connection, const struct target *server,
+                             const struct answer *records, u64 last, struct takers *takers,
+                             u64 *next, struct error *error)
 {
     const u8 *at = (const u8 *)records->text;
     size_t left = records->size;
@@ -63,7 +69,7 @@ static enum error_code print(const struct raftctl *raftctl, struct caller *conne
                              *next - 1);
         if (entry.type != ENTRY_SESSION)
             learn_taker(connection, server, entry.session, takers);
-        show_entry(&entry, takers, raftctl->json);
+        show_entry(&entry, takers, options.json);
         at += size;
         left -= size;
         (*next)++;
@@ -72,11 +78,10 @@ static enum error_code print(const struct raftctl *raftctl, struct caller *conne
 }
 
 /* "17..20", "17..", "..20", "17"; nothing: the last ones. */
-static void choose_range(const struct raftctl *raftctl, const struct target *server, u64 *first,
-                         u64 *last)
+static void choose_range(const struct target *server, u64 *first, u64 *last)
 {
     enum { LAST_ONES = 20 };
-    const struct log_range *range = &raftctl->range;
+    const struct log_range *range = &options.range;
     u64 begins = info_number(server, "raft_log_first_index");
     u64 ends = info_number(server, "raft_durable_index");
     *last = range->last != 0 ? u64_min(range->last, ends) : ends;
@@ -98,7 +103,7 @@ bool log_parse_range(const char *text, struct log_range *range)
            (dots[2] == '\0' || (quantity_parse_u64(dots + 2, &range->last) && range->last > 0));
 }
 
-enum error_code log_run(struct raftctl *raftctl, struct error *error)
+static enum error_code log_run(struct raftctl *raftctl, struct error *error)
 {
     const struct target *server;
     struct caller *connection;
@@ -107,7 +112,7 @@ enum error_code log_run(struct raftctl *raftctl, struct error *error)
     enum error_code code = ask_for_server(raftctl, &server, error);
     if (code != ERROR_NONE)
         return code;
-    choose_range(raftctl, server, &next, &last);
+    choose_range(server, &next, &last);
     code = ask_connect(server, raftctl->timeout_ns, &connection, error);
     if (code != ERROR_NONE)
         return code;
@@ -117,7 +122,7 @@ enum error_code log_run(struct raftctl *raftctl, struct error *error)
         code = fetch(connection, server, next, PIECE_BYTES, &records, error);
         if (code != ERROR_NONE)
             break;
-        code = print(raftctl, connection, server, records, last, &takers, &next, error);
+        code = print(connection, server, records, last, &takers, &next, error);
         answer_free(records);
         if (code == ERROR_NONE && next == before)
             code =
@@ -127,3 +132,36 @@ enum error_code log_run(struct raftctl *raftctl, struct error *error)
     caller_end(connection);
     return code;
 }
+
+static const struct argp_option option_table[] = {
+    {"json", 'j', NULL, 0, "print one JSON object per line", 0}, {0}};
+
+static error_t parse_option(int key, char *value, struct argp_state *state)
+{
+    if (key == 'j') {
+        options.json = true;
+        return 0;
+    }
+    if (key != ARGP_KEY_ARG || strstr(value, "..") == NULL)
+        return parse_server_argument(key, value, state);
+    if (!log_parse_range(value, &options.range))
+        argp_error(state, "%s: expected FROM..TO, indexes of entries", value);
+    return 0;
+}
+
+const struct subcommand log_command = {
+    .name = "log",
+    .summary = "print log entries",
+    .run = log_run,
+    .argp = {
+        .options = option_table,
+        .parser = parse_option,
+        .args_doc = "[FROM..TO] [SERVER]",
+        .doc =
+            "Print log entries: index, term, log time in seconds, origin server and content.\v"
+            "The default range is the last 20 entries. SERVER is an ID or HOST:PORT (default: the "
+            "leader). For a stopped server, use \"raftdump log DIR\".\n\n"
+            "Exit status: 0 success; 65 corrupt data; 69 no such server, or the entries were "
+            "compacted; "
+            "64 usage error; 78 invalid configuration.",
+        .children = connection_options}};

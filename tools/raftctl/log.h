@@ -4,8 +4,18 @@
 
 #include "tools/raftctl/ask.h"
 
-/* Prints what raftctl->range says, from the server that raftctl->where means. Blocks. */
-WARN_UNUSED enum error_code log_run(struct raftctl *raftctl, struct error *error);
+/* Indexes of entries; 0: not said. */
+struct log_range {
+    u64 first;
+    u64 last;
+};
+
+/* A position in the log, by index or by date. */
+struct log_point {
+    const char *text; /* as given; NULL: none was */
+    u64 index;        /* 0: it is a date */
+    u64 date_ms;
+};
 
 /* "17..20", "17..", "..20". Returns false when it is none. */
 bool log_parse_range(const char *text, struct log_range *range);

@@ -12,6 +12,16 @@
 #include "common/progress_bar.h"
 #include "tools/lib/explain/json.h"
 #include "tools/lib/explain/judge.h"
+#include "tools/raftctl/subcommand.h"
+
+static struct {
+    bool json;
+    bool force;
+    bool learner;
+    bool no_wait;
+    const char *words[WORDS_MAX];
+    u32 word_count;
+} options;
 
 /* The entry that begins a change must be committed. */
 #define ANSWER_NS (10 * NS_PER_S)
@@ -20,7 +30,7 @@
 #define PATIENCE_NS (30 * NS_PER_S)
 #define LOOK_NS     (100 * NS_PER_MS)
 
-enum { WORDS_MAX = SERVERS_MAX + 8, SENTENCE_SIZE = 256 };
+enum { ORDER_WORDS_MAX = SERVERS_MAX + 8, SENTENCE_SIZE = 256 };
 
 static void rest(void)
 {
@@ -130,11 +140,11 @@ static json_t *listed_json(const struct listed *listed)
                        {"becomes", json_text(listed->change != 0 ? listed->becomes : "")});
 }
 
-static void print_members(const struct raftctl *raftctl, const struct target *leader)
+static void print_members(const struct target *leader)
 {
     const char *at = leader->info;
     struct listed listed;
-    if (raftctl->json) {
+    if (options.json) {
         json_t *members = json_array();
         while (next_listed(leader, &at, &listed))
             json_array_append_new(members, listed_json(&listed));
@@ -151,7 +161,7 @@ static enum error_code list(struct raftctl *raftctl, struct error *error)
     const struct target *leader = ask_for_leader(raftctl);
     if (leader == NULL)
         return no_leader_error(raftctl, error);
-    print_members(raftctl, leader);
+    print_members(leader);
     return ERROR_NONE;
 }
 
@@ -256,7 +266,7 @@ static enum error_code follow(struct raftctl *raftctl, u64 change, struct error 
             continue;
         /* From this reply: a leader that has lost its vote may be gone before the next. */
         if (error->code == ERROR_NONE)
-            print_members(raftctl, leader);
+            print_members(leader);
         return error->code;
     }
 }
@@ -264,7 +274,7 @@ static enum error_code follow(struct raftctl *raftctl, u64 change, struct error 
 /* ---- orders ---- */
 
 struct order {
-    const char *words[WORDS_MAX];
+    const char *words[ORDER_WORDS_MAX];
     u32 count;
 };
 
@@ -340,16 +350,16 @@ static enum error_code give(struct raftctl *raftctl, struct order *order, u64 *c
     }
 }
 
-enum error_code member_run(struct raftctl *raftctl, struct error *error)
+static enum error_code member_run(struct raftctl *raftctl, struct error *error)
 {
     struct order order = {.words = {"RAFT.MEMBER"}, .count = 1};
-    if (strcasecmp(raftctl->words[0], "list") == 0)
+    if (strcasecmp(options.words[0], "list") == 0)
         return list(raftctl, error);
-    for (u32 i = 0; i < raftctl->word_count; i++)
-        order.words[order.count++] = raftctl->words[i];
-    if (raftctl->force)
+    for (u32 i = 0; i < options.word_count; i++)
+        order.words[order.count++] = options.words[i];
+    if (options.force)
         order.words[order.count++] = "FORCE";
-    if (raftctl->learner)
+    if (options.learner)
         order.words[order.count++] = "LEARNER";
     u64 change;
     ask_members(raftctl); /* the server that was named may be the one that leaves */
@@ -358,12 +368,12 @@ enum error_code member_run(struct raftctl *raftctl, struct error *error)
         code = give(raftctl, &order, &change, error);
     if (code != ERROR_NONE)
         return code;
-    if (strcasecmp(raftctl->words[0], "readmit") == 0) {
+    if (strcasecmp(options.words[0], "readmit") == 0) {
         printf("server %s is readmitted: it votes as soon as its log has caught up\n",
-               raftctl->words[1]);
+               options.words[1]);
         return code;
     }
-    if (raftctl->no_wait) {
+    if (options.no_wait) {
         printf("change %" PRIu64
                " continues in the background: raftctl member list shows its progress\n",
                change);
@@ -371,3 +381,85 @@ enum error_code member_run(struct raftctl *raftctl, struct error *error)
     }
     return follow(raftctl, change, error);
 }
+
+enum { OPTION_LEARNER = 256, OPTION_NO_WAIT };
+
+static const struct argp_option option_table[] = {
+    {"learner", OPTION_LEARNER, NULL, 0, "add the server as a non-voting member", 0},
+    {"force", 'f', NULL, 0,
+     "proceed even if the remaining voters have no reachable majority; writes fail until they do",
+     0},
+    {"no-wait", OPTION_NO_WAIT, NULL, 0, "do not wait for the change to complete", 0},
+    {"write-out", 'w', "FORMAT", 0, "output format of list: table (default) or json", 0},
+    {0}};
+
+static error_t parse_option(int key, char *value, struct argp_state *state)
+{
+    switch (key) {
+    case 'f':
+        options.force = true;
+        return 0;
+    case 'w':
+        options.json = argument_is_json(value, state);
+        return 0;
+    case OPTION_LEARNER:
+        options.learner = true;
+        return 0;
+    case OPTION_NO_WAIT:
+        options.no_wait = true;
+        return 0;
+    case ARGP_KEY_ARG:
+        if (state->arg_num == 0 && !member_knows_order(value))
+            argp_error(state,
+                       "%s: expected list, add, remove, promote, demote, replace, move, set "
+                       "or readmit",
+                       value);
+        argument_add_words(options.words, &options.word_count, value, state);
+        return 0;
+    case ARGP_KEY_END:
+        if (options.word_count == 0)
+            argp_error(state, "missing subcommand; \"member list\" shows the members");
+        member_check_words(options.words, options.word_count, state);
+        return 0;
+    case ARGP_KEY_INIT:
+        state->child_inputs[0] = state->input;
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+const struct subcommand member_command = {
+    .name = "member",
+    .summary = "list, add, remove, replace or move members",
+    .run = member_run,
+    .argp = {
+        .options = option_table,
+        .parser = parse_option,
+        .args_doc =
+            "list\nadd [N] HOST:PORT [HOST:PORT]\nreplace N M [HOST:PORT [HOST:PORT]]\nremove N\n"
+            "promote N\ndemote N\nmove N HOST:PORT [HOST:PORT]\nset N...\nreadmit N",
+        .doc =
+            "List or change the members of a running cluster.\v"
+            "Addresses are the peer address, then the client address; both default to those in the "
+            "configuration file. A new server catches up as a learner before it votes. \"replace N "
+            "M\" "
+            "swaps server N, running or not, for M in one step. Server IDs are never reused. A "
+            "change "
+            "continues if raftctl is interrupted.\n\n"
+            "\"set\" names the complete set of voters. WARNING: every other voter leaves the "
+            "cluster "
+            "permanently. Use \"demote\" to keep a server as a learner.\n\n"
+            "\"readmit\" restores the vote of a server whose data directory was wiped, rolled back "
+            "or "
+            "lost entries. If its latest directory still exists, put that back instead. If a copy "
+            "of the "
+            "directory ran elsewhere, first stop the copy and restart the server.\n\n"
+            "Examples:\n"
+            "  $ raftctl member add 4 10.0.0.4:7001 10.0.0.4:6001\n"
+            "  $ raftctl member replace 3 4\n"
+            "  $ raftctl member readmit 2\n\n"
+            "Exit status: 0 success; 69 no leader, or the change was rejected or failed; 64 usage "
+            "error; "
+            "78 invalid configuration.",
+        .children = connection_options}};

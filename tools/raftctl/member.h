@@ -12,11 +12,7 @@
 
 /* Whether there is such an order. */
 bool member_knows_order(const char *order);
-/* Ends the program where raftctl->words, which begin with an order, do not fit it. */
-void member_check_words(const struct raftctl *raftctl, struct argp_state *state);
-
-/* Carries out raftctl->words. Errors: ERROR_UNAVAILABLE: there is no leader, it refuses, or the
- * change came to nothing. Blocks, until the change has ended unless raftctl->no_wait. */
-enum error_code member_run(struct raftctl *raftctl, struct error *error);
+/* Ends the program where the words, which begin with an order, do not fit it. */
+void member_check_words(const char *const *words, u32 word_count, struct argp_state *state);
 
 #endif

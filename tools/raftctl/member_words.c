@@ -33,15 +33,15 @@ bool member_knows_order(const char *order)
     return find_form(order) != NULL;
 }
 
-void member_check_words(const struct raftctl *raftctl, struct argp_state *state)
+void member_check_words(const char *const *words, u32 word_count, struct argp_state *state)
 {
-    const struct member_form *form = find_form(raftctl->words[0]);
+    const struct member_form *form = find_form(words[0]);
     ASSERT(form != NULL); /* the caller has looked */
     u64 ids[SERVERS_MAX + 1] = {0};
     u32 servers = 0;
     u32 addresses = 0;
-    for (u32 i = 1; i < raftctl->word_count; i++) {
-        const char *word = raftctl->words[i];
+    for (u32 i = 1; i < word_count; i++) {
+        const char *word = words[i];
         u64 *id = &ids[servers];
         if (strchr(word, ':') != NULL) {
             addresses++;

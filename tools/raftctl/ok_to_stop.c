@@ -1,11 +1,16 @@
-/* ok_to_stop.c - see ok_to_stop.h. */
-#include "tools/raftctl/ok_to_stop.h"
-
+/* ok_to_stop.c - `raftctl ok-to-stop`: whether the cluster keeps its quorum without some servers.
+ */
 #include <poll.h>
 #include <stdio.h>
 
 #include "common/clock.h"
 #include "tools/lib/explain/judge.h"
+#include "tools/raftctl/subcommand.h"
+
+static struct {
+    u64 wait_ns;
+    struct server_ids stopped;
+} options;
 
 enum { RETRY_MS = 50 };
 
@@ -29,10 +34,11 @@ static enum error_code check(struct raftctl *raftctl, struct error *error)
         return error_set(error, ERROR_UNAVAILABLE, "a membership change is in progress");
     u32 remaining = verdict.healthy;
     u32 quorum = verdict.voters / 2 + 1;
-    for (u32 i = 0; i < raftctl->with_count; i++) {
-        if (!is_member(verdict.leader, raftctl->with[i]))
-            return error_set(error, ERROR_USAGE, "server %u is not a member", raftctl->with[i]);
-        remaining -= counts(raftctl, verdict.leader, raftctl->with[i]);
+    for (u32 i = 0; i < options.stopped.count; i++) {
+        if (!is_member(verdict.leader, options.stopped.ids[i]))
+            return error_set(error, ERROR_USAGE, "server %u is not a member",
+                             options.stopped.ids[i]);
+        remaining -= counts(raftctl, verdict.leader, options.stopped.ids[i]);
     }
     if (remaining < quorum)
         return error_set(error, ERROR_UNAVAILABLE,
@@ -44,9 +50,9 @@ static enum error_code check(struct raftctl *raftctl, struct error *error)
     return ERROR_NONE;
 }
 
-enum error_code ok_to_stop_run(struct raftctl *raftctl, struct error *error)
+static enum error_code ok_to_stop_run(struct raftctl *raftctl, struct error *error)
 {
-    u64 deadline_ns = clock_monotonic_ns() + raftctl->wait_ns;
+    u64 deadline_ns = clock_monotonic_ns() + options.wait_ns;
     enum error_code code;
     while ((code = check(raftctl, error)) == ERROR_UNAVAILABLE) {
         if (clock_monotonic_ns() >= deadline_ns)
@@ -55,3 +61,43 @@ enum error_code ok_to_stop_run(struct raftctl *raftctl, struct error *error)
     }
     return code;
 }
+
+enum { OPTION_WAIT = 256 };
+
+static const struct argp_option option_table[] = {
+    {"wait", OPTION_WAIT, "TIME", OPTION_ARG_OPTIONAL,
+     "retry until it is safe, for at most TIME (default: 10s)", 0},
+    {0}};
+
+static error_t parse_option(int key, char *value, struct argp_state *state)
+{
+    switch (key) {
+    case OPTION_WAIT:
+        options.wait_ns = argument_wait(value, state);
+        return 0;
+    case ARGP_KEY_ARG:
+        argument_add_id(&options.stopped, "server", value, state);
+        return 0;
+    case ARGP_KEY_NO_ARGS:
+        argp_error(state, "expected the ID of the server to stop");
+        return 0;
+    default:
+        return parse_no_arguments(key, value, state);
+    }
+}
+
+const struct subcommand ok_to_stop_command = {
+    .name = "ok-to-stop",
+    .summary = "check that stopping a server keeps the quorum",
+    .run = ok_to_stop_run,
+    .argp = {.options = option_table,
+             .parser = parse_option,
+             .args_doc = "N...",
+             .doc =
+                 "Check that the cluster keeps its quorum without these servers.\v"
+                 "Run it before each step of a rolling restart, upgrade or replacement. Only "
+                 "caught-up voters "
+                 "that follow the leader and have disk space count. The check reserves nothing.\n\n"
+                 "Exit status: 0 safe; 69 not safe; 64 usage error or no such member; 78 invalid "
+                 "configuration.",
+             .children = connection_options}};

@@ -1,11 +1,14 @@
-/* repair.c - see repair.h. */
-#include "tools/raftctl/repair.h"
-
+/* repair.c - raftctl repair: orders the repair of a diverged server and waits for the result. */
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "common/clock.h"
+#include "tools/raftctl/subcommand.h"
+
+static struct {
+    bool force;
+} options;
 
 /* How long to wait while no server writes or receives a snapshot. */
 #define IDLE_TIMEOUT_NS (30 * NS_PER_S)
@@ -36,7 +39,7 @@ static enum error_code await_repair(struct raftctl *raftctl, const struct target
             continue;
         disputed = info_number(server, "raft_disputed") != 0;
         if (strcmp(info_value(server, "raft_state_repair", phase), "failed") == 0 ||
-            (disputed && !raftctl->force))
+            (disputed && !options.force))
             return error_set(error, ERROR_UNAVAILABLE, "the repair of %s failed; see its log",
                              server->address);
         if (phase[0] != '\0' && !disputed && info_number(server, "raft_diverged") == 0)
@@ -70,7 +73,7 @@ static enum error_code await_current_leader(struct raftctl *raftctl, const struc
                      server->address);
 }
 
-enum error_code repair_run(struct raftctl *raftctl, struct error *error)
+static enum error_code repair_run(struct raftctl *raftctl, struct error *error)
 {
     static const char *const words[] = {"RAFT.REPAIR", "FORCE"};
     const struct target *server;
@@ -78,10 +81,10 @@ enum error_code repair_run(struct raftctl *raftctl, struct error *error)
     if (raftctl->where == NULL)
         return error_set(error, ERROR_USAGE, "repair: name the server, by ID or HOST:PORT");
     enum error_code code = ask_for_server(raftctl, &server, error);
-    if (code == ERROR_NONE && raftctl->force)
+    if (code == ERROR_NONE && options.force)
         code = await_current_leader(raftctl, server, error);
     if (code == ERROR_NONE)
-        code = ask_one(server, raftctl->timeout_ns, raftctl->force ? 2 : 1, words, &reply, error);
+        code = ask_one(server, raftctl->timeout_ns, options.force ? 2 : 1, words, &reply, error);
     if (code != ERROR_NONE)
         return code;
     answer_free(reply);
@@ -90,3 +93,30 @@ enum error_code repair_run(struct raftctl *raftctl, struct error *error)
         printf("server %u matches the majority again\n", server->answered_id);
     return code;
 }
+
+static const struct argp_option option_table[] = {
+    {"force", 'f', NULL, 0, "adopt the leader's state even if no majority agrees with it", 0}, {0}};
+
+static error_t parse_option(int key, char *value, struct argp_state *state)
+{
+    if (key != 'f')
+        return parse_server_argument(key, value, state);
+    options.force = true;
+    return 0;
+}
+
+const struct subcommand repair_command = {
+    .name = "repair",
+    .summary = "replace a diverged server's state",
+    .run = repair_run,
+    .argp = {.options = option_table,
+             .parser = parse_option,
+             .args_doc = "SERVER",
+             .doc = "Replace a diverged server's state with a snapshot from the leader.\v"
+                    "SERVER is an ID or HOST:PORT. Its old state is kept as snapshots/*.diverged "
+                    "in its data "
+                    "directory. The repair continues if raftctl is interrupted.\n\n"
+                    "Exit status: 0 the server matches the majority again; 69 the repair was "
+                    "rejected or failed; "
+                    "64 usage error; 78 invalid configuration.",
+             .children = connection_options}};

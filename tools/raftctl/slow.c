@@ -1,6 +1,4 @@
-/* slow.c - see slow.h. */
-#include "tools/raftctl/slow.h"
-
+/* slow.c - `raftctl slowlog`: which commands took long, at all servers, by time. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +6,7 @@
 #include <time.h>
 
 #include "common/text.h"
+#include "tools/raftctl/subcommand.h"
 
 enum { FIELDS = 6, SHOWN_MAX = 25, LINE_WORDS_MAX = 160 };
 
@@ -120,7 +119,7 @@ static bool is_meant(const struct raftctl *raftctl, const struct target *target)
                                                    : strcmp(target->address, raftctl->where) == 0;
 }
 
-enum error_code slow_run(struct raftctl *raftctl, struct error *error)
+static enum error_code slow_run(struct raftctl *raftctl, struct error *error)
 {
     static const char *const words[] = {"SLOWLOG", "GET", "128"};
     struct asked asked[SERVERS_MAX];
@@ -144,3 +143,18 @@ enum error_code slow_run(struct raftctl *raftctl, struct error *error)
         answer_free(asked[i].reply);
     return silent > 0 ? error->code : ERROR_NONE;
 }
+
+const struct subcommand slowlog_command = {
+    .name = "slowlog",
+    .summary = "list slow commands",
+    .run = slow_run,
+    .argp = {.parser = parse_server_argument,
+             .args_doc = "[SERVER]",
+             .doc =
+                 "List recent slow commands with their time, server, duration and client.\v"
+                 "SERVER is an ID or HOST:PORT (default: all servers). The setting "
+                 "slowlog-log-slower-than is "
+                 "the threshold.\n\n"
+                 "Exit status: 0 success; 69 a server is unreachable; 64 usage error; 78 invalid "
+                 "configuration.",
+             .children = connection_options}};

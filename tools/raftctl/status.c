@@ -12,6 +12,13 @@
 #include "tools/lib/explain/clusters.h"
 #include "tools/lib/explain/explain.h"
 #include "tools/lib/explain/json.h"
+#include "tools/raftctl/subcommand.h"
+
+static struct {
+    bool json;
+    u64 wait_ns;
+    struct server_ids with; /* must follow the leader too */
+} options;
 
 enum {
     AGAIN_MS = 20,   /* pause between two rounds of --wait */
@@ -298,26 +305,72 @@ static void print_json(const struct raftctl *raftctl, const struct verdict *verd
 
 /* ---- the command ---- */
 
-enum error_code status_run(struct raftctl *raftctl, struct error *error)
+static enum error_code status_run(struct raftctl *raftctl, struct error *error)
 {
-    u64 deadline_ns = clock_monotonic_ns() + raftctl->wait_ns;
+    u64 deadline_ns = clock_monotonic_ns() + options.wait_ns;
     u64 settled_ns = UINT64_MAX;
     struct verdict verdict;
     for (;;) {
         ask_members(raftctl);
         verdict = judge(raftctl);
+        for (u32 i = 0; i < options.with.count; i++)
+            verdict_require_follower(raftctl, &verdict, options.with.ids[i]);
         if (settled_ns == UINT64_MAX && verdict_is_good(&verdict))
             settled_ns = clock_monotonic_ns() + SETTLE_S * NS_PER_S;
         bool content = verdict_is_good(&verdict) &&
                        (verdict.healthy == verdict.counted || clock_monotonic_ns() >= settled_ns);
-        if (!raftctl->wait || content || clock_monotonic_ns() >= deadline_ns)
+        if (content || clock_monotonic_ns() >= deadline_ns)
             break;
         struct timespec pause = {.tv_nsec = (long)(AGAIN_MS * NS_PER_MS)};
         (void)nanosleep(&pause, NULL);
     }
-    if (raftctl->json)
+    if (options.json)
         print_json(raftctl, &verdict);
     else
         status_print(raftctl, &verdict);
     return verdict_is_good(&verdict) ? ERROR_NONE : verdict_complain(raftctl, &verdict, error);
 }
+
+enum { OPTION_WAIT = 256, OPTION_WITH };
+
+static const struct argp_option option_table[] = {
+    {"write-out", 'w', "FORMAT", 0, "output format: table (default) or json", 0},
+    {"wait", OPTION_WAIT, "TIME", OPTION_ARG_OPTIONAL,
+     "wait up to TIME for a majority to follow one leader (default: 10s)", 0},
+    {"with", OPTION_WITH, "N", 0, "also require server N to follow the leader; repeatable", 0},
+    {0}};
+
+static error_t parse_option(int key, char *value, struct argp_state *state)
+{
+    switch (key) {
+    case 'w':
+        options.json = argument_is_json(value, state);
+        return 0;
+    case OPTION_WAIT:
+        options.wait_ns = argument_wait(value, state);
+        return 0;
+    case OPTION_WITH:
+        argument_add_id(&options.with, "--with", value, state);
+        return 0;
+    default:
+        return parse_no_arguments(key, value, state);
+    }
+}
+
+const struct subcommand status_command = {
+    .name = "status",
+    .summary = "show the leader, followers and replication lag",
+    .run = status_run,
+    .argp = {.options = option_table,
+             .parser = parse_option,
+             .doc = "Show each server's state, term, leader, commit index and lag.\v"
+                    "With -s, the other members are discovered from the given servers.\n\n"
+                    "Examples:\n"
+                    "  $ raftctl status --wait=20s\n"
+                    "  $ raftctl status -s 10.0.0.1:6001 -w json\n\n"
+                    "Exit status: 0 a majority follows one leader and has free space, and no "
+                    "server is stalled "
+                    "or diverged; "
+                    "69 otherwise, or a --with server does not follow; 64 usage error; 78 invalid "
+                    "configuration.",
+             .children = connection_options}};

@@ -9,10 +9,6 @@
 /* The tables of what was answered, and what that adds up to. */
 void status_print(const struct raftctl *raftctl, const struct verdict *verdict);
 
-/* Asks, again and again if raftctl->wait, and prints. Errors: ERROR_UNAVAILABLE (no majority
- * follows a leader). Blocks. */
-enum error_code status_run(struct raftctl *raftctl, struct error *error);
-
 /* Adds the INFO field `key` to an object as `name`, with its declared type. Omits a field that the
  * server did not report. */
 void status_add_json(json_t *to, const struct target *target, const char *name, const char *key);

@@ -1,11 +1,9 @@
-/* top.c - see top.h.
+/* top.c - `raftctl top`: how the cluster is, on a page of the terminal that is always new.
  *
  * Each second all servers are asked what raftctl status asks, and what their commands have cost;
  * the difference to the last answers is what happens now. What happens in between (elections, slow
  * disks) comes from another process of our own, which is `raftctl watch`: so a server that does not
  * answer holds up no line of it. */
-#include "tools/raftctl/top.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -23,6 +21,7 @@
 #include "common/clock.h"
 #include "tools/lib/explain/judge.h"
 #include "tools/raftctl/status.h"
+#include "tools/raftctl/subcommand.h"
 #include "tools/raftctl/watch.h"
 
 enum { EVENTS_SHOWN = 8, EVENT_SIZE = 160, COMMANDS_MAX = 128, NAME_SIZE = 40, ROWS_SHOWN = 5 };
@@ -273,7 +272,7 @@ static bool wait_for_time(struct top *top, u64 until_ns)
     return ended == 0;
 }
 
-enum error_code top_run(struct raftctl *raftctl, struct error *error)
+static enum error_code top_run(struct raftctl *raftctl, struct error *error)
 {
     static char page[256 * 1024]; /* so that it appears at once */
     struct top *top = calloc(1, sizeof(*top));
@@ -298,3 +297,13 @@ free_top:
     free(top);
     return code;
 }
+
+const struct subcommand top_command = {
+    .name = "top",
+    .summary = "live cluster dashboard in the terminal",
+    .run = top_run,
+    .argp = {
+        .parser = parse_no_arguments,
+        .doc = "Show a live dashboard of servers, command latencies and events. Press q to quit.\v"
+               "Exit status: 0 success; 64 usage error or no terminal; 78 invalid configuration.",
+        .children = connection_options}};

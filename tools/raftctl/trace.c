@@ -1,44 +1,66 @@
-/* trace.c - see trace.h. */
-#include "tools/raftctl/trace.h"
-
+/* trace.c - raftctl trace: what real servers did, as a page to look at.
+ *
+ * The servers' own traces (raftd --trace) are put together by their messages; nobody is asked. */
 #include "tools/page/page.h"
+#include "tools/raftctl/subcommand.h"
+
+static struct {
+    const char *file; /* the page */
+    const char *words[WORDS_MAX];
+    u32 word_count;
+} options;
 
 enum { TRACE_OPTION_HTML = 0x200 };
 
-const struct argp_option trace_options[] = {
+static const struct argp_option option_table[] = {
     {"html", TRACE_OPTION_HTML, "PAGE", 0, "output file", 0}, {0}};
 
-error_t trace_parse(int key, char *value, struct argp_state *state)
+static error_t parse_option(int key, char *value, struct argp_state *state)
 {
-    struct raftctl *raftctl = state->input;
     if (key == ARGP_KEY_INIT) {
-        state->child_inputs[0] = raftctl;
+        state->child_inputs[0] = state->input;
         return 0;
     }
     if (key == TRACE_OPTION_HTML) {
-        raftctl->file = value;
+        options.file = value;
         return 0;
     }
-    if (key == ARGP_KEY_END && (raftctl->file == NULL || raftctl->word_count == 0))
+    if (key == ARGP_KEY_END && (options.file == NULL || options.word_count == 0))
         argp_error(state, "expected --html PAGE, the file to write, and at least one TRACE");
     if (key != ARGP_KEY_ARG)
         return key == ARGP_KEY_END ? 0 : ARGP_ERR_UNKNOWN;
-    if (raftctl->word_count < ARRAY_LENGTH(raftctl->words))
-        raftctl->words[raftctl->word_count++] = value;
+    if (options.word_count < ARRAY_LENGTH(options.words))
+        options.words[options.word_count++] = value;
     else
         argp_error(state, "too many traces");
     return 0;
 }
 
-enum error_code trace_run(struct raftctl *raftctl, struct error *error)
+static enum error_code trace_run(struct raftctl *raftctl, struct error *error)
 {
+    (void)raftctl;
     FILE *page;
-    enum error_code code = page_open(raftctl->file, &page, error);
+    enum error_code code = page_open(options.file, &page, error);
     if (code != ERROR_NONE)
         return code;
     struct error ignored;
-    for (u32 i = 0; code == ERROR_NONE && i < raftctl->word_count; i++)
-        code = page_add(page, raftctl->words[i], error);
-    enum error_code closed = page_close(page, raftctl->file, code == ERROR_NONE ? error : &ignored);
+    for (u32 i = 0; code == ERROR_NONE && i < options.word_count; i++)
+        code = page_add(page, options.words[i], error);
+    enum error_code closed = page_close(page, options.file, code == ERROR_NONE ? error : &ignored);
     return code != ERROR_NONE ? code : closed;
 }
+
+const struct subcommand trace_command = {
+    .name = "trace",
+    .summary = "render event traces as an HTML timeline",
+    .run = trace_run,
+    .is_offline = always_offline,
+    .argp = {
+        .options = option_table,
+        .parser = parse_option,
+        .args_doc = "--html PAGE TRACE...",
+        .doc = "Render event traces as an HTML timeline of leaders, messages and logs.\v"
+               "Each TRACE is a file written by \"raftd --trace FILE\", on any host. No server is "
+               "contacted.\n\n"
+               "Exit status: 0 success; 64 usage error; 66 missing TRACE; 74 cannot write PAGE.",
+        .children = connection_options}};

@@ -1,25 +1,28 @@
-/* transfer.c - see transfer.h. */
-#include "tools/raftctl/transfer.h"
-
+/* transfer.c - raftctl transfer: hands leadership to another server. */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "tools/lib/explain/judge.h"
+#include "tools/raftctl/subcommand.h"
+
+static struct {
+    server_id to; /* 0: the follower that can take over soonest */
+} options;
 
 /* The order is answered when the next leader is known, which may take an election. */
 #define PATIENCE_NS (10 * NS_PER_S)
 
-enum error_code transfer_run(struct raftctl *raftctl, struct error *error)
+static enum error_code transfer_run(struct raftctl *raftctl, struct error *error)
 {
     const struct target *leader = ask_for_leader(raftctl);
     if (leader == NULL)
         return no_leader_error(raftctl, error);
     char to[16];
-    (void)snprintf(to, sizeof(to), "%u", raftctl->to);
+    (void)snprintf(to, sizeof(to), "%u", options.to);
     const char *words[] = {"RAFT.TRANSFER", to};
     struct answer *reply;
     enum error_code code =
-        ask_one(leader, PATIENCE_NS, raftctl->to != SERVER_NONE ? 2 : 1, words, &reply, error);
+        ask_one(leader, PATIENCE_NS, options.to != SERVER_NONE ? 2 : 1, words, &reply, error);
     if (code != ERROR_NONE)
         return code;
     if (reply->kind == VALUE_INTEGER)
@@ -30,3 +33,36 @@ enum error_code transfer_run(struct raftctl *raftctl, struct error *error)
     answer_free(reply);
     return code;
 }
+
+static error_t parse_option(int key, char *value, struct argp_state *state)
+{
+    u64 id = 0;
+    switch (key) {
+    case ARGP_KEY_ARG:
+        if (options.to != SERVER_NONE)
+            argp_error(state, "expected at most one target server");
+        if (!quantity_parse_u64(value, &id) || id == 0 || id > UINT32_MAX)
+            argp_error(state, "%s: expected a server ID", value);
+        options.to = (server_id)id;
+        return 0;
+    case ARGP_KEY_INIT:
+        state->child_inputs[0] = state->input;
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+const struct subcommand transfer_command = {
+    .name = "transfer",
+    .summary = "transfer leadership",
+    .run = transfer_run,
+    .argp = {.parser = parse_option,
+             .args_doc = "[N]",
+             .doc =
+                 "Transfer leadership to server N, or to the follower that can take over soonest.\v"
+                 "Writes pause during the transfer. If it fails, the old leader continues.\n\n"
+                 "Exit status: 0 success; 69 the transfer was rejected or failed; 64 usage error; "
+                 "78 invalid "
+                 "configuration.",
+             .children = connection_options}};

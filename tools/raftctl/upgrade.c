@@ -1,8 +1,6 @@
-/* upgrade.c - see upgrade.h.
+/* upgrade.c - raftctl upgrade: raises a feature level that hold-feature-level holds.
  *
  * The leader's setting decides, so the command lifts the hold there until the level has risen. */
-#include "tools/raftctl/upgrade.h"
-
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -11,6 +9,7 @@
 #include "common/clock.h"
 #include "common/feature.h"
 #include "tools/lib/explain/judge.h"
+#include "tools/raftctl/subcommand.h"
 
 enum { POLL_MS = 50, WAIT_S = 10 };
 
@@ -85,7 +84,7 @@ static bool await_newest_level(struct raftctl *raftctl, const struct target *lea
     return false;
 }
 
-enum error_code upgrade_run(struct raftctl *raftctl, struct error *error)
+static enum error_code upgrade_run(struct raftctl *raftctl, struct error *error)
 {
     ask_members(raftctl);
     const struct target *leader = ask_leader(raftctl);
@@ -115,3 +114,17 @@ enum error_code upgrade_run(struct raftctl *raftctl, struct error *error)
                            "the new feature level is not confirmed, and may still take effect; "
                            "check raftctl status, and run this command again");
 }
+
+const struct subcommand upgrade_command = {
+    .name = "upgrade",
+    .summary = "raise a feature level that is held",
+    .run = upgrade_run,
+    .argp = {.parser = parse_no_arguments,
+             .doc = "Raise the feature level that the setting hold-feature-level holds.\v"
+                    "WARNING: afterwards the servers cannot go back to the previous release. Every "
+                    "member must "
+                    "be running this release.\n\n"
+                    "Exit status: 0 the cluster is at the newest level; 69 a member is older or "
+                    "unreachable, or "
+                    "there is no leader; 64 usage error; 78 invalid configuration.",
+             .children = connection_options}};

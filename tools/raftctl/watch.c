@@ -1,10 +1,8 @@
-/* watch.c - see watch.h.
+/* watch.c - `raftctl watch`: what happens to the servers, a line each, as it happens.
  *
  * A connection to each server, on which it tells its events (RAFT.EVENTS). A server that cannot be
  * reached, or whose connection ends, is said once and tried again until it is back. Members that
  * come are watched, too. */
-#include "tools/raftctl/watch.h"
-
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -17,6 +15,14 @@
 #include "server/include/mailraft.h"
 #include "tools/lib/explain/json.h"
 #include "tools/raftctl/permanent.h"
+#include "tools/raftctl/subcommand.h"
+#include "tools/raftctl/watch.h"
+
+static struct {
+    bool json;
+    const char *words[WORDS_MAX];
+    u32 word_count;
+} options;
 
 enum { FIELDS = 8, KINDS_MAX = 32, KEEPALIVE_S = 15 };
 
@@ -141,12 +147,11 @@ static void print_json(const struct told *told)
 }
 
 /* That a server cannot be reached, or can again. */
-static void print_reach(const struct watching *watching, const struct target *target,
-                        const char *why)
+static void print_reach(const struct target *target, const char *why)
 {
     char time[16];
     u64 wall_ms = clock_wall_ns() / NS_PER_MS;
-    if (watching->raftctl->json) {
+    if (options.json) {
         json_print(JSON_FIELDS(
             {"event", json_text(why != NULL ? "unreachable" : "reachable")},
             {"server", json_u64(target_known_id(target))}, {"address", json_text(target->address)},
@@ -195,7 +200,7 @@ static void hang_up(struct watching *watching, u32 i, const char *why)
 {
     struct watched *server = &watching->servers[i];
     if (!server->said)
-        print_reach(watching, &watching->raftctl->targets[i], why);
+        print_reach(&watching->raftctl->targets[i], why);
     server->said = true;
     server->rejected = refusal_is_permanent(why);
     if (server->rejected)
@@ -218,12 +223,12 @@ static bool take_reply(struct watching *watching, u32 i, const struct answer *re
         server->hears = true;
         tcp_tune(caller_socket(server->connection), KEEPALIVE_S, KEEPALIVE_S); /* its host may go */
         server->said = false;
-        print_reach(watching, &watching->raftctl->targets[i], NULL);
+        print_reach(&watching->raftctl->targets[i], NULL);
         return false;
     }
     if (!read_event(reply, &told))
         return false;
-    if (watching->raftctl->json)
+    if (options.json)
         print_json(&told);
     else
         print_text(&told);
@@ -293,19 +298,18 @@ static int prepare(struct watching *watching, struct pollfd polled[SERVERS_MAX])
 /* All kinds but those that come many times a second, if none is named. */
 static enum error_code choose_kinds(struct watching *watching, struct error *error)
 {
-    const struct raftctl *raftctl = watching->raftctl;
-    bool all = raftctl->word_count == 1 && strcmp(raftctl->words[0], "all") == 0;
+    bool all = options.word_count == 1 && strcmp(options.words[0], "all") == 0;
     watching->question[watching->question_size++] = "RAFT.EVENTS";
-    for (u32 i = 0; i < raftctl->word_count && !all; i++) {
+    for (u32 i = 0; i < options.word_count && !all; i++) {
         u32 kind = 0;
-        while (kind < ARRAY_LENGTH(words) && strcmp(raftctl->words[i], words[kind]) != 0)
+        while (kind < ARRAY_LENGTH(words) && strcmp(options.words[i], words[kind]) != 0)
             kind++;
         if (kind == ARRAY_LENGTH(words))
             return error_set(error, ERROR_USAGE, "watch: unknown event kind \"%s\"",
-                             raftctl->words[i]);
+                             options.words[i]);
         watching->question[watching->question_size++] = words[kind];
     }
-    for (u32 kind = 0; kind < ARRAY_LENGTH(words) && raftctl->word_count == 0; kind++) {
+    for (u32 kind = 0; kind < ARRAY_LENGTH(words) && options.word_count == 0; kind++) {
         if (kind != MAILRAFT_EVENT_COMMIT && kind != MAILRAFT_EVENT_HEARTBEAT)
             watching->question[watching->question_size++] = words[kind];
     }
@@ -352,3 +356,39 @@ enum error_code watch_run(struct raftctl *raftctl, struct error *error)
     }
     return error_set(error, ERROR_IO, "the output cannot be written");
 }
+
+static const struct argp_option option_table[] = {
+    {"json", 'j', NULL, 0, "print one JSON object per line", 0}, {0}};
+
+static error_t parse_option(int key, char *value, struct argp_state *state)
+{
+    switch (key) {
+    case 'j':
+        options.json = true;
+        return 0;
+    case ARGP_KEY_ARG:
+        argument_add_words(options.words, &options.word_count, value, state);
+        return 0;
+    default:
+        return parse_no_arguments(key, value, state);
+    }
+}
+
+const struct subcommand watch_command = {
+    .name = "watch",
+    .summary = "stream cluster events",
+    .run = watch_run,
+    .argp = {.options = option_table,
+             .parser = parse_option,
+             .args_doc = "[KIND...]",
+             .doc =
+                 "Stream cluster events until interrupted.\v"
+                 "Kinds: state, leader, term, commit, member-added, member-removed, change-begun, "
+                 "change-done, change-failed, connected, disconnected, heartbeat, heartbeat-late, "
+                 "silent, "
+                 "snapshot-taken, snapshot-installed, disk-slow, disk-full, lost, diverged. "
+                 "The default omits commit "
+                 "and heartbeat; \"all\" includes them. Unreachable servers are retried.\n\n"
+                 "Exit status: 69 the servers reject the credentials; 64 usage error; 78 invalid "
+                 "configuration.",
+             .children = connection_options}};

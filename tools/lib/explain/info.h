@@ -27,59 +27,13 @@ struct target {
     char state[16];
 };
 
-/* Indexes of entries; 0: not said. */
-struct log_range {
-    u64 first;
-    u64 last;
-};
-
-/* A position in the log, by index or by date. */
-struct log_point {
-    const char *text; /* as given; NULL: none was */
-    u64 index;        /* 0: it is a date */
-    u64 date_ms;
-};
-
-/* What the command line said, and the servers that it means. */
+/* The cluster that the command line selects, and the replies of its servers. */
 struct raftctl {
     const char *config; /* NULL: cluster.conf, if -s names no server */
     bool standalone;    /* nothing is configured: it tries the address of a bare raftd */
     u64 timeout_ns;
     struct tls_files tls; /* without authorities: cluster.conf decides */
-    bool json;
-    bool wait;
-    u64 wait_ns;
-    const char *where;        /* snapshot, backup, log: HOST:PORT or the number; NULL: the leader */
-    const char *file;         /* backup: where it goes */
-    bool force;               /* backup: a file that is there may be replaced; member: see there */
-    bool verify;              /* backup: look at the file, and make none */
-    u64 every_ns;             /* the same: one after the other, so often, in a directory; 0: one */
-    u64 keep;                 /* the same: so many of them stay; 0: all */
-    const char *metrics_file; /* backup: for Prometheus; NULL: none */
-    bool follows_log;         /* backup: archive the log beside the backups */
-    const char *from;         /* backup, writes: an archive or a data directory */
-    struct log_point point;   /* backup: where recovery ends; writes: the centre of the listing */
-    bool excludes_point;      /* backup: --before, not --through */
-    u64 window_ns;            /* writes: on each side of a date */
-    bool voter;               /* health: the server must also be a caught-up voter */
-    bool learner;             /* member, as all below */
-    bool no_wait;
-    char fault[512]; /* fault: the words, with blanks between */
-    const char *words[SERVERS_MAX + 1];
-    u32 word_count;
-    u64 port;                        /* web; 0: any that is free */
-    struct question question;        /* why */
-    const char *traces[SERVERS_MAX]; /* why: files */
-    u32 trace_count;
-    struct log_range range;      /* log */
-    server_id to;                /* transfer: to whom; 0: to whoever can take over soonest */
-    server_id with[SERVERS_MAX]; /* must follow too, before --wait is content */
-    u32 with_count;
-    const char *source;          /* import: the URL */
-    struct tls_files source_tls; /* import, as the next three */
-    bool dry_run;
-    bool prune;
-    bool follows_source;
+    const char *where;    /* the SERVER argument, an ID or HOST:PORT; NULL: none */
     struct settings settings;
     struct target targets[SERVERS_MAX];
     u32 target_count;

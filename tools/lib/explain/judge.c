@@ -228,15 +228,17 @@ struct verdict judge(const struct raftctl *raftctl)
     count(raftctl, &verdict, members);
     if (verdict.leader == NULL)
         return verdict;
-    for (u32 i = 0; i < raftctl->with_count; i++) {
-        if (!server_follows(raftctl, raftctl->with[i], verdict.leader))
-            verdict.missing = raftctl->with[i];
-    }
     count_healthy(raftctl, &verdict);
     verdict.agreed = verdict.following * 2 > verdict.voters;
     verdict.writable =
         !is_full(verdict.leader) && (verdict.following - verdict.full) * 2 > verdict.voters;
     return verdict;
+}
+
+void verdict_require_follower(const struct raftctl *raftctl, struct verdict *verdict, server_id id)
+{
+    if (verdict->leader != NULL && !server_follows(raftctl, id, verdict->leader))
+        verdict->missing = id;
 }
 
 bool verdict_is_good(const struct verdict *verdict)

@@ -30,6 +30,8 @@ struct verdict {
 };
 
 struct verdict judge(const struct raftctl *raftctl);
+/* Fails the verdict unless that server follows the leader. */
+void verdict_require_follower(const struct raftctl *raftctl, struct verdict *verdict, server_id id);
 
 /* Nothing is wrong: what exit status 0 says. */
 bool verdict_is_good(const struct verdict *verdict);

@@ -10,20 +10,22 @@
 static void take_backup(void *argument)
 {
     struct archive_bases *bases = argument;
-    bases->error.code = series_make_next(&bases->raftctl, bases->raftctl.file, bases->incarnation,
+    bases->error.code = series_make_next(&bases->job, bases->job.file, bases->incarnation,
                                          &bases->result, &bases->error);
     atomic_store(&bases->done, true);
 }
 
-enum error_code archive_bases_start(struct archive_bases *bases, const struct raftctl *raftctl,
+enum error_code archive_bases_start(struct archive_bases *bases, const struct backup_job *job,
                                     u64 incarnation, struct error *error)
 {
     u64 now_ns = clock_monotonic_ns();
     if (bases->running || now_ns < bases->due_ns)
         return ERROR_NONE;
     /* The copy shares the settings, which no thread changes, but none of the targets' replies. */
-    bases->raftctl = *raftctl;
-    bases->raftctl.metrics_file = NULL;
+    bases->raftctl = *job->raftctl;
+    bases->job = *job;
+    bases->job.raftctl = &bases->raftctl;
+    bases->job.metrics_file = NULL;
     for (u32 i = 0; i < SERVERS_MAX; i++)
         bases->raftctl.targets[i].info = NULL;
     bases->incarnation = incarnation;
@@ -33,7 +35,7 @@ enum error_code archive_bases_start(struct archive_bases *bases, const struct ra
     if (thread_start(&bases->thread, "backup", take_backup, bases, error) != ERROR_NONE)
         return error->code;
     bases->running = true;
-    bases->due_ns = raftctl->every_ns != 0 ? now_ns + raftctl->every_ns : UINT64_MAX;
+    bases->due_ns = job->every_ns != 0 ? now_ns + job->every_ns : UINT64_MAX;
     return ERROR_NONE;
 }
 

@@ -18,15 +18,16 @@ struct archive_bases {
     struct thread thread;
     /* The thread's, until it sets `done`: */
     struct raftctl raftctl;
+    struct backup_job job;
     u64 incarnation;
     struct backup_metrics result;
     struct error error;
     atomic_bool done;
 };
 
-/* Starts a backup of that cluster into raftctl->file, if one is due and none is running. */
+/* Starts a backup of that cluster into job->file, if one is due and none is running. */
 WARN_UNUSED enum error_code archive_bases_start(struct archive_bases *bases,
-                                                const struct raftctl *raftctl, u64 incarnation,
+                                                const struct backup_job *job, u64 incarnation,
                                                 struct error *error);
 
 /* Collects a backup that has ended, and sets `*saved` if it succeeded. A transient failure is

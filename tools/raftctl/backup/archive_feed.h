@@ -9,6 +9,7 @@
 
 #include "tools/raftctl/ask.h"
 #include "tools/raftctl/backup/archive_file.h"
+#include "tools/raftctl/log.h"
 
 /* Starts as zeros. */
 struct archive_feed {

@@ -23,7 +23,7 @@
 static const char lock_name[] = "archive.lock";
 
 struct archiver {
-    struct raftctl *raftctl;
+    struct backup_job *job;
     u32 named; /* targets from the command line or the configuration */
     struct vfs *vfs;
     struct archive_writer writer;
@@ -59,14 +59,14 @@ static enum error_code lock_directory(struct vfs *vfs, struct error *error)
 
 static enum error_code open_directory(struct archiver *archiver, struct error *error)
 {
-    const char *directory = archiver->raftctl->file;
+    const char *directory = archiver->job->file;
     struct archive archive = {0};
     enum error_code code = vfs_posix_create(directory, &archiver->vfs, error);
     if (code == ERROR_NONE)
         code = lock_directory(archiver->vfs, error);
     /* Only under the lock: in another container, a running archiver's process ID looks unused. */
     if (code == ERROR_NONE)
-        code = series_prepare(archiver->raftctl, error);
+        code = series_prepare(archiver->job, error);
     if (code == ERROR_NONE)
         code = archive_list(archiver->vfs, &archive, error);
     if (code == ERROR_NONE)
@@ -84,7 +84,7 @@ static enum error_code note_base(struct archiver *archiver, struct error *error)
         archive.bases[archive.base_count - 1].last.index >= archiver->base_needed)
         archiver->base_needed = 0;
     /* No reason to exit: each restart would take a base, and rotate an older one out. */
-    if (code == ERROR_NONE && archiver->raftctl->keep != 0 &&
+    if (code == ERROR_NONE && archiver->job->keep != 0 &&
         archive_trim(archiver->vfs, &archive, error) != ERROR_NONE) {
         error_print("raftctl", error);
         error_clear(error);
@@ -98,7 +98,7 @@ static enum error_code note_base(struct archiver *archiver, struct error *error)
 /* A server other than `except` that had the next entry at the last ask_all, or NULL. */
 static const struct target *find_holder(const struct archiver *archiver, server_id except)
 {
-    const struct raftctl *raftctl = archiver->raftctl;
+    const struct raftctl *raftctl = archiver->job->raftctl;
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
         if (!target_is_valid(target) || target->answered_id == except ||
@@ -114,15 +114,15 @@ static const struct target *find_holder(const struct archiver *archiver, server_
 /* Prefers the leader. Another server helps out if there is none, or if the leader just failed. */
 static enum error_code open_feed(struct archiver *archiver, struct error *error)
 {
-    const struct target *server = ask_for_leader(archiver->raftctl);
+    const struct target *server = ask_for_leader(archiver->job->raftctl);
     if (server == NULL || server->answered_id == archiver->failed) {
         const struct target *holder = find_holder(archiver, archiver->failed);
         server = holder != NULL ? holder : server;
     }
     archiver->failed = SERVER_NONE;
     if (server == NULL)
-        return no_leader_error(archiver->raftctl, error);
-    return archive_feed_open(&archiver->feed, archiver->raftctl, server, error);
+        return no_leader_error(archiver->job->raftctl, error);
+    return archive_feed_open(&archiver->feed, archiver->job->raftctl, server, error);
 }
 
 /* ---- copying ---- */
@@ -132,10 +132,10 @@ static enum error_code bridge_or_skip(struct archiver *archiver, struct error *e
 {
     struct archive_feed *feed = &archiver->feed;
     struct archive_writer *writer = &archiver->writer;
-    ask_all(archiver->raftctl);
+    ask_all(archiver->job->raftctl);
     const struct target *holder = find_holder(archiver, feed->server.answered_id);
     if (holder != NULL)
-        return archive_feed_open(feed, archiver->raftctl, holder, error);
+        return archive_feed_open(feed, archiver->job->raftctl, holder, error);
     if (archive_feed_refresh(feed, writer->incarnation, &writer->end, error) != ERROR_NONE ||
         archive_writer_close(writer, error) != ERROR_NONE)
         return error->code;
@@ -184,7 +184,7 @@ static enum error_code copy_entries(struct archiver *archiver, bool *idle, struc
     if (*idle && leads && archiver->base_needed == 0)
         archiver->current_wall_ns = wall_ns;
     enum error_code code =
-        archive_bases_start(&archiver->bases, archiver->raftctl, writer->incarnation, error);
+        archive_bases_start(&archiver->bases, archiver->job, writer->incarnation, error);
     if (*idle && !leads)
         archive_feed_close(feed);
     return code;
@@ -205,7 +205,7 @@ static enum error_code tolerate(struct archiver *archiver, struct error *error)
     }
     archiver->printed = *error;
     archiver->printed_ns = now_ns;
-    return tolerate_if_transient(archiver->raftctl, error);
+    return tolerate_if_transient(archiver->job->raftctl, error);
 }
 
 static void write_metrics(struct archiver *archiver)
@@ -217,7 +217,7 @@ static void write_metrics(struct archiver *archiver)
         return;
     archiver->metrics_due_ns = now_ns + METRICS_NS;
     metrics.archive_wall_ns = u64_max(archiver->current_wall_ns, metrics.backup_wall_ns);
-    if (backup_metrics_write(archiver->raftctl, &metrics, &error) != ERROR_NONE) {
+    if (backup_metrics_write(archiver->job, &metrics, &error) != ERROR_NONE) {
         error_print("raftctl", &error);
         archiver->metrics_due_ns = now_ns + REPEAT_NS;
     }
@@ -233,11 +233,11 @@ static enum error_code maintain(struct archiver *archiver, struct error *error)
     if (archiver->base_needed != 0 && !archiver->bases.running)
         archive_bases_hurry(&archiver->bases);
     if (clock_monotonic_ns() >= archiver->members_due_ns) {
-        ask_follow_members(archiver->raftctl, archiver->named);
+        ask_follow_members(archiver->job->raftctl, archiver->named);
         archiver->members_due_ns = clock_monotonic_ns() + MEMBERS_NS;
     }
     if (archiver->started)
-        archive_holds_renew(&archiver->holds, archiver->raftctl, archiver->next);
+        archive_holds_renew(&archiver->holds, archiver->job->raftctl, archiver->next);
     write_metrics(archiver);
     return ERROR_NONE;
 }
@@ -265,11 +265,11 @@ static enum error_code follow(struct archiver *archiver, struct error *error)
     return error->code;
 }
 
-enum error_code archiver_run(struct raftctl *raftctl, struct error *error)
+enum error_code archiver_run(struct backup_job *job, struct error *error)
 {
     struct archiver *archiver = memory_alloc_zero(1, sizeof(*archiver));
-    archiver->raftctl = raftctl;
-    archiver->named = raftctl->target_count;
+    archiver->job = job;
+    archiver->named = job->raftctl->target_count;
     buffer_init(&archiver->records);
     if (open_directory(archiver, error) == ERROR_NONE)
         (void)follow(archiver, error);

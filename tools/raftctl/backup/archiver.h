@@ -5,10 +5,10 @@
 #ifndef MAILRAFT_TOOLS_RAFTCTL_ARCHIVER_H
 #define MAILRAFT_TOOLS_RAFTCTL_ARCHIVER_H
 
-#include "tools/raftctl/ask.h"
+#include "tools/raftctl/backup/backup_job.h"
 
-/* Archives into the directory raftctl->file until a permanent error. Errors: as backup_make, and
+/* Archives into the directory job->file until a permanent error. Errors: as backup_make, and
  * ERROR_LOCKED, ERROR_MISMATCH (the archive is another cluster's). Blocks. */
-enum error_code archiver_run(struct raftctl *raftctl, struct error *error);
+enum error_code archiver_run(struct backup_job *job, struct error *error);
 
 #endif

@@ -17,6 +17,7 @@
 #include "tools/lib/explain/judge.h"
 #include "tools/raftctl/backup/backup_stream.h"
 #include "tools/raftctl/permanent.h"
+#include "tools/raftctl/subcommand.h"
 
 enum {
     PIECE_BYTES = 512 * 1024, /* asked for at once */
@@ -136,7 +137,7 @@ static enum error_code take_late_snapshot(const struct raftctl *raftctl,
     }
 }
 
-enum error_code snapshot_run(struct raftctl *raftctl, struct error *error)
+static enum error_code snapshot_run(struct raftctl *raftctl, struct error *error)
 {
     const struct target *server;
     u64 index = 0;
@@ -152,7 +153,7 @@ enum error_code snapshot_run(struct raftctl *raftctl, struct error *error)
 /* ---- fetching it ---- */
 
 struct backup {
-    const struct raftctl *raftctl;
+    const struct backup_job *job;
     const struct backup_series *series; /* NULL: this one stands alone */
     bool is_there;                      /* the series has it already */
     struct progress_bar progress;
@@ -262,7 +263,7 @@ static enum error_code fetch_once(struct backup *backup, struct error *error)
 static enum error_code fetch(struct backup *backup, struct error *error)
 {
     enum error_code code =
-        ask_connect(backup->server, patience_ns(backup->raftctl), &backup->connection, error);
+        ask_connect(backup->server, patience_ns(backup->job->raftctl), &backup->connection, error);
     for (int i = 0; code == ERROR_NONE; i++) {
         code = fetch_once(backup, error);
         if (code == ERROR_NONE)
@@ -328,79 +329,78 @@ static enum error_code verify(struct backup *backup, struct error *error)
 
 /* --force is meant for an older backup: to rename a file over a device, or over a link such as
  * /dev/stdout, would take that away from the whole machine. */
-static enum error_code refuse_existing(const struct raftctl *raftctl, struct error *error)
+static enum error_code refuse_existing(const struct backup_job *job, struct error *error)
 {
     struct stat there;
-    if (lstat(raftctl->file, &there) == 0 && !S_ISREG(there.st_mode))
+    if (lstat(job->file, &there) == 0 && !S_ISREG(there.st_mode))
         return error_set(error, ERROR_EXISTS,
                          "%s already exists and is not a regular file: choose another name",
-                         raftctl->file);
-    if (raftctl->force)
+                         job->file);
+    if (job->force)
         return ERROR_NONE;
-    return error_set(error, ERROR_EXISTS, "%s already exists; --force replaces it", raftctl->file);
+    return error_set(error, ERROR_EXISTS, "%s already exists; --force replaces it", job->file);
 }
 
-enum error_code backup_check_free(const struct raftctl *raftctl, struct error *error)
+enum error_code backup_check_free(const struct backup_job *job, struct error *error)
 {
     struct stat there;
-    return lstat(raftctl->file, &there) == 0 ? refuse_existing(raftctl, error) : ERROR_NONE;
+    return lstat(job->file, &there) == 0 ? refuse_existing(job, error) : ERROR_NONE;
 }
 
-enum error_code backup_rename(const struct raftctl *raftctl, const char *part, struct error *error)
+enum error_code backup_rename(const struct backup_job *job, const char *part, struct error *error)
 {
-    unsigned flags = raftctl->force ? 0 : RENAME_NOREPLACE;
-    int failed = renameat2(AT_FDCWD, part, AT_FDCWD, raftctl->file, flags);
+    unsigned flags = job->force ? 0 : RENAME_NOREPLACE;
+    int failed = renameat2(AT_FDCWD, part, AT_FDCWD, job->file, flags);
     /* There are file systems that cannot do that; that nothing is there was found out before. */
     if (failed != 0 && errno == EINVAL && flags != 0)
-        failed = renameat2(AT_FDCWD, part, AT_FDCWD, raftctl->file, 0);
+        failed = renameat2(AT_FDCWD, part, AT_FDCWD, job->file, 0);
     if (failed != 0 && errno == EEXIST)
-        return refuse_existing(raftctl, error);
+        return refuse_existing(job, error);
     if (failed != 0)
-        return error_set_errno(error, ERROR_IO, errno, "%s", raftctl->file);
+        return error_set_errno(error, ERROR_IO, errno, "%s", job->file);
     return ERROR_NONE;
 }
 
 /* Gives the file its name, and never another's without being told to. */
 static enum error_code publish(struct backup *backup, struct error *error)
 {
-    enum error_code code = backup_rename(backup->raftctl, backup->part, error);
+    enum error_code code = backup_rename(backup->job, backup->part, error);
     return code == ERROR_NONE ? vfs_sync_directory(backup->vfs, ".", error) : code;
 }
 
 /* The directory that the file goes to, and a new file in it beside the name. */
 static enum error_code open_part(struct backup *backup, struct error *error)
 {
-    const struct raftctl *raftctl = backup->raftctl;
+    const struct backup_job *job = backup->job;
     char directory[PATH_SIZE];
-    size_t size = strlen(raftctl->file);
-    if (size == 0 || size >= PATH_SIZE - 32 || raftctl->file[size - 1] == '/')
-        return error_set(error, ERROR_USAGE, "\"%.100s\" is not a valid file name", raftctl->file);
-    const char *slash = strrchr(raftctl->file, '/');
-    size_t before = slash == NULL ? 0 : (size_t)(slash - raftctl->file) + 1;
-    (void)snprintf(directory, sizeof(directory), "%.*s", (int)before, raftctl->file);
-    (void)snprintf(backup->part, sizeof(backup->part), "%s.%ld.part", raftctl->file,
-                   (long)getpid());
+    size_t size = strlen(job->file);
+    if (size == 0 || size >= PATH_SIZE - 32 || job->file[size - 1] == '/')
+        return error_set(error, ERROR_USAGE, "\"%.100s\" is not a valid file name", job->file);
+    const char *slash = strrchr(job->file, '/');
+    size_t before = slash == NULL ? 0 : (size_t)(slash - job->file) + 1;
+    (void)snprintf(directory, sizeof(directory), "%.*s", (int)before, job->file);
+    (void)snprintf(backup->part, sizeof(backup->part), "%s.%ld.part", job->file, (long)getpid());
     backup->part_name = backup->part + before;
     enum error_code code = vfs_posix_create(before == 0 ? "." : directory, &backup->vfs, error);
     if (code == ERROR_NONE)
-        code = backup_check_free(raftctl, error);
+        code = backup_check_free(job, error);
     if (code != ERROR_NONE)
         return code;
     return vfs_open(backup->vfs, backup->part_name, VFS_CREATE, &backup->file, error);
 }
 
-static enum error_code make_backup(struct backup *backup, struct raftctl *raftctl,
+static enum error_code make_backup(struct backup *backup, struct backup_job *job,
                                    struct error *error)
 {
     u64 acknowledged = 0;
     enum error_code code =
-        backup_is_streamed(raftctl->file) ? backup_stream_check(error) : open_part(backup, error);
+        backup_is_streamed(job->file) ? backup_stream_check(error) : open_part(backup, error);
     if (code == ERROR_NONE)
-        code = find_acknowledged(raftctl, &acknowledged, error);
+        code = find_acknowledged(job->raftctl, &acknowledged, error);
     if (code == ERROR_NONE)
-        code = ask_for_server(raftctl, &backup->server, error);
+        code = ask_for_server(job->raftctl, &backup->server, error);
     if (code == ERROR_NONE)
-        code = take_late_snapshot(raftctl, backup->server, acknowledged, error);
+        code = take_late_snapshot(job->raftctl, backup->server, acknowledged, error);
     backup->least = acknowledged;
     if (code == ERROR_NONE)
         code = fetch(backup, error);
@@ -416,16 +416,16 @@ static enum error_code make_backup(struct backup *backup, struct raftctl *raftct
     if (code == ERROR_NONE)
         code = verify(backup, error);
     if (code == ERROR_NONE && backup->series != NULL)
-        backup->series->name(raftctl, backup->cluster_id, &backup->info);
+        backup->series->name(job, backup->cluster_id, &backup->info);
     return code == ERROR_NONE ? publish(backup, error) : code;
 }
 
-enum error_code backup_make(struct raftctl *raftctl, const struct backup_series *series,
+enum error_code backup_make(struct backup_job *job, const struct backup_series *series,
                             struct backup_metrics *metrics, struct error *error)
 {
     u64 began_wall_ns = clock_wall_ns();
-    struct backup backup = {.raftctl = raftctl, .series = series};
-    enum error_code code = make_backup(&backup, raftctl, error);
+    struct backup backup = {.job = job, .series = series};
+    enum error_code code = make_backup(&backup, job, error);
     if (code == ERROR_NONE && backup.is_there)
         printf("nothing was written since entry %" PRIu64 ", which the newest backup has\n",
                backup.info.last.index);
@@ -433,7 +433,7 @@ enum error_code backup_make(struct raftctl *raftctl, const struct backup_series 
         (void)fprintf(backup.file != NULL ? stdout : stderr,
                       "%s: the state of cluster %s through entry %" PRIu64 ", %" PRIu64
                       " bytes, from server %u\n",
-                      backup.file != NULL ? raftctl->file : "standard output", backup.cluster_id,
+                      backup.file != NULL ? job->file : "standard output", backup.cluster_id,
                       backup.info.last.index, backup.info.size, backup.server->answered_id);
     if (code == ERROR_NONE) {
         char name[WORD_SIZE];
@@ -453,3 +453,18 @@ enum error_code backup_make(struct raftctl *raftctl, const struct backup_series 
         vfs_posix_destroy(backup.vfs);
     return code == ERROR_NONE ? code : error_add(error, "backup");
 }
+
+const struct subcommand snapshot_command = {
+    .name = "snapshot",
+    .summary = "take a snapshot on one server",
+    .run = snapshot_run,
+    .argp = {
+        .parser = parse_server_argument,
+        .args_doc = "[SERVER]",
+        .doc =
+            "Take a snapshot in a server's data directory, allowing log compaction.\v"
+            "SERVER is an ID or HOST:PORT (default: the leader). Returns when the snapshot is "
+            "durable.\n\n"
+            "Exit status: 0 success; 69 no such server, or the snapshot failed; 64 usage error; 78 "
+            "invalid configuration.",
+        .children = connection_options}};

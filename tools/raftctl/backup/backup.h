@@ -16,33 +16,30 @@ struct backup_series {
     struct snapshot_info
         newest;      /* that is there, and whole; all 0: none. It is not fetched again */
     u64 incarnation; /* a backup of any other cluster is rejected; 0: none is */
-    /* Puts the name of the next one into raftctl->file. */
-    void (*name)(struct raftctl *raftctl, const char *cluster_id, const struct snapshot_info *info);
+    /* Puts the name of the next one into job->file. */
+    void (*name)(struct backup_job *job, const char *cluster_id, const struct snapshot_info *info);
 };
 
-/* Takes a snapshot on raftctl->where. Errors: ERROR_UNAVAILABLE. Blocks. */
-enum error_code snapshot_run(struct raftctl *raftctl, struct error *error);
-
-/* Makes a backup in raftctl->file, and notes it in `metrics`; `series` may be NULL. Errors:
+/* Makes a backup in job->file, and notes it in `metrics`; `series` may be NULL. Errors:
  * ERROR_UNAVAILABLE (no leader, or the server is gone or refuses), ERROR_EXISTS (the file, without
- * raftctl->force), ERROR_MISSING (its directory), ERROR_CORRUPT (what came is damaged), ERROR_IO,
+ * job->force), ERROR_MISSING (its directory), ERROR_CORRUPT (what came is damaged), ERROR_IO,
  * ERROR_NO_SPACE. Blocks. */
-enum error_code backup_make(struct raftctl *raftctl, const struct backup_series *series,
+enum error_code backup_make(struct backup_job *job, const struct backup_series *series,
                             struct backup_metrics *metrics, struct error *error);
 
-/* Errors: ERROR_EXISTS if raftctl->file exists and must not be replaced. Blocks. */
-WARN_UNUSED enum error_code backup_check_free(const struct raftctl *raftctl, struct error *error);
-/* Renames the file `part` to raftctl->file, without a sync. Errors: as above, ERROR_IO. Blocks. */
-WARN_UNUSED enum error_code backup_rename(const struct raftctl *raftctl, const char *part,
+/* Errors: ERROR_EXISTS if job->file exists and must not be replaced. Blocks. */
+WARN_UNUSED enum error_code backup_check_free(const struct backup_job *job, struct error *error);
+/* Renames the file `part` to job->file, without a sync. Errors: as above, ERROR_IO. Blocks. */
+WARN_UNUSED enum error_code backup_rename(const struct backup_job *job, const char *part,
                                           struct error *error);
 
 /* series.c: whether a backup in a directory of backups could have this name. */
 bool series_is_name(const char *name);
-/* series.c: checks the directory raftctl->file, and removes incomplete backups. Blocks. */
-WARN_UNUSED enum error_code series_prepare(const struct raftctl *raftctl, struct error *error);
+/* series.c: checks the directory job->file, and removes incomplete backups. Blocks. */
+WARN_UNUSED enum error_code series_prepare(const struct backup_job *job, struct error *error);
 /* series.c: adds a backup to the directory, and rotates. `incarnation`: as in backup_series.
  * Errors: as backup_make. Blocks. Thread: one at a time. */
-WARN_UNUSED enum error_code series_make_next(struct raftctl *raftctl, const char *directory,
+WARN_UNUSED enum error_code series_make_next(struct backup_job *job, const char *directory,
                                              u64 incarnation, struct backup_metrics *metrics,
                                              struct error *error);
 
@@ -60,10 +57,10 @@ struct loaded_backup {
 WARN_UNUSED enum error_code backup_load(const char *path, struct loaded_backup *loaded,
                                         struct error *error);
 
-/* series.c: one backup; or one after the other in the directory raftctl->file; or none, but a look
- * at all of that file (raftctl->verify). Errors: as above. Blocks, with raftctl->every_ns until a
+/* series.c: one backup; or one after the other in the directory job->file; or none, but a look
+ * at all of that file (job->verify). Errors: as above. Blocks, with job->every_ns until a
  * permanent error.
  */
-enum error_code backup_run(struct raftctl *raftctl, struct error *error);
+enum error_code backup_run(struct backup_job *job, struct error *error);
 
 #endif

@@ -43,10 +43,10 @@ static int replace_file(const char *path, const struct buffer *text)
     return failure;
 }
 
-enum error_code backup_metrics_write(const struct raftctl *raftctl,
+enum error_code backup_metrics_write(const struct backup_job *job,
                                      const struct backup_metrics *metrics, struct error *error)
 {
-    const char *path = raftctl->metrics_file;
+    const char *path = job->metrics_file;
     struct stat existing;
     if (path == NULL)
         return ERROR_NONE;

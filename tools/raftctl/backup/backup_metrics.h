@@ -5,7 +5,7 @@
 #ifndef MAILRAFT_TOOLS_RAFTCTL_BACKUP_METRICS_H
 #define MAILRAFT_TOOLS_RAFTCTL_BACKUP_METRICS_H
 
-#include "tools/raftctl/ask.h"
+#include "tools/raftctl/backup/backup_job.h"
 
 struct backup_metrics {
     char cluster_id[CLUSTER_ID_SIZE];
@@ -13,8 +13,8 @@ struct backup_metrics {
     u64 archive_wall_ns; /* the same of an archive; 0: there is none */
 };
 
-/* Replaces raftctl->metrics_file atomically, if there is one. Errors: as vfs_error_code. Blocks. */
-WARN_UNUSED enum error_code backup_metrics_write(const struct raftctl *raftctl,
+/* Replaces job->metrics_file atomically, if there is one. Errors: as vfs_error_code. Blocks. */
+WARN_UNUSED enum error_code backup_metrics_write(const struct backup_job *job,
                                                  const struct backup_metrics *metrics,
                                                  struct error *error);
 

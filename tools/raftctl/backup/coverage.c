@@ -81,12 +81,12 @@ static void take_entry(void *context, const struct entry *entry)
         cover(coverage, entry->id, entry->time_ns);
 }
 
-enum error_code coverage_run(struct raftctl *raftctl, struct error *error)
+enum error_code coverage_run(struct backup_job *job, struct error *error)
 {
     struct log_source source;
     struct coverage coverage = {.source = &source};
     const struct entry_visitor visitor = {take_entry, &coverage};
-    enum error_code code = log_source_open(&source, raftctl->file, error);
+    enum error_code code = log_source_open(&source, job->file, error);
     if (code == ERROR_NONE)
         code = log_source_read_dates(&source, error);
     if (code == ERROR_NONE)
@@ -96,10 +96,10 @@ enum error_code coverage_run(struct raftctl *raftctl, struct error *error)
     if (coverage.first.index != 0)
         print_range(&coverage);
     if (code == ERROR_NONE && source.corrupt)
-        code = error_set(error, ERROR_CORRUPT, "%s has corrupt files", raftctl->file);
+        code = error_set(error, ERROR_CORRUPT, "%s has corrupt files", job->file);
     if (code == ERROR_NONE && coverage.first.index == 0)
         code = error_set(error, ERROR_MISSING, "%s has no base backup, so nothing can be recovered",
-                         raftctl->file);
+                         job->file);
     log_source_close(&source);
     return code == ERROR_NONE ? code : error_add(error, "verify");
 }

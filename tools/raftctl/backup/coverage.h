@@ -3,10 +3,10 @@
 #ifndef MAILRAFT_TOOLS_RAFTCTL_COVERAGE_H
 #define MAILRAFT_TOOLS_RAFTCTL_COVERAGE_H
 
-#include "tools/raftctl/ask.h"
+#include "tools/raftctl/backup/backup_job.h"
 
-/* Checks the directory raftctl->file. A gap is printed, and is no error. Errors: ERROR_CORRUPT,
+/* Checks the directory job->file. A gap is printed, and is no error. Errors: ERROR_CORRUPT,
  * ERROR_MISSING (nothing can be recovered), and those of log_source.h. Blocks. */
-enum error_code coverage_run(struct raftctl *raftctl, struct error *error);
+enum error_code coverage_run(struct backup_job *job, struct error *error);
 
 #endif

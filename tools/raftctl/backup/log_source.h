@@ -10,6 +10,7 @@
 #include "server/storage/metadata.h"
 #include "tools/lib/explain/info.h"
 #include "tools/raftctl/backup/archive.h"
+#include "tools/raftctl/log.h"
 
 struct log_source {
     struct vfs *vfs;

@@ -92,12 +92,12 @@ static void note_index(void *context, const struct entry *entry)
     *last = u64_max(*last, entry->id.index);
 }
 
-static enum error_code find_index(const struct raftctl *raftctl, struct log_source *source,
+static enum error_code find_index(const struct backup_job *job, struct log_source *source,
                                   u64 *index, struct error *error)
 {
-    const struct log_point *point = &raftctl->point;
+    const struct log_point *point = &job->point;
     const struct archive *archive = &source->archive;
-    u64 excluded = raftctl->excludes_point ? 1 : 0;
+    u64 excluded = job->excludes_point ? 1 : 0;
     if (point->index != 0) {
         *index = point->index - excluded;
         return ERROR_NONE;
@@ -207,7 +207,7 @@ static bool give_state(void *context, u64 bytes_max, struct buffer *to)
 }
 
 /* Storage writes a snapshot only into a directory's `snapshots`, hence the scratch directory. */
-static enum error_code write_in(const struct raftctl *raftctl, const char *scratch,
+static enum error_code write_in(const struct backup_job *job, const char *scratch,
                                 const struct salvage *salvage, struct error *error)
 {
     struct machine *machine = salvage->machine;
@@ -224,7 +224,7 @@ static enum error_code write_in(const struct raftctl *raftctl, const char *scrat
     snapshot_path(salvage->head.last, name);
     (void)snprintf(path, sizeof(path), "%s/%s", scratch, name);
     if (code == ERROR_NONE)
-        code = backup_rename(raftctl, path, error);
+        code = backup_rename(job, path, error);
     if (code == ERROR_NONE)
         code = vfs_sync_directory(vfs, "..", error);
     vfs_posix_destroy(vfs);
@@ -234,26 +234,26 @@ static enum error_code write_in(const struct raftctl *raftctl, const char *scrat
     return code;
 }
 
-static enum error_code recover(const struct raftctl *raftctl, const char *scratch,
+static enum error_code recover(const struct backup_job *job, const char *scratch,
                                struct error *error)
 {
     struct machine *empty = kv_create();
     struct log_source source;
     struct replay replay = {0};
     const struct salvage *salvage = &replay.salvage;
-    enum error_code code = log_source_open(&source, raftctl->from, error);
+    enum error_code code = log_source_open(&source, job->from, error);
     if (code == ERROR_NONE)
-        code = find_index(raftctl, &source, &replay.last, error);
+        code = find_index(job, &source, &replay.last, error);
     if (code == ERROR_NONE)
         code = load_base(&source, empty, &replay, error);
     if (code == ERROR_NONE)
         code = replay_log(&source, &replay, error);
     if (code == ERROR_NONE)
-        code = write_in(raftctl, scratch, salvage, error);
+        code = write_in(job, scratch, salvage, error);
     if (code == ERROR_NONE)
         printf("%s: the state of cluster %s through entry %" PRIu64 ", %" PRIu64
                " keys, digest %016" PRIx64 "\n",
-               raftctl->file, salvage->head.cluster_id, replay.last, kv_key_count(salvage->machine),
+               job->file, salvage->head.cluster_id, replay.last, kv_key_count(salvage->machine),
                salvage->machine->ops->digest(salvage->machine));
     salvage_deinit(&replay.salvage);
     log_source_close(&source);
@@ -261,18 +261,18 @@ static enum error_code recover(const struct raftctl *raftctl, const char *scratc
     return code;
 }
 
-enum error_code recover_run(struct raftctl *raftctl, struct error *error)
+enum error_code recover_run(struct backup_job *job, struct error *error)
 {
     char scratch[PATH_MAX];
-    if (backup_is_streamed(raftctl->file))
+    if (backup_is_streamed(job->file))
         return error_set(error, ERROR_USAGE, "--from cannot write to standard output: name a file");
-    if (backup_check_free(raftctl, error) != ERROR_NONE)
+    if (backup_check_free(job, error) != ERROR_NONE)
         return error->code;
-    if (snprintf(scratch, sizeof(scratch), "%s.part.XXXXXX", raftctl->file) >= (int)sizeof(scratch))
+    if (snprintf(scratch, sizeof(scratch), "%s.part.XXXXXX", job->file) >= (int)sizeof(scratch))
         return error_set(error, ERROR_USAGE, "the file's name is too long");
     if (mkdtemp(scratch) == NULL)
-        return error_set_errno(error, vfs_error_code(errno), errno, "%s", raftctl->file);
-    enum error_code code = recover(raftctl, scratch, error);
+        return error_set_errno(error, vfs_error_code(errno), errno, "%s", job->file);
+    enum error_code code = recover(job, scratch, error);
     (void)rmdir(scratch);
     return code == ERROR_NONE ? code : error_add(error, "backup --from");
 }

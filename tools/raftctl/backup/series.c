@@ -145,19 +145,19 @@ static enum error_code look_at(const char *path, struct snapshot_info *info, u64
     return code;
 }
 
-static enum error_code verify_file(const struct raftctl *raftctl, struct error *error)
+static enum error_code verify_file(const struct backup_job *job, struct error *error)
 {
     struct snapshot_info info;
     char cluster_id[CLUSTER_ID_SIZE];
     u64 keys;
-    enum error_code code = look_at(raftctl->file, &info, &keys, cluster_id, error);
+    enum error_code code = look_at(job->file, &info, &keys, cluster_id, error);
     if (code != ERROR_NONE)
         return error_add(error, "verify");
     char contents[48] = "custom state machine (checksums only)";
     if (keys != KEYS_UNKNOWN)
         (void)snprintf(contents, sizeof(contents), "%" PRIu64 " keys", keys);
     printf("%s: intact: the state of cluster %s through entry %" PRIu64 ", %s, %" PRIu64 " bytes\n",
-           raftctl->file, cluster_id, info.last.index, contents, info.size);
+           job->file, cluster_id, info.last.index, contents, info.size);
     return code;
 }
 
@@ -258,27 +258,27 @@ static bool same_origin(struct backup_origin a, struct backup_origin b)
 
 /* An archive also takes bases at each start and gap, which must not shorten its recovery window.
  * Returns which of the last `keep` periods of --every the backup is from; 0: none of them. */
-static u64 recent_period(const struct raftctl *raftctl, const char *name)
+static u64 recent_period(const struct backup_job *job, const char *name)
 {
     struct named named;
     struct tm utc = {0};
-    if (!raftctl->follows_log || raftctl->every_ns == 0 || !read_name(name, &named) ||
+    if (!job->follows_log || job->every_ns == 0 || !read_name(name, &named) ||
         strptime(named.stamp, "%Y%m%dT%H%M%SZ", &utc) == NULL)
         return 0;
-    u64 period = (u64)timegm(&utc) * NS_PER_S / raftctl->every_ns;
-    u64 current = clock_wall_ns() / raftctl->every_ns;
-    return period <= current && current - period < raftctl->keep ? period : 0;
+    u64 period = (u64)timegm(&utc) * NS_PER_S / job->every_ns;
+    u64 current = clock_wall_ns() / job->every_ns;
+    return period <= current && current - period < job->keep ? period : 0;
 }
 
-/* Keeps raftctl->file, the newest `keep` - 1 other backups of its incarnation, and the first of
+/* Keeps job->file, the newest `keep` - 1 other backups of its incarnation, and the first of
  * each recent_period. */
-static enum error_code remove_old(const struct raftctl *raftctl, const char *directory,
+static enum error_code remove_old(const struct backup_job *job, const char *directory,
                                   struct error *error)
 {
-    const char *made_name = strrchr(raftctl->file, '/') + 1;
+    const char *made_name = strrchr(job->file, '/') + 1;
     struct dirent **entries = NULL;
     struct vfs *vfs;
-    if (raftctl->keep == 0)
+    if (job->keep == 0)
         return ERROR_NONE;
     enum error_code code = vfs_posix_create(directory, &vfs, error);
     if (code != ERROR_NONE)
@@ -289,7 +289,7 @@ static enum error_code remove_old(const struct raftctl *raftctl, const char *dir
         code = error_set_errno(error, vfs_error_code(errno), errno,
                                "cannot remove old backups: read directory %s", directory);
     int newest = 0; /* so many entries contain those that are kept by their number */
-    for (u64 kept = 1; newest < count && kept < raftctl->keep; newest++) {
+    for (u64 kept = 1; newest < count && kept < job->keep; newest++) {
         const char *name = entries[newest]->d_name;
         if (strcmp(name, made_name) != 0 && same_origin(origin, origin_of(vfs, name)))
             kept++;
@@ -299,7 +299,7 @@ static enum error_code remove_old(const struct raftctl *raftctl, const char *dir
         const char *name = entries[i]->d_name;
         if (strcmp(name, made_name) == 0 || !same_origin(origin, origin_of(vfs, name)))
             continue;
-        u64 period = recent_period(raftctl, name);
+        u64 period = recent_period(job, name);
         if (period != 0 && period != kept_period)
             kept_period = period;
         else
@@ -334,7 +334,7 @@ static void remove_parts(const char *directory)
 }
 
 /* In place of "DIR/mailraft.new". */
-static void name_next(struct raftctl *raftctl, const char *cluster_id,
+static void name_next(struct backup_job *job, const char *cluster_id,
                       const struct snapshot_info *info)
 {
     static char path[PATH_SIZE];
@@ -342,39 +342,39 @@ static void name_next(struct raftctl *raftctl, const char *cluster_id,
     struct tm utc;
     time_t now = (time_t)(clock_wall_ns() / NS_PER_S);
     (void)strftime(stamp, sizeof(stamp), "%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
-    size_t before = (size_t)(strrchr(raftctl->file, '/') - raftctl->file);
-    (void)snprintf(path, sizeof(path), "%.*s/%s-%s-%" PRIu64 "-%08x%s", (int)before, raftctl->file,
+    size_t before = (size_t)(strrchr(job->file, '/') - job->file);
+    (void)snprintf(path, sizeof(path), "%.*s/%s-%s-%" PRIu64 "-%08x%s", (int)before, job->file,
                    cluster_id, stamp, info->last.index, info->checksum, suffix);
-    raftctl->file = path;
+    job->file = path;
 }
 
 /* With --every, an error here is only printed. A retry or a restart would save backups faster than
  * the schedule does, and so rotate the older ones away. */
-static enum error_code follow_up(const struct raftctl *raftctl, const char *directory,
+static enum error_code follow_up(const struct backup_job *job, const char *directory,
                                  const struct backup_metrics *metrics, struct error *error)
 {
-    enum error_code code = remove_old(raftctl, directory, error);
+    enum error_code code = remove_old(job, directory, error);
     if (code == ERROR_NONE)
-        code = backup_metrics_write(raftctl, metrics, error);
-    if (code == ERROR_NONE || raftctl->every_ns == 0)
+        code = backup_metrics_write(job, metrics, error);
+    if (code == ERROR_NONE || job->every_ns == 0)
         return code;
     error_print("raftctl", error);
     error_clear(error);
     return ERROR_NONE;
 }
 
-enum error_code series_make_next(struct raftctl *raftctl, const char *directory, u64 incarnation,
+enum error_code series_make_next(struct backup_job *job, const char *directory, u64 incarnation,
                                  struct backup_metrics *metrics, struct error *error)
 {
     char path[PATH_SIZE];
     struct backup_series series = {.incarnation = incarnation, .name = name_next};
     (void)snprintf(path, sizeof(path), "%s/mailraft.new", directory);
     find_newest(directory, &series.newest);
-    raftctl->file = path;
-    enum error_code code = backup_make(raftctl, &series, metrics, error);
+    job->file = path;
+    enum error_code code = backup_make(job, &series, metrics, error);
     if (code == ERROR_NONE)
-        code = follow_up(raftctl, directory, metrics, error);
-    raftctl->file = directory;
+        code = follow_up(job, directory, metrics, error);
+    job->file = directory;
     (void)fflush(stdout);
     return code;
 }
@@ -393,9 +393,9 @@ static void rest_until(struct raftctl *raftctl, u32 named, u64 until_ns)
     }
 }
 
-enum error_code series_prepare(const struct raftctl *raftctl, struct error *error)
+enum error_code series_prepare(const struct backup_job *job, struct error *error)
 {
-    const char *directory = raftctl->file;
+    const char *directory = job->file;
     if (strlen(directory) > PATH_SIZE / 2)
         return error_set(error, ERROR_USAGE, "the directory's name is too long");
     remove_parts(directory);
@@ -403,34 +403,35 @@ enum error_code series_prepare(const struct raftctl *raftctl, struct error *erro
 }
 
 /* What is wrong at first is the command's fault, or yours to mend; later it may pass. */
-static enum error_code make_row(struct raftctl *raftctl, struct error *error)
+static enum error_code make_row(struct backup_job *job, struct error *error)
 {
-    const char *directory = raftctl->file;
+    const char *directory = job->file;
     struct backup_metrics metrics = {0};
-    if (series_prepare(raftctl, error) != ERROR_NONE)
+    if (series_prepare(job, error) != ERROR_NONE)
         return error->code;
-    u32 named = raftctl->target_count;
+    u32 named = job->raftctl->target_count;
     u64 due_ns = clock_monotonic_ns();
-    enum error_code code = series_make_next(raftctl, directory, 0, &metrics, error);
-    while (code == ERROR_NONE && raftctl->every_ns != 0) {
-        due_ns = u64_max(due_ns + raftctl->every_ns, clock_monotonic_ns());
-        rest_until(raftctl, named, due_ns);
-        while (series_make_next(raftctl, directory, 0, &metrics, error) != ERROR_NONE) {
-            if (tolerate_if_transient(raftctl, error) != ERROR_NONE)
+    enum error_code code = series_make_next(job, directory, 0, &metrics, error);
+    while (code == ERROR_NONE && job->every_ns != 0) {
+        due_ns = u64_max(due_ns + job->every_ns, clock_monotonic_ns());
+        rest_until(job->raftctl, named, due_ns);
+        while (series_make_next(job, directory, 0, &metrics, error) != ERROR_NONE) {
+            if (tolerate_if_transient(job->raftctl, error) != ERROR_NONE)
                 return error->code;
-            rest_until(raftctl, named, clock_monotonic_ns() + u64_min(AGAIN_NS, raftctl->every_ns));
+            rest_until(job->raftctl, named,
+                       clock_monotonic_ns() + u64_min(AGAIN_NS, job->every_ns));
         }
     }
     return code;
 }
 
-enum error_code backup_run(struct raftctl *raftctl, struct error *error)
+enum error_code backup_run(struct backup_job *job, struct error *error)
 {
-    if (raftctl->verify)
-        return verify_file(raftctl, error);
-    if (raftctl->every_ns != 0 || raftctl->keep != 0)
-        return make_row(raftctl, error);
+    if (job->verify)
+        return verify_file(job, error);
+    if (job->every_ns != 0 || job->keep != 0)
+        return make_row(job, error);
     struct backup_metrics metrics = {0};
-    enum error_code code = backup_make(raftctl, NULL, &metrics, error);
-    return code == ERROR_NONE ? backup_metrics_write(raftctl, &metrics, error) : code;
+    enum error_code code = backup_make(job, NULL, &metrics, error);
+    return code == ERROR_NONE ? backup_metrics_write(job, &metrics, error) : code;
 }

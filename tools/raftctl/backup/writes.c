@@ -1,6 +1,5 @@
-/* writes.c - see writes.h. */
-#include "tools/raftctl/backup/writes.h"
-
+/* writes.c - raftctl writes: lists the logged writes of an archive or a data directory, with date,
+ * command and keys. It prints no values. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -11,45 +10,53 @@
 #include "tools/lib/explain/json.h"
 #include "tools/raftctl/backup/log_source.h"
 #include "tools/raftctl/log.h"
+#include "tools/raftctl/subcommand.h"
+
+static struct {
+    bool json;
+    const char *from; /* an archive or a data directory */
+    struct log_range range;
+    struct log_point point; /* the centre of the listing */
+    u64 window_ns;          /* on each side of it */
+} options;
 
 enum { OPTION_AROUND = 256, OPTION_WINDOW };
 enum { KEYS_SHOWN = 8, KEY_BYTES_SHOWN = 100 }; /* in text; JSON has all */
 
 #define WINDOW_NS (60 * NS_PER_S)
 
-const struct argp_option writes_options[] = {
+static const struct argp_option option_table[] = {
     {"around", OPTION_AROUND, "TIME", 0, "list only writes near TIME, such as " DATE_EXAMPLE, 0},
     {"window", OPTION_WINDOW, "DURATION", 0, "how far before and after TIME (default: 1m)", 0},
     {"json", 'j', NULL, 0, "print one JSON object per line", 0},
     {0}};
 
-error_t writes_parse(int key, char *value, struct argp_state *state)
+static error_t parse_option(int key, char *value, struct argp_state *state)
 {
-    struct raftctl *raftctl = state->input;
     switch (key) {
     case 'j':
-        raftctl->json = true;
+        options.json = true;
         return 0;
     case OPTION_AROUND:
-        raftctl->point.text = value;
-        if (!date_parse(value, &raftctl->point.date_ms))
+        options.point.text = value;
+        if (!date_parse(value, &options.point.date_ms))
             argp_error(state, "--around %s: expected a time with a zone, such as " DATE_EXAMPLE,
                        value);
         return 0;
     case OPTION_WINDOW:
-        if (!quantity_parse_duration(value, &raftctl->window_ns) || raftctl->window_ns == 0)
+        if (!quantity_parse_duration(value, &options.window_ns) || options.window_ns == 0)
             argp_error(state, "--window %s: expected a duration, such as 10m", value);
         return 0;
     case ARGP_KEY_ARG:
         if (state->arg_num == 0)
-            raftctl->from = value;
-        else if (state->arg_num > 1 || !log_parse_range(value, &raftctl->range))
+            options.from = value;
+        else if (state->arg_num > 1 || !log_parse_range(value, &options.range))
             argp_error(state, "%s: expected one FROM..TO, indexes of entries", value);
         return 0;
     case ARGP_KEY_END:
-        if (raftctl->from == NULL)
+        if (options.from == NULL)
             argp_error(state, "DIR is missing: an archive, or a stopped server's data directory");
-        if (raftctl->window_ns != 0 && raftctl->point.text == NULL)
+        if (options.window_ns != 0 && options.point.text == NULL)
             argp_error(state, "--window needs --around");
         return 0;
     default:
@@ -58,7 +65,6 @@ error_t writes_parse(int key, char *value, struct argp_state *state)
 }
 
 struct listing {
-    const struct raftctl *raftctl;
     const struct log_source *source;
     u64 seen;    /* the last entry visited */
     u64 undated; /* commands that --around could not place */
@@ -128,8 +134,7 @@ static void print_json(const struct write *write)
                            {"committed", json_boolean(write->committed)}));
 }
 
-static void list_command(const struct listing *listing, struct write write, const u8 *data,
-                         size_t size)
+static void list_command(struct write write, const u8 *data, size_t size)
 {
     if (size < KV_ENCODING_HEADER_SIZE || data[0] == KV_ANSWERED)
         return;
@@ -142,7 +147,7 @@ static void list_command(const struct listing *listing, struct write write, cons
         if (command != KV_RAFT_DO || kv_do_parse(arguments, (u32)count, &write.call) != NULL)
             write.call = (struct kv_do){
                 .info = kv_command_info(command), .arguments = arguments, .count = (u32)count};
-        if (listing->raftctl->json)
+        if (options.json)
             print_json(&write);
         else
             print_text(&write);
@@ -152,19 +157,18 @@ static void list_command(const struct listing *listing, struct write write, cons
 
 static bool is_near(struct listing *listing, u64 date_ms)
 {
-    const struct raftctl *raftctl = listing->raftctl;
-    u64 window_ms = (raftctl->window_ns != 0 ? raftctl->window_ns : WINDOW_NS) / NS_PER_MS;
-    if (raftctl->point.text == NULL)
+    u64 window_ms = (options.window_ns != 0 ? options.window_ns : WINDOW_NS) / NS_PER_MS;
+    if (options.point.text == NULL)
         return true;
     listing->undated += date_ms == 0;
-    return date_ms != 0 && date_ms + window_ms >= raftctl->point.date_ms &&
-           date_ms <= raftctl->point.date_ms + window_ms;
+    return date_ms != 0 && date_ms + window_ms >= options.point.date_ms &&
+           date_ms <= options.point.date_ms + window_ms;
 }
 
 static void list_entry(void *context, const struct entry *entry)
 {
     struct listing *listing = context;
-    const struct log_range *range = &listing->raftctl->range;
+    const struct log_range *range = &options.range;
     u64 index = entry->id.index;
     if (listing->seen != 0 && index > listing->seen + 1)
         (void)fprintf(stderr, "raftctl: gap: entries %" PRIu64 "..%" PRIu64 " are missing\n",
@@ -181,32 +185,53 @@ static void list_entry(void *context, const struct entry *entry)
     if (!is_near(listing, write.date_ms))
         return;
     if (!write.in_transaction) {
-        list_command(listing, write, entry->payload, entry->payload_size);
+        list_command(write, entry->payload, entry->payload_size);
         return;
     }
     struct kv_argument part;
     size_t at = kv_transaction_first(entry->payload, entry->payload_size);
     while (kv_transaction_next(entry->payload, entry->payload_size, &at, &part))
-        list_command(listing, write, part.data, part.size);
+        list_command(write, part.data, part.size);
 }
 
-enum error_code writes_run(struct raftctl *raftctl, struct error *error)
+static enum error_code writes_run(struct raftctl *raftctl, struct error *error)
 {
+    (void)raftctl;
     struct log_source source;
-    struct listing listing = {.raftctl = raftctl, .source = &source};
+    struct listing listing = {.source = &source};
     const struct entry_visitor visitor = {list_entry, &listing};
-    enum error_code code = log_source_open(&source, raftctl->from, error);
+    enum error_code code = log_source_open(&source, options.from, error);
     if (code == ERROR_NONE)
         code = log_source_read_dates(&source, error);
     if (code == ERROR_NONE)
-        code = log_source_scan(&source, raftctl->range, &visitor, error);
+        code = log_source_scan(&source, options.range, &visitor, error);
     if (listing.undated > 0)
         (void)fprintf(stderr,
                       "raftctl: %" PRIu64 " commands have no date; omit --around to list them\n",
                       listing.undated);
     if (code == ERROR_NONE && source.corrupt)
         code = error_set(error, ERROR_CORRUPT, "%s has corrupt files, so writes may be missing",
-                         raftctl->from);
+                         options.from);
     log_source_close(&source);
     return code;
 }
+
+const struct subcommand writes_command = {
+    .name = "writes",
+    .summary = "list the writes in an archive or a data directory",
+    .run = writes_run,
+    .is_offline = always_offline,
+    .argp = {.options = option_table,
+             .parser = parse_option,
+             .args_doc = "DIR [FROM..TO]",
+             .doc = "List logged writes with their index, time, database, command and keys.\v"
+                    "DIR is an archive from \"raftctl backup --follow\", or a stopped server's "
+                    "data directory. "
+                    "It is only read, and no server is contacted. Commands that failed are listed "
+                    "too. A script "
+                    "is listed with its declared keys.\n\n"
+                    "Example:\n"
+                    "  $ raftctl writes archive --around " DATE_EXAMPLE "\n\n"
+                    "Exit status: 0 success; 65 corrupt data; 66 no such directory; 75 a server is "
+                    "running on "
+                    "DIR; 64 usage error; 78 DIR mixes clusters, or has a custom state machine."}};

@@ -1,6 +1,4 @@
-/* export.c - see export.h. */
-#include "tools/raftctl/migrate/export.h"
-
+/* export.c - raftctl export: the keys of a backup, as commands for redis-cli --pipe. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,6 +8,11 @@
 #include "server/kv/snapshot/kv_export.h"
 #include "tools/raftctl/backup/backup.h"
 #include "tools/raftctl/migrate/key_writer.h"
+#include "tools/raftctl/subcommand.h"
+
+static struct {
+    const char *file;
+} options;
 
 struct export
 {
@@ -22,16 +25,15 @@ struct export
     struct error *error;
 };
 
-error_t export_parse(int key, char *value, struct argp_state *state)
+static error_t parse_option(int key, char *value, struct argp_state *state)
 {
-    struct raftctl *raftctl = state->input;
     if (key == ARGP_KEY_NO_ARGS)
         argp_error(state, "FILE is missing: create one with \"raftctl backup FILE\"");
     if (key != ARGP_KEY_ARG)
         return ARGP_ERR_UNKNOWN;
-    if (raftctl->file != NULL)
+    if (options.file != NULL)
         argp_error(state, "expected one FILE; the commands go to standard output");
-    raftctl->file = value;
+    options.file = value;
     return 0;
 }
 
@@ -101,19 +103,38 @@ static enum error_code export_all(const struct loaded_backup *loaded, struct err
     return code;
 }
 
-enum error_code export_run(struct raftctl *raftctl, struct error *error)
+static enum error_code export_run(struct raftctl *raftctl, struct error *error)
 {
+    (void)raftctl;
     if (isatty(STDOUT_FILENO) == 1)
         return error_set(error, ERROR_USAGE,
                          "export: standard output is a terminal; redirect it to a file, or pipe it "
                          "into redis-cli --pipe");
     struct loaded_backup loaded;
-    enum error_code code = backup_load(raftctl->file, &loaded, error);
+    enum error_code code = backup_load(options.file, &loaded, error);
     if (code == ERROR_NONE && loaded.custom)
         code = error_set(error, ERROR_USAGE, "%s: a custom state machine has no keys to export",
-                         raftctl->file);
+                         options.file);
     if (code == ERROR_NONE)
         code = export_all(&loaded, error);
     loaded.machine->ops->destroy(loaded.machine);
     return code == ERROR_NONE ? code : error_add(error, "export");
 }
+
+const struct subcommand export_command = {
+    .name = "export",
+    .summary = "write a backup as commands for redis-cli --pipe",
+    .run = export_run,
+    .is_offline = always_offline,
+    .argp = {
+        .parser = parse_option,
+        .args_doc = "FILE",
+        .doc = "Write the keys of a backup to standard output, as commands for redis-cli --pipe.\v"
+               "FILE comes from \"raftctl backup\" and is loaded into memory. No server is "
+               "contacted. The "
+               "commands replace keys of the same name. Users, sessions and scripts are not "
+               "exported.\n\n"
+               "Example:\n"
+               "  $ raftctl export backup.snap | redis-cli -h 10.0.0.9 --pipe\n\n"
+               "Exit status: 0 success; 65 corrupt data; 66 no such file; 74 cannot write; 64 "
+               "usage error."}};

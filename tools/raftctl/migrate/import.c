@@ -1,12 +1,18 @@
-/* import.c - see import.h. */
-#include "tools/raftctl/migrate/import.h"
-
+/* import.c - raftctl import: copies the keys of a Redis server into the cluster.
+ *
+ * It reads with ordinary commands rather than DUMP or SYNC, so it depends on no version of the RDB
+ * format and works with hosted Redis. Three passes follow each other: copy, compare, and find keys
+ * that only the cluster has. Each works on pages of keys, and repeats a page after a failover.
+ * import_follow.h describes --follow. */
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "common/quantity.h"
 #include "tools/raftctl/migrate/import_follow.h"
 #include "tools/raftctl/migrate/key_compare.h"
+#include "tools/raftctl/subcommand.h"
+
+static struct import_options options;
 
 /* ---- the command line ---- */
 
@@ -18,7 +24,7 @@ enum {
     OPTION_SOURCE_KEY
 };
 
-const struct argp_option import_options[] = {
+static const struct argp_option option_table[] = {
     {"dry-run", 'n', NULL, 0,
      "write nothing; list the keys that will not fit and the commands in use that mailraft lacks",
      0},
@@ -31,25 +37,24 @@ const struct argp_option import_options[] = {
     {"source-key", OPTION_SOURCE_KEY, "FILE", 0, "private key of that certificate", 0},
     {0}};
 
-error_t import_parse(int key, char *value, struct argp_state *state)
+static error_t parse_option(int key, char *value, struct argp_state *state)
 {
-    struct raftctl *raftctl = state->input;
     if (key == ARGP_KEY_INIT)
-        state->child_inputs[0] = raftctl;
+        state->child_inputs[0] = state->input;
     else if (key == 'n')
-        raftctl->dry_run = true;
+        options.dry_run = true;
     else if (key == OPTION_FOLLOW)
-        raftctl->follows_source = true;
+        options.follows_source = true;
     else if (key == OPTION_PRUNE)
-        raftctl->prune = true;
+        options.prune = true;
     else if (key == OPTION_SOURCE_CACERT)
-        raftctl->source_tls.authorities = value;
+        options.source_tls.authorities = value;
     else if (key == OPTION_SOURCE_CERT)
-        raftctl->source_tls.certificate = value;
+        options.source_tls.certificate = value;
     else if (key == OPTION_SOURCE_KEY)
-        raftctl->source_tls.key = value;
-    else if (key == ARGP_KEY_ARG && raftctl->source == NULL)
-        raftctl->source = value;
+        options.source_tls.key = value;
+    else if (key == ARGP_KEY_ARG && options.source == NULL)
+        options.source = value;
     else if (key == ARGP_KEY_ARG || key == ARGP_KEY_NO_ARGS)
         argp_error(state, "expected one URL, such as redis://localhost:6379");
     else
@@ -109,8 +114,8 @@ static enum error_code run_extra_pass(struct import *import, struct error *error
     if (import->is_shard)
         return ERROR_NONE;
     enum error_code code = import_run_pass(import, &pass, error);
-    const char *outcome = !import->raftctl->prune    ? "--prune deletes them"
-                          : import->raftctl->dry_run ? "they would be deleted"
+    const char *outcome = !import->options->prune    ? "--prune deletes them"
+                          : import->options->dry_run ? "they would be deleted"
                                                      : "they were deleted";
     if (code == ERROR_NONE && import->extra > 0)
         printf("%" PRIu64 " keys exist only in the cluster; %s\n", import->extra, outcome);
@@ -135,7 +140,7 @@ static enum error_code check(struct import *import, struct error *error)
     printf("dry run: would copy %" PRIu64 " keys, %" PRIu64 " bytes; %" PRIu64
            " keys do not fit; %u commands in use are unsupported\n",
            import->copied, import->bytes, import->unfit, missing);
-    if (!import->raftctl->follows_source)
+    if (!import->options->follows_source)
         printf("Stop all writers to %s before the import.\n", import->source.name);
     if (import->maxmemory != 0 && import->bytes > import->maxmemory)
         return error_set(error, ERROR_FORMAT, "the data exceeds the cluster's maxmemory of %s",
@@ -174,25 +179,25 @@ static enum error_code copy(struct import *import, struct error *error)
     return ERROR_NONE;
 }
 
-enum error_code import_run(struct raftctl *raftctl, struct error *error)
+static enum error_code import_run(struct raftctl *raftctl, struct error *error)
 {
-    const struct tls_files *files = &raftctl->source_tls;
-    struct import import = {.raftctl = raftctl};
-    if (raftctl->follows_source)
+    const struct tls_files *files = &options.source_tls;
+    struct import import = {.raftctl = raftctl, .options = &options};
+    if (options.follows_source)
         import_follow_catch_signal();
-    enum error_code code = source_parse(raftctl->source, &import.url, error);
+    enum error_code code = source_parse(options.source, &import.url, error);
     if (code == ERROR_NONE && import.url.uses_tls)
         code = tls_create(files, NULL, &import.url.tls, error);
     else if (code == ERROR_NONE && (files->authorities || files->certificate || files->key))
         code = error_set(error, ERROR_USAGE, "the --source options need a rediss:// URL");
     if (code == ERROR_NONE)
         code = import_survey(&import, error);
-    if (code == ERROR_NONE && raftctl->follows_source)
+    if (code == ERROR_NONE && options.follows_source)
         code = import_follow_check(&import, error);
     if (code == ERROR_NONE)
-        code = raftctl->dry_run          ? check(&import, error)
-               : raftctl->follows_source ? import_follow(&import, error)
-                                         : copy(&import, error);
+        code = options.dry_run          ? check(&import, error)
+               : options.follows_source ? import_follow(&import, error)
+                                        : copy(&import, error);
     key_writer_reset(&import.writer);
     endpoint_close(&import.source);
     endpoint_close(&import.cluster);
@@ -201,3 +206,31 @@ enum error_code import_run(struct raftctl *raftctl, struct error *error)
         error->code = ERROR_UNAVAILABLE;
     return code == ERROR_NONE ? code : error_add(error, "import");
 }
+
+const struct subcommand import_command = {
+    .name = "import",
+    .summary = "copy the data of a Redis server into the cluster",
+    .run = import_run,
+    .argp = {.options = option_table,
+             .parser = parse_option,
+             .args_doc = "URL",
+             .doc =
+                 "Copy all keys of a Redis server into the cluster, then compare the two.\v"
+                 "WARNING: stop all writers first, or use --follow. The copy is not atomic, and "
+                 "replaces keys "
+                 "of the same name. It can be repeated.\n\n"
+                 "--follow needs Redis 6 or later, and an empty cluster or --prune. For the "
+                 "cutover, stop all "
+                 "writers, press Enter or send SIGUSR1, and wait for exit status 0.\n\n"
+                 "URL is redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], or rediss://... for TLS. "
+                 "Without DB, all "
+                 "databases are copied. MAILRAFT_SOURCE_PASSWORD keeps the password off the "
+                 "command line.\n\n"
+                 "Examples:\n"
+                 "  $ raftctl import --dry-run redis://10.0.0.9\n"
+                 "  $ raftctl import --follow redis://10.0.0.9\n"
+                 "  $ raftctl import redis://10.0.0.9:6379/2\n\n"
+                 "Exit status: 0 success; 65 some keys do not fit or differ, or --dry-run found an "
+                 "obstacle; "
+                 "69 a server is unreachable or refuses; 64 usage error; 78 invalid configuration.",
+             .children = connection_options}};

@@ -593,7 +593,7 @@ enum error_code import_follow_check(struct import *import, struct error *error)
     bool asked[KV_DATABASES];
     bool found[KV_DATABASES] = {0};
     for (u32 database = 0; database < KV_DATABASES; database++)
-        asked[database] = !import->raftctl->prune && import_is_wanted(import, database);
+        asked[database] = !import->options->prune && import_is_wanted(import, database);
     if (code == ERROR_NONE)
         code = find_keys(&import->cluster, asked, found, error);
     for (u32 database = 0; database < KV_DATABASES && code == ERROR_NONE; database++) {

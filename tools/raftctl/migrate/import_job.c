@@ -82,7 +82,7 @@ static enum error_code send_commands(void *context, const struct buffer *command
 {
     struct import *import = context;
     enum error_code code = ERROR_NONE;
-    if (import->raftctl->dry_run)
+    if (import->options->dry_run)
         return code;
     caller_put_encoded(import->cluster.caller, commands);
     for (u32 i = 0; i < count && code == ERROR_NONE; i++)
@@ -105,12 +105,12 @@ static enum error_code accept_shard(struct import *import, const struct answer *
     if (strncmp(survey_field(info, "role"), "slave", 5) == 0)
         return error_set(error, ERROR_USAGE,
                          "%s is a replica in a Redis Cluster: import each master instead", name);
-    if (import->raftctl->follows_source)
+    if (import->options->follows_source)
         return error_set(error, ERROR_USAGE,
                          "%s is one node of a Redis Cluster, which --follow does not support: stop "
                          "the writers, and import each master without it",
                          name);
-    if (import->raftctl->prune)
+    if (import->options->prune)
         return error_set(error, ERROR_USAGE,
                          "%s is one node of a Redis Cluster, and --prune would delete the keys of "
                          "the others: import each master without it",
@@ -188,7 +188,7 @@ static bool is_extra(const struct key *key)
 
 enum error_code import_find_extra(struct import *import, struct key_page *page, struct error *error)
 {
-    bool prune = import->raftctl->prune || import->follow != NULL;
+    bool prune = import->options->prune || import->follow != NULL;
     enum error_code code = ERROR_NONE;
     if (import->survey.databases[import->database].exists)
         code = keys_describe(&import->source, page->keys, page->count, error);

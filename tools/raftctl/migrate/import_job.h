@@ -16,8 +16,17 @@ enum {
 
 struct follow;
 
+struct import_options {
+    const char *source; /* the URL */
+    struct tls_files source_tls;
+    bool dry_run;
+    bool prune;
+    bool follows_source;
+};
+
 struct import {
     struct raftctl *raftctl;
+    const struct import_options *options;
     struct source url;
     struct endpoint source;
     struct endpoint cluster;

@@ -98,7 +98,8 @@ static json_t *tell_server(const struct verdict *verdict, const struct target *t
     return to;
 }
 
-void tell_cluster(struct raftctl *raftctl, struct changes *changes, struct buffer *to)
+void tell_cluster(struct raftctl *raftctl, bool allows_faults, struct changes *changes,
+                  struct buffer *to)
 {
     static struct reasons reasons; /* large; one thread asks */
     static const struct question anything = {.kind = WHY_ANYTHING};
@@ -116,7 +117,7 @@ void tell_cluster(struct raftctl *raftctl, struct changes *changes, struct buffe
     for (u32 i = 0; i < raftctl->target_count; i++)
         json_array_append_new(servers, tell_server(&verdict, &raftctl->targets[i]));
     server_id leader = verdict.leader != NULL ? verdict.leader->answered_id : SERVER_NONE;
-    json_write(JSON_FIELDS({"leader", json_u64(leader)}, {"orders", json_boolean(raftctl->force)},
+    json_write(JSON_FIELDS({"leader", json_u64(leader)}, {"orders", json_boolean(allows_faults)},
                            {"cluster", json_text(cluster)}, {"servers", servers},
                            {"changes", tell_changes(changes)}, {"says", reasons_json(&reasons)}),
                to);

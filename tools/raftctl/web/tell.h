@@ -21,6 +21,7 @@ struct changes {
 };
 
 /* Asks all servers, notes what has changed, and appends the object. Blocks. */
-void tell_cluster(struct raftctl *raftctl, struct changes *changes, struct buffer *to);
+void tell_cluster(struct raftctl *raftctl, bool allows_faults, struct changes *changes,
+                  struct buffer *to);
 
 #endif
