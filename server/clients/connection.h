@@ -44,7 +44,7 @@
 #include "server/clients/reply_kind.h"
 #include "server/clients/resp_parser.h"
 #include "server/mail/command.h"
-#include "server/mail/status.h"
+#include "server/status/status.h"
 
 struct flow_queue;
 struct kv_user;

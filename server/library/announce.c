@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/clock.h"
-#include "server/mail/status.h"
+#include "server/status/status.h"
 
 #define POLL_NS  (100 * NS_PER_MS)
 #define RETRY_NS (10 * NS_PER_S) /* after a refusal */

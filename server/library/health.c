@@ -1,5 +1,5 @@
 /* health.c - how well a server is, for the program around it and for the client port. See
- * mailraft.h, and server/mail/health.h for what counts. */
+ * mailraft.h, and server/status/health.h for what counts. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/statvfs.h>

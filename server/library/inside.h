@@ -13,9 +13,9 @@
 #include "server/library/relay.h"
 #include "server/library/requests.h"
 #include "server/library/watcher.h"
-#include "server/mail/health.h"
 #include "server/server.h"
 #include "server/settings/settings.h"
+#include "server/status/health.h"
 
 enum phase {
     PHASE_STOPPED,

@@ -6,8 +6,8 @@
 
 #include "common/bytes.h"
 #include "server/clients/figures.h"
-#include "server/mail/health.h"
 #include "server/peers/peers.h"
+#include "server/status/health.h"
 
 struct metrics {
     const struct server_status *status;

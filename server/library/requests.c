@@ -9,7 +9,7 @@
 #include "common/memory.h"
 #include "common/sync.h"
 #include "common/value.h"
-#include "server/mail/status.h"
+#include "server/status/status.h"
 
 /* ---- from an answer to a result ---- */
 
@@ -154,7 +154,7 @@ static void take_failure(struct command_sink *sink, struct command *command,
     buffer_deinit(&text);
 }
 
-/* Its bytes are the answer: see server/mail/status.h. */
+/* Its bytes are the answer: see server/status/status.h. */
 static void take_status(struct command_sink *sink, struct command *command,
                         const struct server_status *status)
 {

@@ -10,7 +10,7 @@
 #include "server/library/misuse.h"
 #include "server/library/opening.h"
 #include "server/machine/adapter.h"
-#include "server/mail/status.h"
+#include "server/status/status.h"
 
 #define PATIENCE_NS (200 * NS_PER_MS)
 

@@ -3,7 +3,7 @@
 
 #include <inttypes.h>
 
-#include "server/mail/health.h"
+#include "server/status/health.h"
 #include "server/storage/data_files.h"
 #include "server/storage/marker.h"
 

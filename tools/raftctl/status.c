@@ -8,7 +8,7 @@
 #include <time.h>
 
 #include "common/clock.h"
-#include "server/mail/status.h"
+#include "server/status/status.h"
 #include "tools/lib/explain/clusters.h"
 #include "tools/lib/explain/explain.h"
 #include "tools/lib/explain/json.h"

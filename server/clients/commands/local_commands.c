@@ -8,7 +8,7 @@
 #include "server/clients/commands/status_text.h"
 #include "server/clients/login.h"
 #include "server/clients/transaction.h"
-#include "server/mail/health.h"
+#include "server/status/health.h"
 
 enum {
     SETTING_TEXT_MAX = 1024,

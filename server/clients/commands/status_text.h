@@ -5,7 +5,7 @@
 #define MAILRAFT_CLIENTS_STATUS_TEXT_H
 
 #include "common/bytes.h"
-#include "server/mail/status.h"
+#include "server/status/status.h"
 
 /* Appends all that the status has, a line each, in the order of its tables. */
 void status_write(const struct server_status *status, struct buffer *to);

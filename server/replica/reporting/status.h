@@ -1,12 +1,12 @@
-/* status.h - what a server knows of itself, as plain data (mail/status.h): for INFO, raftctl and
+/* status.h - what a server knows of itself, as plain data (status/status.h): for INFO, raftctl and
  * whoever asks while the server has stalled.
  *
  * Thread: the one that runs the server's rules. Never blocks. */
 #ifndef MAILRAFT_ADMIN_STATUS_H
 #define MAILRAFT_ADMIN_STATUS_H
 
-#include "server/mail/status.h"
 #include "server/replica/replica.h"
+#include "server/status/status.h"
 
 /* Fills all of it, but for what only others know: that the server has stalled. `lead` is NULL in
  * other states than the leader's. */

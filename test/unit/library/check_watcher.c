@@ -5,7 +5,7 @@
 #include "server/library/watcher.h"
 
 #include "common/clock.h"
-#include "server/mail/status.h"
+#include "server/status/status.h"
 #include "test/unit/support/unit.h"
 
 #define MS NS_PER_MS

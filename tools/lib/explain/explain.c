@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "common/quantity.h"
-#include "server/mail/health.h"
 #include "server/rules/reason_text.h"
+#include "server/status/health.h"
 #include "tools/lib/explain/refusals.h"
 #include "tools/lib/explain/slowness.h"
 

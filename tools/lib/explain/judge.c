@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "server/mail/health.h"
+#include "server/status/health.h"
 #include "tools/lib/explain/clusters.h"
 
 /* A shorter silence is a busy machine, whatever the election timeout. */

@@ -1,7 +1,7 @@
 /* reasons.h - why something is as it is: a sentence for each reason, with the rule behind it.
  *
  * `raftctl status`, `raftctl why` and `raftsim why` say the same in the same words, since all of
- * them print these. What one server says of itself are the words of server/mail/health.h. */
+ * them print these. What one server says of itself are the words of server/status/health.h. */
 #ifndef MAILRAFT_TOOLS_RAFTCTL_REASONS_H
 #define MAILRAFT_TOOLS_RAFTCTL_REASONS_H
 

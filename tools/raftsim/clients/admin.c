@@ -2,8 +2,8 @@
 #include <inttypes.h>
 
 #include "server/include/mailraft.h"
-#include "server/mail/status.h"
 #include "server/rules/membership/bootstrap.h"
+#include "server/status/status.h"
 #include "tools/raftsim/world/inside.h"
 
 /* A barrier's `slot` is the newest index acknowledged to any client before it was sent. */

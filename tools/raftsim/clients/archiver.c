@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "server/mail/status.h"
+#include "server/status/status.h"
 #include "tools/raftsim/checks/checks_see.h"
 #include "tools/raftsim/checks/retention.h"
 

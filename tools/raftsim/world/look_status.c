@@ -4,9 +4,9 @@
 
 #include "common/clock.h"
 #include "server/clients/commands/status_text.h"
-#include "server/mail/health.h"
 #include "server/peers/faults.h"
 #include "server/replica/reporting/status.h"
+#include "server/status/health.h"
 #include "tools/raftsim/world/inside.h"
 
 enum { STALL_MS = 500 }; /* as the watcher of a real server has it */

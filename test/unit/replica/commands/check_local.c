@@ -1,7 +1,7 @@
 /* check_local.c - what is asked of this very server, whoever leads. */
 #include "server/replica/commands/local.h"
 
-#include "server/mail/status.h"
+#include "server/status/status.h"
 #include "test/unit/support/server_unit.h"
 
 static struct leader_pending lead;

@@ -1,5 +1,5 @@
 /* check_health.c - what a status means for whoever relies on the server: each check by itself. */
-#include "server/mail/health.h"
+#include "server/status/health.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -8,8 +8,8 @@
 
 #include <inttypes.h>
 
-#include "server/mail/status.h"
 #include "server/rules/membership/configuration.h"
+#include "server/status/status.h"
 
 /* X(name, word, whether a server that fails it cannot serve clients as it should) */
 #define HEALTH_CHECKS(X)                 \

@@ -1,5 +1,5 @@
 /* health.c - see health.h. */
-#include "server/mail/health.h"
+#include "server/status/health.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

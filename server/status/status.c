@@ -1,5 +1,5 @@
 /* status.c - see status.h. */
-#include "server/mail/status.h"
+#include "server/status/status.h"
 
 #include <stddef.h>
 
