@@ -3,26 +3,49 @@
 
 #include "server/clients/port.h"
 
+#define COUNTED(member, key, metric, help) \
+    MEASURED(COUNTER, key, STATS, metric, counters->member, help)
+
+static const struct status_field fields[] = {
+#define MEASURED(kind, key, part, metric, value, help)                                           \
+    {#key,   STATUS_##kind, STATUS_PLAIN, FIGURES_##part, offsetof(struct clients_figures, key), \
+     metric, help},
+#include "server/clients/statistics.def"
+#undef MEASURED
+};
+const struct status_table figures_table = {fields, ARRAY_LENGTH(fields)};
+
+static u64 disconnected(const struct clients_counters *counters)
+{
+    return counters->evicted + counters->half_commands + counters->stalled + counters->vanished +
+           counters->slow_subscribers;
+}
+
+static u64 lost_messages(struct clients *clients)
+{
+    struct publications *publications = clients->options.publications;
+    return clients->pubsub.lost + (publications != NULL ? publications_dropped(publications) : 0);
+}
+
+struct clients_figures figures_measure(struct clients *clients, u32 parts)
+{
+    const struct clients_counters *counters = &clients->counters;
+    const struct kv_view *store = clients->options.store;
+    parts = store != NULL ? parts | FIGURES_STORE : parts & ~(u32)FIGURES_STORE;
+    struct clients_figures figures = {.head.parts = parts};
+#define MEASURED(kind, key, part, metric, value, help) \
+    if ((parts & FIGURES_##part) == FIGURES_##part)    \
+        figures.key = (value);
+#include "server/clients/statistics.def"
+#undef MEASURED
+    return figures;
+}
+
 void figures_work(struct clients *clients)
 {
     if (!atomic_load_explicit(&clients->shared.figures_asked, memory_order_relaxed))
         return;
-    const struct clients_counters *counters = &clients->counters;
-    struct clients_figures figures = {
-        .connected = clients->connection_count,
-        .memory_bytes = atomic_load(&clients->bounds.memory),
-        .memory_bytes_max = clients->bounds.memory_max,
-        .accepted = counters->accepted,
-        .rejected = counters->rejected,
-        .commands = counters->commands,
-        .protocol_errors = counters->protocol_errors,
-        .input_bytes = counters->input_bytes,
-        .output_bytes = atomic_load_explicit(&clients->bounds.output_bytes, memory_order_relaxed),
-        .hung_up_on = counters->evicted + counters->half_commands + counters->stalled +
-                      counters->vanished + counters->slow_subscribers,
-        .blocked = clients->waiters.blocked_count,
-        .watchers = clients->watches.count,
-    };
+    struct clients_figures figures = figures_measure(clients, ~(u32)FIGURES_RAFT_WITH_TLS);
     mutex_lock(&clients->shared.lock);
     if (clients->shared.figures != NULL)
         *clients->shared.figures = figures;

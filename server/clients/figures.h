@@ -3,22 +3,32 @@
 #define MAILRAFT_CLIENTS_FIGURES_H
 
 #include "server/clients/clients.h"
+#include "server/status/status.h"
 
-/* As INFO has them, since the start or CONFIG RESETSTAT, but for what is now. */
-struct clients_figures {
-    u64 connected;    /* now */
-    u64 memory_bytes; /* that all clients hold now */
-    u64 memory_bytes_max;
-    u64 accepted;
-    u64 rejected;
-    u64 commands;
-    u64 protocol_errors;
-    u64 input_bytes;
-    u64 output_bytes;
-    u64 hung_up_on; /* evicted, stalled, vanished, half a command, slow subscribers */
-    u64 blocked;    /* now */
-    u64 watchers;   /* now */
+/* Bits of head.parts. Most are sections of INFO. */
+enum figures_part {
+    FIGURES_CLIENTS = 1,
+    FIGURES_MEMORY = 2,
+    FIGURES_STATS = 4,
+    FIGURES_STORE = 8, /* the state machine is the key-value store */
+    FIGURES_STATS_OF_STORE = FIGURES_STATS | FIGURES_STORE,
+    FIGURES_RAFT_WITH_TLS = 16,
+    FIGURES_METRIC_ONLY = 32
 };
+
+struct clients_figures {
+    struct status_head head;
+#define COUNTED(member, key, metric, help)             u64 key;
+#define MEASURED(kind, key, part, metric, value, help) u64 key;
+#include "server/clients/statistics.def"
+#undef MEASURED
+#undef COUNTED
+};
+
+extern const struct status_table figures_table;
+
+/* Measures the statistics of those parts. Thread: the port's. */
+struct clients_figures figures_measure(struct clients *clients, u32 parts);
 
 /* Asks the port's thread, which does not wait for the server's. Returns false when it has said
  * nothing until then. Thread: any but the port's. Blocks. */

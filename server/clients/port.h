@@ -35,18 +35,11 @@ enum {
 };
 
 struct clients_counters {
-    u64 accepted;
-    u64 rejected;
-    u64 commands;
-    u64 logged_reads;
-    u64 protocol_errors;
-    u64 evicted;          /* ended because all together held too much */
-    u64 half_commands;    /* ended because the rest of a command did not come */
-    u64 stalled;          /* ended because its answers were not read while more commands waited */
-    u64 idle;             /* closed by `timeout` */
-    u64 vanished;         /* its host does not answer any more */
-    u64 slow_subscribers; /* ended because they read what they listen to too slowly */
-    u64 input_bytes;
+#define COUNTED(member, key, metric, help) u64 member;
+#define MEASURED(kind, key, part, metric, value, help)
+#include "server/clients/statistics.def"
+#undef MEASURED
+#undef COUNTED
     u64 hits_before; /* the store's counts at the last CONFIG RESETSTAT */
     u64 misses_before;
     u64 expired_before;

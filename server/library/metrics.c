@@ -1,6 +1,6 @@
 /* metrics.c - see metrics.h.
  *
- * Most metrics are a key of the status with another name and unit: a row of a table. */
+ * Most metrics are rows of status/statistics.def and clients/statistics.def. */
 #include "server/library/metrics.h"
 
 #include <dirent.h>
@@ -56,153 +56,23 @@ static void quote(struct buffer *to, const char *text)
 
 /* ---- what the status has ---- */
 
-struct row {
-    const char *name;
-    const char *type;
-    const char *key;
-    u64 per;
-    const char *help;
-};
-
 #define MS  1000
 #define US  1000000
 #define PPM 1000000
 
-static const struct row rows[] = {
-    {"leader_id", gauge, "raft_leader_id", 1, "ID of the current leader; 0 if unknown."},
-    {"term", gauge, "raft_current_term", 1, "Current Raft term."},
-    {"state_age_seconds", gauge, "raft_state_seconds", 1, "Time in the current Raft state."},
-    {"elections_total", counter, "raft_elections_begun", 1, "Elections started by this server."},
-    {"leader_changes_total", counter, "raft_leader_changes", 1,
-     "Leader changes observed, including failovers and transfers."},
-    {"starts_total", counter, "raft_start_count", 1, "Server starts on this data directory."},
-    {"committed_index", gauge, "raft_commit_index", 1, "Highest committed log index."},
-    {"leader_committed_index", gauge, "raft_known_commit_index", 1,
-     "Commit index last reported by the leader; may be ahead of the local log."},
-    {"applied_index", gauge, "raft_last_applied", 1, "Highest applied log index."},
-    {"last_index", gauge, "raft_last_index", 1, "Index of the last log entry."},
-    {"apply_lag_seconds", gauge, "raft_trails_ms", MS,
-     "How long committed entries have waited to be applied; 0 if caught up."},
-    {"clock_rate_ratio", gauge, "raft_clock_rate_ppm", PPM,
-     "Local clock rate relative to the leader's; 0 if unknown or on the leader."},
-    {"clock_ahead_seconds", gauge, "raft_clock_ahead_ms", MS,
-     "How far the wall clock is ahead of the majority's; 0 if unknown or under 250 ms."},
-    {"clock_behind_seconds", gauge, "raft_clock_behind_ms", MS,
-     "How far the wall clock is behind the majority's; 0 if unknown or under 250 ms."},
-    {"log_segments", gauge, "raft_log_segments", 1, "Number of log segment files."},
-    {"log_bytes", gauge, "raft_log_bytes", 1, "Size of the log entries on disk."},
-    {"log_memory_bytes", gauge, "raft_memory_bytes", 1, "Size of the log entries in memory."},
-    {"disk_used_bytes", gauge, "raft_disk_bytes", 1,
-     "Disk space used by the log and the latest snapshot."},
-    {"disk_full", gauge, "raft_full", 1, "1 if the log has no disk space for new writes."},
-    {"out_of_descriptors", gauge, "raft_out_of_descriptors", 1,
-     "1 if the next log segment cannot be opened for lack of file descriptors."},
-    {"writes_blocked", gauge, "raft_writes_blocked", 1,
-     "1 if the leader or a quorum cannot extend its log (leader only)."},
-    {"disk_slowest_seconds", gauge, "raft_disk_us_max_recent", US,
-     "Longest disk wait in the last minute."},
-    {"repairing", gauge, "raft_repairing", 1,
-     "1 while lost log entries are being recovered from the leader."},
-    {"segment_waits_total", counter, "raft_segment_waits", 1,
-     "Waits for the next log segment to be allocated."},
-    {"snapshot_index", gauge, "raft_snapshot_index", 1, "Last log index in the latest snapshot."},
-    {"snapshot_bytes", gauge, "raft_snapshot_bytes", 1, "Size of the latest snapshot."},
-    {"snapshot_seconds", gauge, "raft_snapshot_us", US, "Time taken to write the last snapshot."},
-    {"snapshots_taken_total", counter, "raft_snapshots_taken", 1, "Snapshots taken."},
-    {"snapshots_failed_total", counter, "raft_snapshots_failed", 1, "Snapshots that failed."},
-    {"snapshot_mismatches_total", counter, "raft_snapshot_mismatches", 1,
-     "Snapshots that were discarded because the data in memory did not match its digest."},
-    {"snapshots_installed_total", counter, "raft_snapshots_installed", 1,
-     "Snapshots installed from a leader."},
-    {"parked_commands", gauge, "raft_parked_commands", 1, "Commands waiting for a leader."},
-    {"waiting_writes", gauge, "raft_waiting_writes", 1, "Writes waiting for commit (leader only)."},
-    {"waiting_reads", gauge, "raft_waiting_reads", 1,
-     "Reads waiting for confirmation or reply queue space (leader only)."},
-    {"uncommitted_bytes", gauge, "raft_uncommitted_bytes", 1,
-     "Size of uncommitted entries (leader only)."},
-    {"follower_reads_total", counter, "raft_follower_reads", 1,
-     "Reads that this server executed as a follower, without forwarding them."},
-    {"answers_lost_total", counter, "raft_answers_lost", 1,
-     "Executed writes whose reply was lost to a snapshot installation."},
-    {"diverged", gauge, "raft_diverged", 1,
-     "1 if this server's state differs from that of an agreeing majority."},
-    {"disputed", gauge, "raft_disputed", 1, "1 if state digests differ and no majority agrees."},
-    {"state_corrupt", gauge, "raft_state_corrupt", 1,
-     "1 from a snapshot that failed verification until one passes or is installed."},
-    {"may_vote", gauge, "raft_may_vote", 1,
-     "0 if an identity mismatch bars this server from voting."},
-    {"voting", gauge, "raft_voting", 1, "1 if this server is a caught-up voter whose vote counts."},
-    {"failures_tolerated", gauge, "raft_failures_tolerated", 1,
-     "Further voter failures that the cluster tolerates (leader only)."},
-    {"unrecognised_servers", gauge, "raft_unrecognised_servers", 1,
-     "Peers with an identity mismatch."},
-    {"members", gauge, "raft_members", 1, "Number of cluster members."},
-    {"feature_level", gauge, "raft_feature_level", 1, "Feature level in effect in the cluster."},
-    {"feature_level_max", gauge, "raft_feature_level_max", 1,
-     "Highest feature level that this server supports."},
-    {"keys", gauge, "machine_keys", 1, "Keys in the store."},
-    {"state_bytes", gauge, "raft_state_bytes", 1, "Size of the data, as counted against quotas."},
-    {"maxmemory_bytes", gauge, "raft_memory_quota_bytes", 1,
-     "Memory quota for the data, enforced or advisory; 0 if there is none."},
-    {"disk_quota_bytes", gauge, "raft_disk_quota_bytes", 1,
-     "Disk quota for the data; 0 if there is none."},
-    {"report_lines_dropped_total", counter, "raft_report_lines_dropped", 1,
-     "Log messages dropped because the output was blocked."},
-    {"voted_for", gauge, "raft_voted_for", 1, "Server voted for in this term; 0 if none."},
-    {"election_timeout_seconds", gauge, "raft_election_timeout_ms", MS,
-     "Upper end of the election timeout range."},
-    {"last_term", gauge, "raft_last_term", 1, "Term of the last log entry."},
-    {"durable_index", gauge, "raft_durable_index", 1, "Highest log index synced to disk."},
-    {"log_first_index", gauge, "raft_log_first_index", 1, "First log index on disk."},
-    {"log_memory_first_index", gauge, "raft_memory_first_index", 1, "First log index in memory."},
-    {"log_files_bytes", gauge, "raft_log_disk_bytes", 1,
-     "Size of the log segments, including preallocated space."},
-    {"log_room_bytes", gauge, "raft_log_room_bytes", 1, "Free space available to the log."},
-    {"log_reserved", gauge, "raft_log_reserved", 1, "1 if the file system supports preallocation."},
-    {"missing_entries", gauge, "raft_missing_entries", 1, "Log entries still to be repaired."},
-    {"start_entries", gauge, "raft_start_entries", 1, "Log entries read at startup."},
-    {"start_log_seconds", gauge, "raft_start_log_us", US, "Time spent reading the log at startup."},
-    {"start_snapshot_seconds", gauge, "raft_start_snapshot_us", US,
-     "Time spent loading the snapshot at startup."},
-    {"snapshot_term", gauge, "raft_snapshot_term", 1,
-     "Term of the last entry in the latest snapshot."},
-    {"snapshot_in_progress", gauge, "raft_snapshot_going_on", 1,
-     "1 while a snapshot is being taken."},
-    {"snapshot_written_bytes", gauge, "raft_snapshot_written_bytes", 1,
-     "Bytes written of the snapshot in progress."},
-    {"snapshots_received_total", counter, "raft_snapshots_received", 1,
-     "Complete snapshots received from a leader."},
-    {"snapshot_incoming_bytes", gauge, "raft_snapshot_incoming_bytes", 1,
-     "Bytes received of the incoming snapshot."},
-    {"snapshot_incoming_size_bytes", gauge, "raft_snapshot_incoming_size", 1,
-     "Total size of the incoming snapshot; 0 if none."},
-    {"snapshot_incoming_syncs_total", counter, "raft_snapshot_incoming_syncs", 1,
-     "Disk syncs of incoming snapshots."},
-    {"blank", gauge, "raft_blank", 1, "1 if this server has not joined a cluster yet."},
-    {"joint_change_index", gauge, "raft_change_joint", 1,
-     "Log index of the membership change in joint consensus; 0 if none."},
-    {"transfer_target_id", gauge, "raft_transfer_to", 1,
-     "Target of the leadership transfer in progress (leader only)."},
-    {"trace_lines_dropped_total", counter, "raft_trace_lines_dropped", 1,
-     "Trace events dropped because the output was blocked."},
-    {"stalled_seconds", gauge, "raft_stalled_ms", MS,
-     "Duration of the server thread's current stall; 0 if none."},
-    {"status_age_seconds", gauge, "raft_status_age_ms", MS,
-     "Age of the reported status; above 0 while the server thread is stalled."},
-};
-
-static void write_rows(const struct server_status *status, struct buffer *to)
+static void write_table(const struct status_table *table, const struct status_head *of,
+                        struct buffer *to)
 {
-    for (size_t i = 0; i < ARRAY_LENGTH(rows); i++) {
-        const struct row *row = &rows[i];
-        const struct status_field *field = status_find(row->key);
-        ASSERT(field != NULL);
-        if (!status_has(&status->head, field) ||
-            status_number(&status->head, field) == STATUS_UNKNOWN)
+    static const u64 per[] = {[STATUS_PLAIN] = 1, [STATUS_BYTES] = 1,   [STATUS_US] = US,
+                              [STATUS_MS] = MS,   [STATUS_SECONDS] = 1, [STATUS_PPM] = PPM};
+    for (size_t i = 0; i < table->count; i++) {
+        const struct status_field *field = &table->fields[i];
+        if (field->metric[0] == '\0' || !status_has(of, field) ||
+            status_number(of, field) == STATUS_UNKNOWN)
             continue;
-        begin(to, row->name, row->type, row->help);
-        buffer_append_format(to, "mailraft_%s", row->name);
-        value(to, status_number(&status->head, field), row->per);
+        begin(to, field->metric, field->kind == STATUS_COUNTER ? counter : gauge, field->help);
+        buffer_append_format(to, "mailraft_%s", field->metric);
+        value(to, status_number(of, field), per[field->unit]);
     }
 }
 
@@ -329,23 +199,12 @@ static void write_health(const struct health *health, struct buffer *to)
                              health_word((enum health_kind)kind), health->checks[kind].verdict);
 }
 
-static void write_clients(const struct clients_figures *clients, struct buffer *to)
+/* A server without a client port has a certificate too. */
+static void write_certificate(u64 expires_s, struct buffer *to)
 {
-    one(to, "clients", gauge, "Connected clients.", clients->connected);
-    one(to, "clients_accepted_total", counter, "Client connections accepted.", clients->accepted);
-    one(to, "clients_rejected_total", counter, "Client connections rejected by a connection limit.",
-        clients->rejected);
-    one(to, "clients_hung_up_total", counter,
-        "Clients disconnected for exceeding a memory limit or stalling.", clients->hung_up_on);
-    one(to, "clients_memory_bytes", gauge, "Memory used by all clients.", clients->memory_bytes);
-    one(to, "clients_memory_limit_bytes", gauge,
-        "Memory limit for all clients (clients-memory-bytes).", clients->memory_bytes_max);
-    one(to, "commands_total", counter, "Client commands received.", clients->commands);
-    one(to, "protocol_errors_total", counter, "Malformed RESP requests.", clients->protocol_errors);
-    one(to, "received_bytes_total", counter, "Bytes received from clients.", clients->input_bytes);
-    one(to, "sent_bytes_total", counter, "Bytes sent to clients.", clients->output_bytes);
-    one(to, "clients_blocked", gauge, "Clients waiting in a blocking command.", clients->blocked);
-    one(to, "watchers", gauge, "Clients with an active RAFT.WATCH.", clients->watchers);
+    const struct clients_figures figures = {.head.parts = FIGURES_RAFT_WITH_TLS,
+                                            .raft_certificate_expires_s = expires_s};
+    write_table(&figures_table, &figures.head, to);
 }
 
 /* 0: unknown. */
@@ -411,15 +270,13 @@ void metrics_write(const struct metrics *metrics, struct buffer *to)
         write_histograms(status, to);
         write_peers(status, to);
     }
-    write_rows(status, to);
+    write_table(&status_table, &status->head, to);
     write_health(metrics->health, to);
     write_connections(metrics, to);
     if (metrics->clients != NULL)
-        write_clients(metrics->clients, to);
+        write_table(&figures_table, &metrics->clients->head, to);
     if (metrics->certificate_expires_s != 0)
-        one(to, "certificate_expiry_timestamp_seconds", gauge,
-            "Earliest expiry time in this server's certificate chain.",
-            metrics->certificate_expires_s);
+        write_certificate(metrics->certificate_expires_s, to);
     write_space(metrics->data, to);
     write_process(to);
 }

@@ -4,12 +4,14 @@
 #include <stddef.h>
 
 #define FIELD(of, kind, name, unit, part) \
-    {#name, STATUS_##kind, unit, part, offsetof(struct of, name)},
+    {#name, STATUS_##kind, unit, part, offsetof(struct of, name), "", ""},
 
 static const struct status_field fields[] = {
-#define X(kind, name, unit, part) FIELD(server_status, kind, name, unit, part)
-    STATUS_FIELDS(X)
-#undef X
+#define STATISTIC(kind, name, unit, part, metric, help)                                         \
+    {#name,  STATUS_##kind, STATUS_##unit, STATUS_##part, offsetof(struct server_status, name), \
+     metric, help},
+#define DURATIONS STATUS_DURATIONS
+#include "server/status/statistics.def"
 };
 
 static const struct status_field member_fields[] = {

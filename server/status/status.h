@@ -2,8 +2,8 @@
  *
  * The server's thread fills it (replica/reporting/status.h). Whoever shows it goes by the tables
  * below: INFO and RAFT.STATUS print "key:value" lines (clients/commands/status_text.h), raftctl
- * finds in them what type a key has. A field is written once, here; what each key means is in
- * docs/info.md. Keys never change their meaning; new ones are added.
+ * finds in them what type a key has. A field is a row of statistics.def.
+ * Keys never change their meaning; new ones are added.
  *
  * A status may be copied as bytes, the first status_size() of them: it owns nothing, and the words
  * in it are constants of the program. Thread: one at a time a status. */
@@ -24,7 +24,7 @@ enum status_kind {
     STATUS_TEXT     /* char[ADDRESS_SIZE] */
 };
 
-enum status_unit { STATUS_PLAIN, STATUS_BYTES, STATUS_US, STATUS_MS, STATUS_SECONDS };
+enum status_unit { STATUS_PLAIN, STATUS_BYTES, STATUS_US, STATUS_MS, STATUS_SECONDS, STATUS_PPM };
 
 /* A number that is not known, though it belongs there. */
 #define STATUS_UNKNOWN UINT64_MAX
@@ -40,137 +40,14 @@ enum status_part {
     STATUS_SNAPSHOT = 32  /* of a peer: it gets a snapshot */
 };
 
-/* X(kind, key, which is also the field's name, unit, part) */
+#define STATUS_DURATIONS(name, help)                       \
+    STATISTIC(GAUGE, name##_us_mean, US, SERVER, "", help) \
+    STATISTIC(GAUGE, name##_us_p50, US, SERVER, "", help)  \
+    STATISTIC(GAUGE, name##_us_p99, US, SERVER, "", help)  \
+    STATISTIC(GAUGE, name##_us_p999, US, SERVER, "", help) \
+    STATISTIC(GAUGE, name##_us_max, US, SERVER, "", help)
 
-/* Of durations the same five, in microseconds. */
-#define STATUS_DURATIONS(X, what)                      \
-    X(GAUGE, what##_us_mean, STATUS_US, STATUS_SERVER) \
-    X(GAUGE, what##_us_p50, STATUS_US, STATUS_SERVER)  \
-    X(GAUGE, what##_us_p99, STATUS_US, STATUS_SERVER)  \
-    X(GAUGE, what##_us_p999, STATUS_US, STATUS_SERVER) \
-    X(GAUGE, what##_us_max, STATUS_US, STATUS_SERVER)
-
-#define STATUS_FIELDS(X)                                                  \
-    X(GAUGE, raft_stalled_ms, STATUS_MS, STATUS_ALWAYS)                   \
-    X(WORD, raft_stalled_on, STATUS_PLAIN, STATUS_STALL)                  \
-    X(GAUGE, raft_status_age_ms, STATUS_MS, STATUS_ALWAYS)                \
-    X(TEXT, raft_cluster_id, STATUS_PLAIN, STATUS_SERVER)                 \
-    X(GAUGE, raft_id, STATUS_PLAIN, STATUS_SERVER)                        \
-    X(WORD, raft_design, STATUS_PLAIN, STATUS_SERVER)                     \
-    X(WORD, raft_state, STATUS_PLAIN, STATUS_SERVER)                      \
-    X(GAUGE, raft_state_seconds, STATUS_SECONDS, STATUS_SERVER)           \
-    X(WORD, raft_state_why, STATUS_PLAIN, STATUS_SERVER)                  \
-    X(GAUGE, raft_current_term, STATUS_PLAIN, STATUS_SERVER)              \
-    X(GAUGE, raft_voted_for, STATUS_PLAIN, STATUS_SERVER)                 \
-    X(GAUGE, raft_leader_id, STATUS_PLAIN, STATUS_SERVER)                 \
-    X(COUNTER, raft_elections_begun, STATUS_PLAIN, STATUS_SERVER)         \
-    X(COUNTER, raft_leader_changes, STATUS_PLAIN, STATUS_SERVER)          \
-    X(GAUGE, raft_election_timeout_ms, STATUS_MS, STATUS_SERVER)          \
-    X(HEX, raft_directory_id, STATUS_PLAIN, STATUS_SERVER)                \
-    X(GAUGE, raft_start_count, STATUS_PLAIN, STATUS_SERVER)               \
-    X(GAUGE, raft_parked_commands, STATUS_PLAIN, STATUS_SERVER)           \
-    X(HEX, raft_machine_digest, STATUS_PLAIN, STATUS_SERVER)              \
-    X(FLAG, raft_diverged, STATUS_PLAIN, STATUS_SERVER)                   \
-    X(FLAG, raft_disputed, STATUS_PLAIN, STATUS_SERVER)                   \
-    X(FLAG, raft_state_corrupt, STATUS_PLAIN, STATUS_SERVER)              \
-    X(FLAG, raft_state_copied, STATUS_PLAIN, STATUS_SERVER)               \
-    X(FLAG, raft_quarantined, STATUS_PLAIN, STATUS_SERVER)                \
-    X(WORD, raft_state_repair, STATUS_PLAIN, STATUS_SERVER)               \
-    X(GAUGE, machine_keys, STATUS_PLAIN, STATUS_SERVER)                   \
-    X(GAUGE, raft_state_bytes, STATUS_BYTES, STATUS_SERVER)               \
-    X(GAUGE, raft_memory_quota_bytes, STATUS_BYTES, STATUS_SERVER)        \
-    X(WORD, raft_memory_quota_source, STATUS_PLAIN, STATUS_SERVER)        \
-    X(GAUGE, raft_disk_quota_bytes, STATUS_BYTES, STATUS_SERVER)          \
-    X(GAUGE, raft_commit_index, STATUS_PLAIN, STATUS_SERVER)              \
-    X(GAUGE, raft_known_commit_index, STATUS_PLAIN, STATUS_SERVER)        \
-    X(GAUGE, raft_trails_ms, STATUS_MS, STATUS_SERVER)                    \
-    X(GAUGE, raft_clock_rate_ppm, STATUS_PLAIN, STATUS_SERVER)            \
-    X(GAUGE, raft_clock_ahead_ms, STATUS_MS, STATUS_SERVER)               \
-    X(GAUGE, raft_clock_behind_ms, STATUS_MS, STATUS_SERVER)              \
-    X(GAUGE, raft_last_applied, STATUS_PLAIN, STATUS_SERVER)              \
-    X(GAUGE, raft_last_index, STATUS_PLAIN, STATUS_SERVER)                \
-    X(GAUGE, raft_last_term, STATUS_PLAIN, STATUS_SERVER)                 \
-    X(WORD, raft_last_entry, STATUS_PLAIN, STATUS_SERVER)                 \
-    X(GAUGE, raft_durable_index, STATUS_PLAIN, STATUS_SERVER)             \
-    X(GAUGE, raft_memory_first_index, STATUS_PLAIN, STATUS_SERVER)        \
-    X(GAUGE, raft_memory_bytes, STATUS_BYTES, STATUS_SERVER)              \
-    X(GAUGE, raft_log_segments, STATUS_PLAIN, STATUS_SERVER)              \
-    X(GAUGE, raft_log_disk_bytes, STATUS_BYTES, STATUS_SERVER)            \
-    X(GAUGE, raft_log_room_bytes, STATUS_BYTES, STATUS_SERVER)            \
-    X(GAUGE, raft_log_first_index, STATUS_PLAIN, STATUS_SERVER)           \
-    X(GAUGE, raft_log_bytes, STATUS_BYTES, STATUS_SERVER)                 \
-    X(FLAG, raft_log_reserved, STATUS_PLAIN, STATUS_SERVER)               \
-    X(GAUGE, raft_disk_bytes, STATUS_BYTES, STATUS_SERVER)                \
-    X(FLAG, raft_full, STATUS_PLAIN, STATUS_SERVER)                       \
-    X(FLAG, raft_out_of_descriptors, STATUS_PLAIN, STATUS_SERVER)         \
-    X(FLAG, raft_writes_blocked, STATUS_PLAIN, STATUS_LEADER)             \
-    X(GAUGE, raft_follower_ahead, STATUS_PLAIN, STATUS_LEADER)            \
-    X(FLAG, raft_repairing, STATUS_PLAIN, STATUS_SERVER)                  \
-    X(GAUGE, raft_acked_through_term, STATUS_PLAIN, STATUS_REPAIR)        \
-    X(GAUGE, raft_acked_through_index, STATUS_PLAIN, STATUS_REPAIR)       \
-    X(GAUGE, raft_missing_entries, STATUS_PLAIN, STATUS_REPAIR)           \
-    X(COUNTER, raft_syncs, STATUS_PLAIN, STATUS_SERVER)                   \
-    STATUS_DURATIONS(X, raft_sync)                                        \
-    X(GAUGE, raft_disk_us_max_recent, STATUS_US, STATUS_SERVER)           \
-    X(COUNTER, raft_metadata_changes, STATUS_PLAIN, STATUS_SERVER)        \
-    STATUS_DURATIONS(X, raft_metadata)                                    \
-    STATUS_DURATIONS(X, raft_write)                                       \
-    X(COUNTER, raft_segment_waits, STATUS_PLAIN, STATUS_SERVER)           \
-    STATUS_DURATIONS(X, raft_segment_wait)                                \
-    X(COUNTER, raft_snapshot_syncs, STATUS_PLAIN, STATUS_SERVER)          \
-    STATUS_DURATIONS(X, raft_snapshot_sync)                               \
-    X(COUNTER, raft_snapshot_incoming_syncs, STATUS_PLAIN, STATUS_SERVER) \
-    STATUS_DURATIONS(X, raft_snapshot_incoming_sync)                      \
-    X(GAUGE, raft_start_entries, STATUS_PLAIN, STATUS_SERVER)             \
-    X(GAUGE, raft_start_log_us, STATUS_US, STATUS_SERVER)                 \
-    X(GAUGE, raft_start_snapshot_us, STATUS_US, STATUS_SERVER)            \
-    X(COUNTER, raft_loop_rounds, STATUS_PLAIN, STATUS_SERVER)             \
-    STATUS_DURATIONS(X, raft_loop)                                        \
-    STATUS_DURATIONS(X, raft_loop_nodisk)                                 \
-    STATUS_DURATIONS(X, raft_loop_cpu)                                    \
-    X(GAUGE, raft_recent_ms, STATUS_MS, STATUS_SERVER)                    \
-    X(GAUGE, raft_recent_sync_us, STATUS_US, STATUS_SERVER)               \
-    X(GAUGE, raft_recent_off_cpu_us, STATUS_US, STATUS_SERVER)            \
-    X(GAUGE, raft_disconnected_peer, STATUS_PLAIN, STATUS_SERVER)         \
-    X(GAUGE, raft_disconnected_ms, STATUS_MS, STATUS_SERVER)              \
-    X(COUNTER, raft_report_lines_dropped, STATUS_PLAIN, STATUS_SERVER)    \
-    X(COUNTER, raft_trace_lines_dropped, STATUS_PLAIN, STATUS_SERVER)     \
-    X(GAUGE, raft_snapshot_index, STATUS_PLAIN, STATUS_SERVER)            \
-    X(GAUGE, raft_snapshot_term, STATUS_PLAIN, STATUS_SERVER)             \
-    X(GAUGE, raft_snapshot_bytes, STATUS_BYTES, STATUS_SERVER)            \
-    X(GAUGE, raft_snapshot_checksum, STATUS_PLAIN, STATUS_SERVER)         \
-    X(FLAG, raft_snapshot_going_on, STATUS_PLAIN, STATUS_SERVER)          \
-    X(COUNTER, raft_snapshots_taken, STATUS_PLAIN, STATUS_SERVER)         \
-    X(COUNTER, raft_snapshots_failed, STATUS_PLAIN, STATUS_SERVER)        \
-    X(COUNTER, raft_snapshot_mismatches, STATUS_PLAIN, STATUS_SERVER)     \
-    X(COUNTER, raft_snapshots_received, STATUS_PLAIN, STATUS_SERVER)      \
-    X(COUNTER, raft_snapshots_installed, STATUS_PLAIN, STATUS_SERVER)     \
-    X(GAUGE, raft_snapshot_incoming_bytes, STATUS_BYTES, STATUS_SERVER)   \
-    X(GAUGE, raft_snapshot_incoming_size, STATUS_BYTES, STATUS_SERVER)    \
-    X(GAUGE, raft_snapshot_written_bytes, STATUS_BYTES, STATUS_SERVER)    \
-    X(GAUGE, raft_snapshot_us, STATUS_US, STATUS_SERVER)                  \
-    X(HEX, raft_incarnation, STATUS_PLAIN, STATUS_SERVER)                 \
-    X(FLAG, raft_blank, STATUS_PLAIN, STATUS_SERVER)                      \
-    X(GAUGE, raft_feature_level, STATUS_PLAIN, STATUS_SERVER)             \
-    X(GAUGE, raft_feature_level_max, STATUS_PLAIN, STATUS_SERVER)         \
-    X(GAUGE, raft_readmitted, STATUS_PLAIN, STATUS_SERVER)                \
-    X(GAUGE, raft_session, STATUS_PLAIN, STATUS_SERVER)                   \
-    X(GAUGE, raft_follower_reads, STATUS_PLAIN, STATUS_SERVER)            \
-    X(GAUGE, raft_answers_lost, STATUS_PLAIN, STATUS_SERVER)              \
-    X(FLAG, raft_may_vote, STATUS_PLAIN, STATUS_SERVER)                   \
-    X(FLAG, raft_voting, STATUS_PLAIN, STATUS_SERVER)                     \
-    X(GAUGE, raft_failures_tolerated, STATUS_PLAIN, STATUS_LEADER)        \
-    X(GAUGE, raft_unrecognised_servers, STATUS_PLAIN, STATUS_SERVER)      \
-    X(GAUGE, raft_change_joint, STATUS_PLAIN, STATUS_SERVER)              \
-    X(GAUGE, raft_change_ended, STATUS_PLAIN, STATUS_SERVER)              \
-    X(WORD, raft_change_end, STATUS_PLAIN, STATUS_SERVER)                 \
-    X(GAUGE, raft_change_end_server, STATUS_PLAIN, STATUS_SERVER)         \
-    X(GAUGE, raft_change_end_reached, STATUS_PLAIN, STATUS_SERVER)        \
-    X(GAUGE, raft_transfer_to, STATUS_PLAIN, STATUS_TRANSFER)             \
-    X(GAUGE, raft_waiting_writes, STATUS_PLAIN, STATUS_LEADER)            \
-    X(GAUGE, raft_waiting_reads, STATUS_PLAIN, STATUS_LEADER)             \
-    X(GAUGE, raft_uncommitted_bytes, STATUS_BYTES, STATUS_LEADER)         \
-    X(GAUGE, raft_members, STATUS_PLAIN, STATUS_SERVER)
+/* The lists: X(kind, key, which is also the field's name, unit, part) */
 
 /* raft_member_N: the configuration that the server goes by. */
 #define STATUS_MEMBER_FIELDS(X)                       \
@@ -273,10 +150,13 @@ struct status_transition {
     u64 times;
 };
 
-#define X(kind, name, unit, part) STATUS_TYPE_##kind(name)
 struct server_status {
     struct status_head head;
-    STATUS_FIELDS(X)
+#define STATISTIC(kind, name, unit, part, metric, help) STATUS_TYPE_##kind(name)
+#define DURATIONS                                       STATUS_DURATIONS
+#include "server/status/statistics.def"
+#undef DURATIONS
+#undef STATISTIC
     struct status_histogram histograms[STATUS_HISTOGRAMS];
     /* Only for Redis' sections of INFO. The times are monotonic; 0: never since the start. */
     u64 snapshot_taken_ns;
@@ -292,7 +172,6 @@ struct server_status {
     struct status_vote votes[SERVERS_MAX];
     struct status_member member[SERVERS_MAX]; /* `raft_members` of them; the rest is not copied */
 };
-#undef X
 
 /* The bytes that are in use. */
 size_t status_size(const struct server_status *status);
@@ -311,8 +190,10 @@ struct status_field {
     const char *key;
     enum status_kind kind;
     enum status_unit unit;
-    u32 part;      /* shown when the head has this bit; 0: always */
-    size_t offset; /* in the struct that the table is of */
+    u32 part;           /* shown when the head has this bit; 0: always */
+    size_t offset;      /* in the struct that the table is of */
+    const char *metric; /* "": none */
+    const char *help;
 };
 
 struct status_table {

@@ -12,6 +12,7 @@
 #include "common/memory_limit.h"
 #include "server/clients/commands.h"
 #include "server/clients/commands/status_text.h"
+#include "server/clients/figures.h"
 #include "server/include/mailraft.h"
 
 typedef void section_function(struct clients *clients, const struct server_status *status,
@@ -128,6 +129,12 @@ static void put_number(struct buffer *to, const char *name, u64 number)
     buffer_append_format(to, "%s:%llu\r\n", name, (unsigned long long)number);
 }
 
+static void put_figures(struct clients *clients, enum figures_part part, struct buffer *to)
+{
+    struct clients_figures figures = figures_measure(clients, part);
+    status_write_table(&figures_table, &figures.head, to);
+}
+
 static u64 age_ns(u64 monotonic_ns)
 {
     return clock_monotonic_ns() - monotonic_ns;
@@ -174,31 +181,7 @@ static void write_clients(struct clients *clients, const struct server_status *s
                           struct buffer *to)
 {
     (void)status;
-    buffer_append_format(to,
-                         "connected_clients:%u\r\n"
-                         "cluster_connections:0\r\n"
-                         "maxclients:%u\r\n"
-                         "blocked_clients:%u\r\n"
-                         "tracking_clients:%u\r\n",
-                         clients->connection_count, clients->admission.limit,
-                         clients->waiters.blocked_count, clients->tracking.table.count);
-    buffer_append_format(to,
-                         "max_command_bytes:%llu\r\n"
-                         "max_key_bytes:%llu\r\n"
-                         "max_value_bytes:%llu\r\n",
-                         (unsigned long long)clients->limits.bytes_max,
-                         (unsigned long long)clients->options.limits.key_bytes_max,
-                         (unsigned long long)clients->options.limits.value_bytes_max);
-    const struct budget_settings *budgets = &clients->budgets;
-    buffer_append_format(to,
-                         "max_answer_bytes:%u\r\n"
-                         "command_max_steps:%u\r\n"
-                         "command_max_memory:%u\r\n"
-                         "script_max_steps:%u\r\n"
-                         "script_max_memory:%u\r\n",
-                         clients->options.limits.answer_bytes_max, budgets->command_steps,
-                         budgets->command_memory_bytes, budgets->script_steps,
-                         budgets->script_memory_bytes);
+    put_figures(clients, FIGURES_CLIENTS, to);
 }
 
 static void write_memory(struct clients *clients, const struct server_status *status,
@@ -220,14 +203,11 @@ static void write_memory(struct clients *clients, const struct server_status *st
                          "used_memory_rss:%llu\r\n"
                          "used_memory_rss_human:%lluK\r\n"
                          "client_input_bytes:%llu\r\n"
-                         "client_output_bytes:%llu\r\n"
-                         "clients_memory_bytes:%llu\r\n"
-                         "clients_memory_max:%llu\r\n",
+                         "client_output_bytes:%llu\r\n",
                          (unsigned long long)resident, (unsigned long long)(resident / KIB),
                          (unsigned long long)resident, (unsigned long long)(resident / KIB),
-                         (unsigned long long)input, (unsigned long long)output,
-                         (unsigned long long)atomic_load(&clients->bounds.memory),
-                         (unsigned long long)clients->bounds.memory_max);
+                         (unsigned long long)input, (unsigned long long)output);
+    put_figures(clients, FIGURES_MEMORY, to);
     quota_write_info(clients, to);
     put_number(to, "used_memory_peak", u64_max(memory_resident_peak_bytes(), resident));
     put_number(to, "mem_clients_normal", clients->bounds.memory);
@@ -267,57 +247,7 @@ static void write_stats(struct clients *clients, const struct server_status *sta
                         struct buffer *to)
 {
     (void)status;
-    const struct clients_counters *counters = &clients->counters;
-    u64 output = atomic_load_explicit(&clients->bounds.output_bytes, memory_order_relaxed);
-    u64 lost = clients->pubsub.lost;
-    if (clients->options.publications != NULL)
-        lost += publications_dropped(clients->options.publications);
-    buffer_append_format(
-        to,
-        "total_connections_received:%llu\r\n"
-        "total_commands_processed:%llu\r\n"
-        "instantaneous_ops_per_sec:%llu\r\n"
-        "total_net_input_bytes:%llu\r\n"
-        "total_net_output_bytes:%llu\r\n"
-        "rejected_connections:%llu\r\n"
-        "protocol_errors:%llu\r\n"
-        "evicted_clients:%llu\r\n"
-        "half_command_clients:%llu\r\n"
-        "stalled_clients:%llu\r\n"
-        "idle_clients:%llu\r\n"
-        "vanished_clients:%llu\r\n"
-        "slow_subscribers:%llu\r\n"
-        "watchers:%u\r\n"
-        "slow_watchers:%llu\r\n"
-        "pubsub_channels:%u\r\n"
-        "pubsub_patterns:%u\r\n"
-        "pubsub_lost_messages:%llu\r\n",
-        (unsigned long long)counters->accepted, (unsigned long long)counters->commands,
-        (unsigned long long)counters->rate, (unsigned long long)counters->input_bytes,
-        (unsigned long long)output, (unsigned long long)counters->rejected,
-        (unsigned long long)counters->protocol_errors, (unsigned long long)counters->evicted,
-        (unsigned long long)counters->half_commands, (unsigned long long)counters->stalled,
-        (unsigned long long)counters->idle, (unsigned long long)counters->vanished,
-        (unsigned long long)counters->slow_subscribers, clients->watches.count,
-        (unsigned long long)clients->watches.compacted,
-        subscribers_topics(&clients->pubsub.subscribers, TOPIC_CHANNEL),
-        subscribers_topics(&clients->pubsub.subscribers, TOPIC_PATTERN), (unsigned long long)lost);
-    const struct tracking_table *table = &clients->tracking.table;
-    buffer_append_format(to,
-                         "tracking_total_keys:%u\r\n"
-                         "tracking_total_items:%llu\r\n"
-                         "tracking_total_prefixes:%u\r\n",
-                         tracking_table_keys(table), (unsigned long long)table->items,
-                         tracking_table_prefixes(table));
-    put_number(to, "total_error_replies", clients->bounds.errors.total);
-    const struct kv_view *store = clients->options.store;
-    if (store != NULL) {
-        put_number(to, "keyspace_hits", store->hits - counters->hits_before);
-        put_number(to, "keyspace_misses", store->misses - counters->misses_before);
-        put_number(to, "expired_keys", store->expired - counters->expired_before);
-        put_number(to, "evicted_keys", 0); /* the only policy is noeviction */
-    }
-    put_number(to, "logged_reads", counters->logged_reads);
+    put_figures(clients, FIGURES_STATS, to);
 }
 
 /* Connected followers. As in ROLE, one without a client address is not listed. */
@@ -467,8 +397,7 @@ static void write_raft(struct clients *clients, const struct server_status *stat
     char why[ERROR_TEXT_SIZE];
     if (clients->options.tls == NULL)
         return;
-    buffer_append_format(to, "raft_certificate_expires_s:%llu\r\n",
-                         (unsigned long long)tls_expires_s(clients->options.tls));
+    put_figures(clients, FIGURES_RAFT_WITH_TLS, to);
     if (tls_has_trouble(clients->options.tls, why, sizeof(why)))
         buffer_append_format(to, "raft_certificate_warning:%s\r\n", why);
 }

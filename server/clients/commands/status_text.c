@@ -35,16 +35,22 @@ static void write_row(const struct status_list *list, const struct status_head *
     buffer_append_string(to, "\r\n");
 }
 
-void status_write(const struct server_status *status, struct buffer *to)
+void status_write_table(const struct status_table *table, const struct status_head *of,
+                        struct buffer *to)
 {
-    for (size_t i = 0; i < status_table.count; i++) {
-        const struct status_field *field = &status_table.fields[i];
-        if (!status_has(&status->head, field))
+    for (size_t i = 0; i < table->count; i++) {
+        const struct status_field *field = &table->fields[i];
+        if (!status_has(of, field))
             continue;
         buffer_append_format(to, "%s:", field->key);
-        write_value(&status->head, field, to);
+        write_value(of, field, to);
         buffer_append_string(to, "\r\n");
     }
+}
+
+void status_write(const struct server_status *status, struct buffer *to)
+{
+    status_write_table(&status_table, &status->head, to);
     for (size_t l = 0; l < STATUS_LISTS; l++) {
         const struct status_head *row;
         for (u32 n = 0; (row = status_lists[l].row(status, n)) != NULL; n++)

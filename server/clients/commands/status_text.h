@@ -9,5 +9,8 @@
 
 /* Appends all that the status has, a line each, in the order of its tables. */
 void status_write(const struct server_status *status, struct buffer *to);
+/* The same for any table of fields. */
+void status_write_table(const struct status_table *table, const struct status_head *of,
+                        struct buffer *to);
 
 #endif

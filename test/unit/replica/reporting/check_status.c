@@ -58,23 +58,16 @@ static void generalise(char *name)
     }
 }
 
-/* What stands in the first column of the manual's first table of keys. */
+/* What stands in the first column of the manual's tables of INFO raft. */
 static struct keys of_readme(void)
 {
     struct keys keys = {0};
     static char line[4096];
     FILE *file = fopen("docs/info.md", "r");
     ck_assert_msg(file != NULL, "run it from the repository's root");
-    bool inside = false;
     while (fgets(line, sizeof(line), file) != NULL) {
-        if (strncmp(line, "| Field | Meaning |", 19) == 0) {
-            inside = true;
+        if (strncmp(line, "| `raft_", 8) != 0 && strncmp(line, "| `machine_", 11) != 0)
             continue;
-        }
-        if (!inside || strncmp(line, "|---", 4) == 0)
-            continue;
-        if (line[0] != '|')
-            break;
         char *cell_end = strstr(line + 1, " |");
         ck_assert_ptr_nonnull(cell_end);
         *cell_end = '\0';
