@@ -1,6 +1,8 @@
 /* install.c - InstallSnapshot, from both ends: see install.h. */
 #include "server/rules/install.h"
 
+#include "server/rules/safeguards/disputed_install.h"
+
 #include "server/rules/membership/lineage.h"
 
 /* ---- the follower ---- */
@@ -14,16 +16,6 @@ static void expect_file(struct raft *raft, const struct install_request *install
         return;
     RULE("[InstallSnapshot 2, §7]");
     raft->incoming = (struct incoming_snapshot){.name = name, .order = raft_order(raft)};
-}
-
-/* The last chunk of a disputed snapshot waits until this server has stored that it is a copy. */
-static bool awaits_mark(struct raft *raft, const struct install_request *install, u64 size)
-{
-    struct divergence *self = &raft->divergence;
-    bool waits = install->disputed && install->offset + size == install->size &&
-                 (!self->own.copied || (self->own.wants_snapshot && !self->forced));
-    self->offered |= waits;
-    return waits;
 }
 
 bool install_receive_chunk(struct raft *raft, const struct message *request, u64 room_bytes,
@@ -44,14 +36,10 @@ bool install_receive_chunk(struct raft *raft, const struct message *request, u64
     struct install_reply *answer = &reply->as.install_reply;
     answer->round = install->round;
     answer->result = INSTALL_CONTINUE;
-    answer->marks_copies = true;
-    /* A server that has these entries stays a witness by applying them itself. */
-    if (install->disputed && install->last.index <= raft->log.durable_index &&
-        log_holds(&raft->log, install->last))
-        raft->commit_index = u64_max(raft->commit_index, install->last.index);
+    disputed_install_note(raft, install, answer);
     if (install_is_outdated(raft, install->last)) {
-        if (raft->divergence.own.wants_snapshot && !install->catches_up)
-            return true; /* the leader is taking a newer one */
+        if (disputed_install_awaits_newer(raft, install))
+            return true;
         answer->result = INSTALL_DONE;
         answer->next_offset = install->size;
         return true;
@@ -63,12 +51,11 @@ bool install_receive_chunk(struct raft *raft, const struct message *request, u64
     bool is_next = size > 0 && install->offset == incoming->received;
     if (room_bytes == 0 || (is_next && size > room_bytes)) {
         answer->result = no_space ? INSTALL_NO_SPACE : INSTALL_BUSY;
-    } else if (is_next && awaits_mark(raft, install, size)) {
+    } else if (is_next && !disputed_install_admit(raft, request)) {
         answer->result = INSTALL_BUSY;
     } else if (is_next) {
         RULE("[InstallSnapshot 3, §7]");
         incoming->received += size;
-        incoming->source = (struct snapshot_source){request->term, !install->disputed};
         *verdict = INSTALL_TAKE;
     }
     RULE("[InstallSnapshot 4, §7]");
