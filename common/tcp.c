@@ -41,3 +41,22 @@ bool tcp_host_is_gone(int fd, u64 silence_ns)
     return info.tcpi_last_ack_recv >= silence_ns / NS_PER_MS &&
            (info.tcpi_probes >= UNANSWERED_MIN || info.tcpi_retransmits >= UNANSWERED_MIN);
 }
+
+bool tcp_is_backing_off(int fd, u64 silence_ns)
+{
+    const u64 delayed_ack_ms = 50;
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
+        return false;
+    u64 due_ms = (info.tcpi_rtt + 4 * (u64)info.tcpi_rttvar) / 1000 + delayed_ack_ms;
+    return info.tcpi_retransmits >= UNANSWERED_MIN && info.tcpi_last_data_sent >= due_ms &&
+           info.tcpi_last_ack_recv >= silence_ns / NS_PER_MS;
+}
+
+u64 tcp_round_trip_ns(int fd)
+{
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_rtt * NS_PER_US : 0;
+}

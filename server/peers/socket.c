@@ -30,6 +30,9 @@ enum {
 /* For how long an address is tried alone before the next one's turn; less when the deadline is
  * near. */
 #define TURN_NS_MAX (250 * NS_PER_MS)
+/* The kernel repeats an unanswered SYN only after a second. A second attempt, renewed this often,
+ * finds a healed link sooner. The first attempt stays, for links with a longer round trip. */
+#define REPEAT_NS (150 * NS_PER_MS)
 
 static int socket_of(const struct addrinfo *info)
 {
@@ -57,6 +60,7 @@ enum error_code socket_listen(const char *address, struct listeners *listeners, 
 struct attempts {
     int sockets[ADDRESSES_MAX];
     u32 count;
+    bool last_is_repeat;
     int failure; /* of the last one that failed */
 };
 
@@ -75,8 +79,22 @@ static void begin_attempt(struct attempts *attempts, const struct addrinfo *info
 static void end_attempt(struct attempts *attempts, u32 which)
 {
     attempts->count--;
+    if (which == attempts->count)
+        attempts->last_is_repeat = false;
     memmove(&attempts->sockets[which], &attempts->sockets[which + 1],
             (attempts->count - which) * sizeof(attempts->sockets[0]));
+}
+
+static void repeat_attempt(struct attempts *attempts, const struct addrinfo *info)
+{
+    if (attempts->last_is_repeat) {
+        socket_close(&attempts->sockets[attempts->count - 1]);
+        end_attempt(attempts, attempts->count - 1);
+    }
+    u32 others = attempts->count;
+    if (others > 0 && others < ADDRESSES_MAX)
+        begin_attempt(attempts, info);
+    attempts->last_is_repeat = attempts->count > others;
 }
 
 /* Waits until one is connected, which is taken out and returned; -1: none is as yet. False when the
@@ -120,6 +138,8 @@ static enum error_code connect_to_any(const struct addrinfo *found, const char *
                                       u64 deadline_ns, int *connected, struct error *error)
 {
     struct attempts attempts = {.failure = EADDRNOTAVAIL};
+    const struct addrinfo *first = found;
+    const struct addrinfo *repeated = found;
     u32 count = 0;
     for (const struct addrinfo *info = found; info != NULL; info = info->ai_next)
         count++;
@@ -141,9 +161,13 @@ static enum error_code connect_to_any(const struct addrinfo *found, const char *
             next_ns = now_ns + turn_ns;
             continue;
         }
-        woken =
-            !await_attempts(&attempts, wake,
-                            found != NULL ? u64_min(next_ns, deadline_ns) : deadline_ns, connected);
+        if (found == NULL && now_ns >= next_ns) {
+            repeat_attempt(&attempts, repeated);
+            repeated = repeated->ai_next != NULL ? repeated->ai_next : first;
+            next_ns = now_ns + REPEAT_NS;
+            continue;
+        }
+        woken = !await_attempts(&attempts, wake, u64_min(next_ns, deadline_ns), connected);
     }
     for (u32 i = 0; i < attempts.count; i++)
         socket_close(&attempts.sockets[i]);

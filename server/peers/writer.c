@@ -13,11 +13,8 @@
 #include <sys/socket.h>
 
 #include "common/clock.h"
-#include "common/tcp.h"
+#include "server/peers/link_watch.h"
 #include "server/peers/secure.h"
-
-#define LOOK_NS    NS_PER_S       /* between two looks whether the other host is alive */
-#define SILENCE_NS (5 * NS_PER_S) /* after which it is not */
 
 /* The longest pause between the handshakes of a roll call (rules/membership/bootstrap.h). */
 #define JOINING_PAUSE_NS (200 * NS_PER_MS)
@@ -175,16 +172,19 @@ static void publish(struct peer *peer, int socket, const struct hello *answer)
 
 /* Sends what is queued until the connection breaks or all is to stop. Returns what has become of
  * the connection. Blocks. */
-static const char *pump(struct peer *peer, int socket)
+static const char *pump(struct peer *peer, int socket, struct link_watch *watch)
 {
     u64 empty_since_ns = clock_monotonic_ns();
-    u64 look_ns = empty_since_ns + LOOK_NS;
+    u64 look_ns = empty_since_ns + LINK_WATCH_INTERVAL_NS;
+    link_watch_connected(watch, socket, empty_since_ns);
     while (!peers_stopping(peer->peers)) {
         bool room = false;
         if (clock_monotonic_ns() >= look_ns) {
-            if (tcp_host_is_gone(socket, SILENCE_NS))
+            /* At least an election timeout, or closing the connection could cause an election. */
+            u64 patience_ns = atomic_load(&peer->peers->pulse_ns_max) / 2;
+            if (link_watch_gives_up(watch, socket, patience_ns, clock_monotonic_ns()))
                 return "the remote host stopped responding";
-            look_ns = clock_monotonic_ns() + LOOK_NS;
+            look_ns = clock_monotonic_ns() + LINK_WATCH_INTERVAL_NS;
         }
         u64 held_ns = 0;
         enum push push = peer_push(peer, &room, &held_ns);
@@ -287,6 +287,7 @@ void writer_run(void *argument)
     const struct peers_options *options = &peer->peers->options;
     u64 wait_ns = options->reconnect_ns_min;
     struct said said[2] = {{.text = ""}, {.text = ""}};
+    struct link_watch watch = {0};
     int retired = -1;
     while (!peers_stopping(peer->peers)) {
         if (!is_wanted(peer)) {
@@ -308,7 +309,7 @@ void writer_run(void *argument)
         if (code == ERROR_NONE) {
             said[0].text[0] = said[1].text[0] = '\0';
             publish(peer, socket, &answer);
-            retract(peer, pump(peer, socket), &retired);
+            retract(peer, pump(peer, socket, &watch), &retired);
         } else {
             door_hang_up(&retired);
             complain(peer, &said[look_elsewhere(peer)], &error);

@@ -1,9 +1,8 @@
 /* install.c - InstallSnapshot, from both ends: see install.h. */
 #include "server/rules/install.h"
 
-#include "server/rules/safeguards/disputed_install.h"
-
 #include "server/rules/membership/lineage.h"
+#include "server/rules/safeguards/disputed_install.h"
 
 /* ---- the follower ---- */
 
