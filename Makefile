@@ -158,7 +158,7 @@ $(B)/raftd: $(B)/server/raftd/main.o $(call object,$(WEB_SOURCES)) $(B)/librooms
 	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) $(WEB_LIBS) -o $@
 
 # The page that shows a run is part of the programs that write it.
-PAGE := $(B)/tools/page/page.o $(B)/tools/page/timeline.o
+PAGE := $(B)/tools/page/page.o $(B)/tools/page/timeline.o $(B)/tools/page/partitions.o
 PAGE_PARTS := $(addprefix tools/page/,timeline.html colours.css timeline.css read.js axis.js compare.js labels.js draw.js flow.js tell.js control.js)
 # From these it cuts the lines that handled what is clicked.
 PAGE_SOURCES := $(wildcard server/per_state/*.c server/dispatch/*.c server/step/*.c server/step/node/*.c) server/replica/extensions.c \
@@ -166,7 +166,10 @@ PAGE_SOURCES := $(wildcard server/per_state/*.c server/dispatch/*.c server/step/
 $(B)/tools/page/timeline.html: tools/page/assemble $(PAGE_PARTS) $(PAGE_SOURCES)
 	@mkdir -p $(@D)
 	$(Q)tools/page/assemble $(PAGE_PARTS) $(PAGE_SOURCES) >$@
-$(B)/tools/page/timeline.o $(B)/tools/raftsim/live/page.o: $(B)/%.o: $(B)/%.html
+$(B)/tools/page/partitions.html: $(addprefix tools/page/,assemble partitions.html colours.css partitions.css partitions.js)
+	@mkdir -p $(@D)
+	$(Q)$^ >$@
+$(B)/tools/page/timeline.o $(B)/tools/page/partitions.o $(B)/tools/raftsim/live/page.o: $(B)/%.o: $(B)/%.html
 	$(Q)cd $(B) && ld -r -b binary -z noexecstack $*.html -o $*.o
 $(B)/raftctl $(B)/raftsim: $(PAGE)
 
@@ -303,7 +306,7 @@ install: all install-library install-manual manuals lab-kit ## install all progr
 	install -m 755 $(BINARIES) tools/raftcluster $(DESTDIR)$(PREFIX)/bin
 	install -D -m 755 -t $(DESTDIR)$(PREFIX)/lib/mailraft $(HELPERS)
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/mailraft/lab $(LAB_KIT)
-	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/mailraft/tools/page $(B)/tools/page/timeline.html
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/mailraft/tools/page $(addprefix $(B)/tools/page/,timeline.html partitions.html)
 	ln -sf $(addprefix ../../bin/,$(notdir $(BINARIES))) $(DESTDIR)$(PREFIX)/lib/mailraft
 
 .PHONY: install-manual

@@ -18,6 +18,7 @@
 #include "tools/raftsim/differ/differential.h"
 #include "tools/raftsim/explore/command.h"
 #include "tools/raftsim/live/live.h"
+#include "tools/raftsim/partitions/partitions.h"
 #include "tools/raftsim/play/scenario_play.h"
 #include "tools/raftsim/play/sweep.h"
 #include "tools/raftsim/predict.h"
@@ -298,6 +299,7 @@ static const char description[] =
     "  chaos      inject random faults under load, then heal and check\n"
     "  replay     repeat one chaos run, as printed by a failure\n"
     "  explore    search sequences of faults (see raftsim explore --help)\n"
+    "  partitions break links in every pattern (see raftsim partitions --help)\n"
     "  why        diagnose a scenario or a chaos run (see raftctl why --help)\n"
     "  differ     check that the three designs behave identically\n"
     "  live       interactive cluster in a browser (see raftsim live --help)\n"
@@ -310,16 +312,16 @@ static const char description[] =
     "Exit status: 0 all checks passed; 1 a check failed; 64 usage error; 65 invalid scenario; 130 "
     "interrupted before any failure.";
 
-static const struct argp parser = {
-    options,
-    parse_option,
-    "play FILE...\nwhy [FILE] [QUESTION...]\nchaos "
-    "[OPTION...]\nreplay [OPTION...]\ndiffer [OPTION...]\n"
-    "explore [OPTION...]\npredict [OPTION...]\nlive [OPTION...] [FILE]",
-    description,
-    NULL,
-    NULL,
-    NULL};
+static const struct argp parser = {options,
+                                   parse_option,
+                                   "play FILE...\nwhy [FILE] [QUESTION...]\nchaos "
+                                   "[OPTION...]\nreplay [OPTION...]\ndiffer [OPTION...]\n"
+                                   "explore [OPTION...]\npartitions [OPTION...] "
+                                   "[PATTERN...]\npredict [OPTION...]\nlive [OPTION...] [FILE]",
+                                   description,
+                                   NULL,
+                                   NULL,
+                                   NULL};
 
 /* ---- what it does ---- */
 
@@ -502,7 +504,10 @@ static void set_defaults(struct arguments *arguments)
 static const struct {
     const char *command;
     int (*run)(int argc, char **argv);
-} separate[] = {{"explore", explore_main}, {"live", live_main}, {"predict", predict_main}};
+} separate[] = {{"explore", explore_main},
+                {"live", live_main},
+                {"partitions", partitions_main},
+                {"predict", predict_main}};
 
 int main(int argc, char **argv)
 {
