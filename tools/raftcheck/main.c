@@ -91,7 +91,8 @@ static const char documentation[] =
     "Examples:\n"
     "  $ raftcheck --max-seconds 600 history.jsonl\n"
     "  $ raftcheck store/latest/history.edn\n\n"
-    "Exit status: 0 linearizable; 1 not linearizable; 2 gave up; 64 usage error; 65 invalid line; "
+    "Exit status: 0 linearizable; 1 not linearizable; 2 gave up, or no operation completed; 64 "
+    "usage error; 65 invalid line; "
     "66 no such file.";
 
 static u64 number_parse(const char *text, struct argp_state *state)
@@ -248,8 +249,25 @@ static int verdict_print(const struct linearizability_result *result)
     UNREACHABLE();
 }
 
+/* Operations that failed or have an unknown outcome cannot contradict each other. */
+static bool has_evidence(const struct history *history)
+{
+    for (size_t i = 0; i < history->count; i++) {
+        if (history->operations[i].status == OPERATION_OK)
+            return true;
+    }
+    return false;
+}
+
 static int history_judge(struct run *run)
 {
+    if (!has_evidence(&run->history)) {
+        progress_end(run);
+        printf(
+            "nothing to check: the history has %zu operations, and none completed successfully\n",
+            run->history.count);
+        return EXIT_GAVE_UP;
+    }
     const struct options *options = run->options;
     u64 start_ns = clock_monotonic_ns();
     run->deadline_ns =

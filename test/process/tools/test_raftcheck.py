@@ -47,6 +47,15 @@ class Raftcheck(unittest.TestCase):
         with open(self.path, "a") as file:
             file.write(json.dumps(dict({"c": 2, "k": "x", "st": "ok"}, **fields)) + "\n")
 
+    def test_nothing_checked_is_no_pass(self):
+        put = '{"c":1,"op":"put","k":"x","v":"1","t0":1,"t1":2,"st":"%s"}\n'
+        invoked = "{:process 0, :type :invoke, :f :write, :value 1}\n"
+        for text in ("", "\n", put % "fail", put % "unknown", invoked, invoked + invoked.replace("invoke", "fail")):
+            with open(self.path, "w") as file:
+                file.write(text)
+            code, output, _ = raftcheck(self.path)
+            self.assertEqual((code, output.partition(":")[0]), (2, "nothing to check"), text)
+
     def test_one_wrong_read_of_many_appends_is_what_is_named(self):
         value = self.appends(625)
         self.add(op="get", found=True, out=value, t0=2000, t1=2001)
