@@ -10,9 +10,10 @@
  *     Connection: Upgrade
  *     Upgrade: mailraft
  *
- * and after the 101 response the connection is an ordinary stream. It works through proxies that
- * support WebSockets; curl's environment variables select the proxy. Plain TCP connects faster and
- * is otherwise equivalent.
+ * and after the 101 response the connection is an ordinary stream. A reverse proxy must pass that
+ * upgrade; one that accepts only WebSockets refuses it. A forward proxy, which curl's environment
+ * variables select, must allow CONNECT. The example proxied.c is a complete program. Plain TCP
+ * connects faster and is otherwise equivalent.
  *
  * One request per message would lose message order and hide the progress of large messages: see
  * mailraft_transport.h. */
