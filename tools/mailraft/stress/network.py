@@ -18,8 +18,9 @@ from mailraft.stress import hosts
 
 # What becomes of what one server sends to another one: the parts that are lost (1: all), damaged,
 # sent twice and overtaken; the delay in seconds; and whether nothing arrives before the rule changes.
-Rule = collections.namedtuple("Rule", "loss corrupt duplicate reorder delay hold",
-                              defaults=(0, 0, 0, 0, (0, 0), False))
+# With an MTU, which only Netns supports, larger packets are lost.
+Rule = collections.namedtuple("Rule", "loss corrupt duplicate reorder delay hold mtu",
+                              defaults=(0, 0, 0, 0, (0, 0), False, 0))
 GOOD = Rule()
 CUT = Rule(loss=1)
 HELD = Rule(hold=True)
@@ -184,9 +185,9 @@ class Netns(Network):
             rule = rules.get(pair, GOOD)
             if rule != self.rules.get(pair, GOOD):
                 self.rules[pair] = rule
-                self.tell("rule %d %d %d %d %d %d %d %d %d" % (
+                self.tell("rule %d %d %d %d %d %d %d %d %d %d" % (
                     *pair, rule.loss * 1e6, rule.delay[0] * 1e6, rule.delay[1] * 1e6,
-                    rule.corrupt * 1e6, rule.duplicate * 1e6, rule.reorder * 1e6, rule.hold))
+                    rule.corrupt * 1e6, rule.duplicate * 1e6, rule.reorder * 1e6, rule.hold, rule.mtu))
 
     def reset(self, pair, both):
         """The next connection that says something that way ends at once; for who is spoken to alone, or for

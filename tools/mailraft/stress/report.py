@@ -64,7 +64,8 @@ class Report:
         skipped = sum(verdict.state == checks.SKIPPED for verdict in self.run.verdicts)
         return "%d servers (%s), %d clients: %d operations done, %d of unknown outcome, %d refused.%s" % (
             len(self.run.cluster.servers), self.run.options.design, self.run.options.clients, *counts,
-            " Checks skipped: %d." % skipped if skipped else "")
+            (" Checks skipped: %d." % skipped if skipped else "")
+            + (" Partitions that left no leader: %d." % len(self.run.outages) if self.run.outages else ""))
 
     def tables(self):
         """(columns, rows): the promises; then the faults."""
@@ -88,6 +89,7 @@ class Report:
     def evidence(self):
         """(title, lines): verdicts of more than a sentence, such as a contradiction that is drawn."""
         found = [("%s: %s" % (promise, state), words) for promise, state, words in self.run.verdicts if "\n" in words]
+        found += [("No leader at the end of: " + fault, why) for fault, why in self.run.outages]
         if self.system:
             found.append(("Settings of {title} {version}".format(**self.system), self.system["settings"].strip()))
         return found

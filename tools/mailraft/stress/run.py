@@ -119,6 +119,7 @@ class Run:
         self.probes = []  # test writes, one for each of well_ns
         self.is_complete = False  # whether the history has every client's operations
         self.answers = []  # with --why: (a fault in words, the causes that were named)
+        self.outages = []  # (a partition in words, what raftctl why said), if it left no leader
         self.operations = []  # of the clients, when all is over
         self.cluster = self.make_cluster()
         self.steps = Steps(self.cluster)
@@ -266,6 +267,8 @@ class Run:
                 self.say(fault.words)
             self.pass_time(self.options.interval, " + ".join(fault.words for fault, _ in going_on),
                            [one.go_on for _, one in going_on])
+            if "partition" in names and self.cluster.leader() is None:
+                self.note_outage(" + ".join(fault.words for fault, _ in going_on))
             if self.options.why:
                 self.answers.append((" + ".join(fault.words for fault, _ in going_on),
                                      self.causes([one for _, one in going_on])))
@@ -281,6 +284,9 @@ class Run:
                 fault.ended_ns = history.now_ns()
             self.well()
             self.clients.tell(self.cluster.servers)
+
+    def note_outage(self, fault: str) -> None:
+        self.outages.append((fault, "\n".join(self.ask_why()) or "raftctl why did not reply"))
 
     def well(self):
         """All faults are over."""

@@ -7,9 +7,10 @@
  *
  *   host N                        with a descriptor: it is host N from now on
  *   gone N                        there is no such host any more
- *   rule FROM TO LOSS DELAY_MIN DELAY_MAX CORRUPT DUPLICATE REORDER HOLD
+ *   rule FROM TO LOSS DELAY_MIN DELAY_MAX CORRUPT DUPLICATE REORDER HOLD [MTU]
  *                                 for packets on that way; LOSS and so on: parts in a million;
- *                                 delays in microseconds; HOLD 1: nothing arrives until it is 0
+ *                                 delays in microseconds; HOLD 1: nothing arrives until it is 0;
+ *                                 packets above an MTU other than 0 are lost, without ICMP
  *   counts                        nothing, but for the answer
  *   reset FROM TO BOTH            the next connection that says something on that way ends: BOTH 1:
  *                                 for both sides, as by a router that has forgotten it; 0: for TO
@@ -60,6 +61,7 @@ struct rule {
     u32 loss, corrupt, duplicate, reorder; /* parts in a million */
     u64 delay_ns_min, delay_ns_max;
     bool hold;
+    u32 mtu;
 };
 
 struct packet {
@@ -341,7 +343,8 @@ static void take_packet(int from, u8 *data, size_t size, u64 now_ns)
         way->reset = GO_ON;
         return;
     }
-    if (rng_chance(&net.rng, way->rule.loss, MILLION)) {
+    if ((way->rule.mtu != 0 && size > way->rule.mtu) ||
+        rng_chance(&net.rng, way->rule.loss, MILLION)) {
         net.counts.lost++;
         return;
     }
@@ -370,7 +373,7 @@ static bool take_packets(nfds_t at, u64 now_ns)
 static void obey(const char *line, int fd)
 {
     int from, to;
-    unsigned loss, corrupt, duplicate, reorder, hold, both;
+    unsigned loss, corrupt, duplicate, reorder, hold, both, mtu = 0;
     unsigned long long low, high;
     if (sscanf(line, "host %d", &to) == 1) {
         add_host(to, fd);
@@ -379,10 +382,10 @@ static void obey(const char *line, int fd)
         if (at < net.count)
             remove_host(at);
         free_ways_of(to);
-    } else if (sscanf(line, "rule %d %d %u %llu %llu %u %u %u %u", &from, &to, &loss, &low, &high,
-                      &corrupt, &duplicate, &reorder, &hold) == 9) {
+    } else if (sscanf(line, "rule %d %d %u %llu %llu %u %u %u %u %u", &from, &to, &loss, &low,
+                      &high, &corrupt, &duplicate, &reorder, &hold, &mtu) >= 9) {
         find_way(from, to)->rule = (struct rule){
-            loss, corrupt, duplicate, reorder, low * NS_PER_US, high * NS_PER_US, hold != 0};
+            loss, corrupt, duplicate, reorder, low * NS_PER_US, high * NS_PER_US, hold != 0, mtu};
     } else if (sscanf(line, "reset %d %d %u", &from, &to, &both) == 3) {
         find_way(from, to)->reset = both ? RESET_BOTH : RESET_ONE;
     } else if (strcmp(line, "counts") != 0) {

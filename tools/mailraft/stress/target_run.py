@@ -228,6 +228,9 @@ class TargetRun(Run):
     def complaints(self) -> list[Any]:
         return []
 
+    def note_outage(self, fault: str) -> None:
+        self.outages.append((fault, "No server claimed to lead."))
+
     def why(self) -> str:
         return ""
 

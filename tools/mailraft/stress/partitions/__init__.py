@@ -1,0 +1,1 @@
+"""raftstress partitions: every pattern of broken links, on real processes."""
