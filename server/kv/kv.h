@@ -20,8 +20,8 @@
 #ifndef MAILRAFT_MACHINE_KV_H
 #define MAILRAFT_MACHINE_KV_H
 
-#include "common/feature.h"
 #include "server/kv/kv_command_table.h"
+#include "server/kv/kv_level.h"
 #include "server/machine/machine.h"
 
 enum kv_command {

@@ -14,11 +14,6 @@
 
 enum { ORDINARY_FLOAT_WORK = 4096 }; /* up to this is paid for by the size of the command */
 
-static bool has_settings(const struct kv *kv)
-{
-    return kv->now.level >= FEATURE_REFUSALS;
-}
-
 /* ---- limits ---- */
 
 /* A command reserves an upper bound, but a script pays for the actual work. The margin keeps the
@@ -34,7 +29,7 @@ bool kv_budget_begin(struct kv *kv, const struct kv_script_limits *limits, bool 
     static const struct kv_script_limits least = {.steps = KV_STEPS_LEAST,
                                                   .memory_bytes = KV_COMMAND_MEMORY_LEAST};
     struct kv_budget *budget = &kv->budget;
-    if (!has_settings(kv))
+    if (!kv_level(kv)->has_budgets)
         return true;
     budget->limits = limits->steps != 0 ? *limits : least;
     budget->has_script = has_script;
@@ -48,7 +43,7 @@ struct kv_budget kv_budget_of_call(const struct kv *kv)
 {
     const struct kv_scripting *scripting = &kv->scripting;
     struct kv_budget budget = KV_BUDGET_UNUSED;
-    if (!has_settings(kv))
+    if (!kv_level(kv)->has_budgets)
         return budget;
     budget.limits = scripting->limits;
     budget.has_script = true;
@@ -93,7 +88,7 @@ static bool refuse_limit(const struct execution *execution, const char *setting,
 static bool refuse_work(const struct execution *execution)
 {
     const struct kv_budget *budget = &execution->kv->budget;
-    if (has_settings(execution->kv))
+    if (kv_level(execution->kv)->has_budgets)
         return refuse_limit(execution, steps_setting(budget), budget->limits.steps);
     kv_refuse(execution->kv, execution->answer,
               "ERR not executed: a command or transaction may scan at most %d elements, or look "
@@ -133,7 +128,7 @@ bool kv_afford_memory(const struct execution *execution, u64 bytes)
  * script would get another. */
 bool kv_afford_copies(struct kv *kv, u64 changes)
 {
-    if (!kv->journal.active || (kv->budget.has_script && kv->now.level < FEATURE_VOLUME))
+    if (!kv->journal.active || (kv->budget.has_script && !kv_level(kv)->checks_copies_early))
         return true;
     u64 bytes = kv_journal_copies_after(kv, changes);
     return bytes <= kv->budget.memory_left ||
@@ -181,14 +176,14 @@ bool kv_afford_reply(const struct execution *execution, u64 strings, u64 bytes)
 
 u64 kv_glob_steps_left(const struct kv *kv)
 {
-    return has_settings(kv) ? (kv->budget.work_max - kv->budget.work) / KV_GLOB_WORK + 1
-                            : KV_SCAN_STEPS_MAX;
+    return kv_level(kv)->has_budgets ? (kv->budget.work_max - kv->budget.work) / KV_GLOB_WORK + 1
+                                     : KV_SCAN_STEPS_MAX;
 }
 
 void kv_refuse_pattern(const struct execution *execution)
 {
     struct kv *kv = execution->kv;
-    if (has_settings(kv))
+    if (kv_level(kv)->has_budgets)
         kv_refuse(kv, execution->answer, SLOW_PATTERN " (%s)", steps_setting(&kv->budget));
     else
         kv_refuse(kv, execution->answer, OLD_SLOW_PATTERN);
@@ -197,9 +192,9 @@ void kv_refuse_pattern(const struct execution *execution)
 bool kv_afford_float(const struct execution *execution)
 {
     struct kv *kv = execution->kv;
-    if (has_settings(kv))
+    if (kv_level(kv)->has_budgets)
         return kv->budget.work < kv->budget.work_max || refuse_work(execution);
-    if (kv->budget.float_work < KV_BUDGET_WORK_MAX || kv->now.level < FEATURE_QUOTAS)
+    if (kv->budget.float_work < KV_BUDGET_WORK_MAX || !kv_level(kv)->limits_floats)
         return true;
     kv_refuse(kv, execution->answer,
               "ERR not executed: this command or transaction has too many floats with extreme "
@@ -211,7 +206,7 @@ void kv_charge_float(const struct execution *execution, u64 work)
 {
     if (work <= ORDINARY_FLOAT_WORK)
         return;
-    if (has_settings(execution->kv))
+    if (kv_level(execution->kv)->has_budgets)
         kv_charge(execution->kv, work);
     else
         execution->kv->budget.float_work += work;

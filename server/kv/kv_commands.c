@@ -185,7 +185,7 @@ bool kv_command_needs_budget(const struct kv_command_info *info,
         return kv_command_needs_budget(call.info, call.arguments, call.count);
     if (command == KV_LPOP || command == KV_RPOP || command == KV_SPOP)
         return count > 1;
-    if (info->level >= FEATURE_QUOTAS)
+    if (kv_level_at(info->level)->has_quotas)
         return !bounded[command];
     return command == KV_SCAN || command == KV_KEYS || command == KV_STATE ||
            command == KV_INCRBYFLOAT || command == KV_SETRANGE;
@@ -288,7 +288,7 @@ static const char *number_error(const struct kv_argument *argument, bool negated
 const char *kv_user_call_check(const struct kv_argument *arguments, u32 count, u32 level)
 {
     bool deletes = kv_word_is(&arguments[0], "delete");
-    bool loads = level >= FEATURE_REFUSALS && kv_word_is(&arguments[0], "load");
+    bool loads = kv_level_at(level)->has_command_rules && kv_word_is(&arguments[0], "load");
     if (!deletes && !loads && !kv_word_is(&arguments[0], "set") &&
         !kv_word_is(&arguments[0], "seed"))
         return "ERR syntax error: RAFT.USER SET|SEED name word..., DELETE name...";
@@ -300,7 +300,7 @@ const char *kv_user_call_check(const struct kv_argument *arguments, u32 count, u
             return "ERR Usernames can't contain spaces or null characters";
         if (!is_name && !separates &&
             (kv_user_check(word) != NULL ||
-             (level < FEATURE_REFUSALS && kv_rule_is_extended(word))))
+             (!kv_level_at(level)->has_command_rules && kv_rule_is_extended(word))))
             return "ERR RAFT.USER is internal and accepts only encoded rules; use ACL SETUSER";
         is_name = deletes || separates;
     }
@@ -605,8 +605,12 @@ bool kv_decode(struct kv *kv, const u8 *data, size_t size, enum kv_command *comm
 
 bool kv_knows(const struct kv *kv, u32 level, struct buffer *answer)
 {
-    if (kv->now.level >= level)
-        return true;
-    value_error(answer, KV_LEVEL_ERROR);
-    return false;
+    return kv_require(kv_level_includes(kv->now.level, level), answer);
+}
+
+bool kv_require(bool is_available, struct buffer *answer)
+{
+    if (!is_available)
+        value_error(answer, KV_LEVEL_ERROR);
+    return is_available;
 }

@@ -10,11 +10,7 @@
  * Thread: the state machine's. */
 #include "server/kv/kv_store.h"
 
-enum { RECORD_BYTES = 128, CAPACITY_KEPT = 64 * 1024 };
-
-enum { LEAF_BYTES = 2048 }; /* at most; a change needs a feature level */
-
-enum { CHANGE_BYTES = 64 }; /* half of a record and an event; a change needs a feature level */
+enum { CAPACITY_KEPT = 64 * 1024 };
 
 enum undo_kind {
     UNDO_CHANGED,
@@ -56,7 +52,7 @@ void kv_journal_begin(struct kv *kv)
 
 static void record(struct kv *kv, const struct undo *undo)
 {
-    kv->journal.bytes += RECORD_BYTES;
+    kv->journal.bytes += kv_level(kv)->record_bytes;
     buffer_append(&kv->journal.undo, undo, sizeof(*undo));
 }
 
@@ -84,15 +80,16 @@ static struct kv_item *copy_key(const struct kv_item *item, bool lives)
 /* A script pays for a copy at a key's first change, whether or not one is made. */
 static void charge_change(struct kv *kv, const struct kv_item *item)
 {
-    kv->journal.kept_bytes += CHANGE_BYTES;
+    kv->journal.kept_bytes += kv_level(kv)->change_bytes;
     if (kv_item_modified(item) != kv->now.id.index)
-        kv->journal.bytes += RECORD_BYTES + (u64)item->key_size + u64_min(item->size, KV_APART_MIN);
+        kv->journal.bytes +=
+            kv_level(kv)->record_bytes + (u64)item->key_size + u64_min(item->size, KV_APART_MIN);
 }
 
 void kv_journal_created(struct kv *kv, const struct kv_item *item)
 {
-    kv->journal.kept_bytes += CHANGE_BYTES;
-    kv->journal.bytes += RECORD_BYTES + (u64)item->key_size;
+    kv->journal.kept_bytes += kv_level(kv)->change_bytes;
+    kv->journal.bytes += kv_level(kv)->record_bytes + (u64)item->key_size;
     record_copy(kv, UNDO_CREATED, copy_key(item, false));
 }
 
@@ -149,10 +146,11 @@ void kv_journal_renewed(struct kv *kv, struct kv_session *session)
 u64 kv_journal_copies_after(const struct kv *kv, u64 changes)
 {
     const struct kv_journal *journal = &kv->journal;
-    if (!journal->active || kv->now.level < FEATURE_REFUSALS)
+    if (!journal->active || !kv_level(kv)->charges_undo_copies)
         return 0;
     changes += kv->forest.changes - journal->changes_before;
-    return u64_min(journal->shared_bytes, changes * LEAF_BYTES) / 2 - journal->copies_charged;
+    return u64_min(journal->shared_bytes, changes * kv_level(kv)->leaf_bytes) / 2 -
+           journal->copies_charged;
 }
 
 u64 kv_journal_copies(struct kv *kv)
@@ -164,7 +162,7 @@ u64 kv_journal_copies(struct kv *kv)
 
 void kv_journal_scripts(struct kv *kv)
 {
-    if (kv->journal.has_scripts || kv->now.level < FEATURE_REFUSALS)
+    if (kv->journal.has_scripts || !kv_level(kv)->undoes_refusals)
         return;
     kv->journal.has_scripts = true;
     kv->journal.scripts = kv_scripts_copy(&kv->scripts);
@@ -282,7 +280,8 @@ void kv_journal_end(struct kv *kv, bool commits)
             commit(kv, &records[i]);
         else
             roll_back(kv, &records[count - 1 - i]);
-        kv_forest_note_progress(&kv->forest, i * RECORD_BYTES, (i + 1) * RECORD_BYTES);
+        kv_forest_note_progress(&kv->forest, i * kv_level(kv)->record_bytes,
+                                (i + 1) * kv_level(kv)->record_bytes);
     }
     if (commits)
         commit_removals(kv);

@@ -236,7 +236,7 @@ static void begin_entry(struct kv *kv, const struct machine_context *context)
     kv->refusal.aborts = false;
     kv->picks = 0;
     kv->forest.debt_bytes = 0;
-    if (context->level < FEATURE_QUOTAS)
+    if (!kv_level_at(context->level)->has_quotas)
         kv->quota.logged.advisory = true;
 }
 
@@ -309,7 +309,7 @@ static void execute_entry(struct kv *kv, const u8 *data, size_t size, struct buf
         value_error(answer, "ERR the committed entry is not a valid command");
         return;
     }
-    if (kv->now.level >= FEATURE_REFUSALS &&
+    if (kv_level(kv)->has_logged_reads &&
         !kv_command_is_logged(kv_command_info(command), kv->arguments, count)) {
         apply_read(kv, command, data, count, answer);
         return;

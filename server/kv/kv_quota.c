@@ -55,7 +55,7 @@ const char *kv_quota_error(const struct kv_quota *quota)
 void kv_quota_set(struct kv *kv, const struct quota *logged)
 {
     struct kv_quota *quota = &kv->quota;
-    if (kv->now.level >= FEATURE_REFUSALS && quota->logged.derived_bytes == 0)
+    if (kv_level(kv)->deducts_structures && quota->logged.derived_bytes == 0)
         quota->deducts_structure = logged->derived_bytes != 0;
     quota->logged = *logged;
 }
@@ -84,7 +84,7 @@ const char *kv_quota_margin_error(const struct kv_quota *quota, u64 used_before,
 u64 kv_quota_begin_entry(const struct kv *kv)
 {
     const struct kv_quota *quota = &kv->quota;
-    if (kv->now.level < FEATURE_REFUSALS || error_beyond_margin(quota, quota->used_bytes) == NULL)
+    if (!kv_level(kv)->has_overdraft || error_beyond_margin(quota, quota->used_bytes) == NULL)
         return UINT64_MAX;
     return quota->used_bytes - u64_min(quota->used_bytes, quota->overdraft_bytes);
 }
@@ -117,7 +117,7 @@ static bool allows_move(const struct kv_quota *quota)
 bool kv_quota_refuses(const struct kv *kv, const struct kv_command_info *info,
                       const struct kv_argument *arguments, u32 count)
 {
-    if (kv->now.level >= FEATURE_REFUSALS && kv_command_move_target(info, arguments, count) != NULL)
+    if (kv_level(kv)->has_overdraft && kv_command_move_target(info, arguments, count) != NULL)
         return !allows_move(&kv->quota);
     return kv_command_grows(info, arguments, count);
 }

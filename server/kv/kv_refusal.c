@@ -18,7 +18,7 @@ void kv_refuse(struct kv *kv, struct buffer *answer, const char *format, ...)
     va_start(list, format);
     (void)vsnprintf(kv->refusal.error, sizeof(kv->refusal.error), format, list);
     va_end(list);
-    kv->refusal.aborts = kv->now.level >= FEATURE_REFUSALS;
+    kv->refusal.aborts = kv_level(kv)->undoes_refusals;
     value_error(answer, "%s", kv->refusal.error);
 }
 

@@ -9,8 +9,6 @@
 #define UNKNOWN     "ERR Unknown Redis command called from script"
 #define USER_CANNOT "ERR The user executing the script can't "
 
-enum { CALL_STEPS = 30, ARGUMENT_STEPS = 8, BYTES_PER_STEP = 16, RULE_BYTES_PER_STEP = 64 };
-
 /* Commands that the client port handles, as of FEATURE_QUOTAS. */
 static bool is_port_command(const struct kv_argument *name)
 {
@@ -30,7 +28,8 @@ static bool may_run(struct kv *kv, const struct kv_user *user, const char *name,
                     const struct kv_argument *arguments, u32 count)
 {
     if (user->rules.size != 0)
-        (void)script_spend(&kv->scripting.budget, user->rules.size / RULE_BYTES_PER_STEP);
+        (void)script_spend(&kv->scripting.budget,
+                           user->rules.size / kv_level(kv)->rule_bytes_per_step);
     return kv_rules_allow(&user->rules, name, right, arguments, count);
 }
 
@@ -89,7 +88,7 @@ static const char *check_user(struct kv *kv, const struct kv_command_info *info,
 static u32 checked_count(const struct kv *kv, const struct kv_command_info *info,
                          const struct kv_argument *arguments, u32 count)
 {
-    if (info->command != KV_SET || kv->now.level >= FEATURE_REFUSALS)
+    if (info->command != KV_SET || kv_level(kv)->has_set_conditions)
         return count;
     while (count > 2 && !kv_word_is(&arguments[count - 1], "get"))
         count--;
@@ -127,7 +126,7 @@ static u64 hidden_steps(struct execution *execution, enum kv_command command)
     } else if (command == KV_APPEND) { /* the first one may copy the value */
         const struct kv_item *item = kv_place_of(execution, 0).item;
         if (item != NULL && !item->paged && item->revision != kv->now.id.index)
-            steps = (u64)item->size / BYTES_PER_STEP;
+            steps = (u64)item->size / kv_level(kv)->bytes_per_step;
     }
     return steps;
 }
@@ -135,7 +134,7 @@ static u64 hidden_steps(struct execution *execution, enum kv_command command)
 static bool lacks_rank_option(const struct kv *kv, enum kv_command command, u32 count)
 {
     return (command == KV_ZRANK || command == KV_ZREVRANK) && count > 2 &&
-           kv->now.level < FEATURE_REFUSALS;
+           !kv_level(kv)->has_rank_scores;
 }
 
 static const char *run_store_command(struct kv_script_caller *caller,
@@ -201,9 +200,9 @@ static const char *run_command(struct kv_script_caller *caller, const struct kv_
 {
     u32 level = caller->kv->now.level;
     const struct kv_command_info *info = kv_command_find_nested(&words[0]);
-    if (info != NULL && info->level <= level)
+    if (info != NULL && kv_level_includes(level, info->level))
         return run_store_command(caller, info, words + 1, count - 1);
-    if (level >= FEATURE_LIBRARIES && count >= 2 && kv_word_is(&words[0], "memory") &&
+    if (kv_level_at(level)->has_script_usage && count >= 2 && kv_word_is(&words[0], "memory") &&
         kv_word_is(&words[1], "usage"))
         return run_memory_usage(caller, words, count);
     return run_port_command(caller, words, count);
@@ -224,8 +223,9 @@ const struct buffer *kv_script_execute(void *context, const struct kv_argument *
         scripting->budget.exceeded = SCRIPT_MEMORY;
         return NULL;
     }
-    if (!script_spend(&scripting->budget,
-                      CALL_STEPS + (u64)count * ARGUMENT_STEPS + bytes / BYTES_PER_STEP))
+    if (!script_spend(&scripting->budget, kv_level(kv)->call_steps +
+                                              (u64)count * kv_level(kv)->argument_steps +
+                                              bytes / kv_level(kv)->bytes_per_step))
         return NULL;
 
     kv->journal.bytes = 0;
@@ -246,7 +246,7 @@ const struct buffer *kv_script_execute(void *context, const struct kv_argument *
         return NULL;
     scripting->written_bytes += kv->journal.bytes + kv_journal_copies(kv);
     bytes = kv->journal.bytes + kv->journal.work + caller->reply.size;
-    if (script_spend(&scripting->budget, bytes / BYTES_PER_STEP) &&
+    if (script_spend(&scripting->budget, bytes / kv_level(kv)->bytes_per_step) &&
         scripting->written_bytes > scripting->budget.heap_bytes)
         scripting->budget.exceeded = SCRIPT_MEMORY;
     return &caller->reply;

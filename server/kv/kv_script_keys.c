@@ -188,7 +188,7 @@ void kv_script_list_keys(struct execution *execution, enum kv_command command,
     }
     struct buffer found = {0};
     u64 cursor = 0;
-    if (command == KV_SCAN && kv->now.level >= FEATURE_LIBRARIES) {
+    if (command == KV_SCAN && kv_level(kv)->pages_script_scans) {
         if (!continues(kv, &options, scan))
             begin_scan(kv, &options, scan);
         cursor = take_page(kv, &options, scan, &found);

@@ -296,7 +296,7 @@ static void note_written(struct kv *kv, const struct kv_item *old, struct kv_ite
     item->epoch = kv->epoch & KV_EPOCH_MASK;
     if (item->lives)
         kv_item_life(item)->retimed = 0;
-    item->revision = kv->now.level < FEATURE_LIVES ? KV_REVISION_OLD : kv->now.id.index;
+    item->revision = !kv_level(kv)->has_revisions ? KV_REVISION_OLD : kv->now.id.index;
     item->digest = kv_key_digest(key_hash, value_hash, item->revision, kv_item_due(item), 0);
     add_digest(kv, item->database, item->digest - digest_before);
     if (kv_item_has_trees(item))
@@ -338,10 +338,10 @@ void kv_set_due(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms)
     const struct kv_argument key = {item->data, item->key_size};
     if (kv_item_due(item) == 0 && due_ms == 0)
         return;
-    if (kv->now.level >= FEATURE_VOLUME && kv_item_retimed(item) == kv->now.id.index)
+    if (kv_level(kv)->charges_renewals && kv_item_retimed(item) == kv->now.id.index)
         kv->journal.bytes += (u64)key.size + KV_KEY_OVERHEAD; /* nothing else pays for this event */
     kv_note_due(kv, &key, due_ms != 0);
-    kv_set_life(kv, hash, item, due_ms, kv->now.level >= FEATURE_QUOTAS ? kv->now.id.index : 0);
+    kv_set_life(kv, hash, item, due_ms, kv_level(kv)->watches_expiry ? kv->now.id.index : 0);
 }
 
 void kv_set_life(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms, u64 retimed)
@@ -597,9 +597,9 @@ void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
 {
     bool is_kept = kv->journal.active && kv_journal_take(kv, item);
     wake_consumers(kv, item);
-    if (kv->now.level >= FEATURE_LIBRARIES)
+    if (kv_level(kv)->records_removals)
         record_removal(kv, item);
-    else if (kv->now.level >= FEATURE_LIVES)
+    else if (kv_level(kv)->has_revisions)
         *kv_removal_of(kv, item) = kv->now.id.index;
     if (kv->executing == KV_NONE && kv->view != NULL && kv->now.id.index > kv->view->replayed_index)
         increment(&kv->view->expired);
@@ -672,7 +672,7 @@ void kv_clear(struct kv *kv)
         for (u8 i = 0; i <= kv->database_last; i++)
             if (kv->databases[i].count > 0)
                 clear_database(kv, i, 0);
-        if (kv->now.level >= FEATURE_LIVES)
+        if (kv_level(kv)->has_revisions)
             kv->cleared = kv->now.id.index;
     }
     if (!kv->journal.active) /* otherwise the old tables may come back */

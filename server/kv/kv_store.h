@@ -262,6 +262,12 @@ struct kv {
     bool announced; /* view->ready was told that this is a new state */
 };
 
+/* The level of the current entry or read. */
+static inline const struct kv_level *kv_level(const struct kv *kv)
+{
+    return kv_level_at(kv->now.level);
+}
+
 /* Something has cost about as much as to touch so many bytes. */
 static inline void kv_note_work(struct kv *kv, u64 bytes)
 {
@@ -614,11 +620,8 @@ u32 kv_encoding_level(const u8 *data);
 bool kv_decode(struct kv *kv, const u8 *data, size_t size, enum kv_command *command, u32 *count);
 /* Whether all servers know what that level brought; if not, the answer says so. */
 bool kv_knows(const struct kv *kv, u32 level, struct buffer *answer);
-/* The same of FEATURE_LIVES. */
-static inline bool kv_knows_newer(const struct kv *kv, struct buffer *answer)
-{
-    return kv_knows(kv, FEATURE_LIVES, answer);
-}
+/* The same for a field of struct kv_level. */
+bool kv_require(bool is_available, struct buffer *answer);
 
 /* Ends keys that are due by the time of kv->now, in their order, and so many at most. */
 void kv_lives_end(struct kv *kv, u32 count_max);

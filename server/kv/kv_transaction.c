@@ -285,7 +285,7 @@ static u64 bytes_of_range(struct kv *kv, const struct kv_argument *arguments)
     u64 whole = bytes_of_values(kv, arguments, 1);
     if (whole == 0 || kv_range_parse(arguments + 1, &range) != NULL)
         return whole;
-    if (kv->now.level >= FEATURE_VOLUME) {
+    if (kv_level(kv)->charges_exact_ranges) {
         u64 size = whole - VALUE_AROUND_SIZE;
         u64 first = offset_in(size, range.first);
         u64 end = u64_min(size, offset_in(size, range.last) + 1);
@@ -304,7 +304,7 @@ static u64 bytes_of_padded(struct kv *kv, u32 limit, const struct kv_argument *a
         return 0;
     u64 offset;
     u64 size = bytes_of_values(kv, arguments, 1);
-    if (kv->now.level < FEATURE_QUOTAS || arguments[2].size == 0 ||
+    if (!kv_level(kv)->charges_padding || arguments[2].size == 0 ||
         kv_offset_parse(&arguments[1], &offset) != NULL || offset > limit)
         return size;
     return u64_max(size, offset);
@@ -315,8 +315,8 @@ static u64 bytes_of_set(struct kv *kv, const struct kv_argument *arguments, u32 
     struct kv_set_options set;
     /* To an older server SESSION or a condition is a syntax error, which costs nothing. */
     bool valid = kv_set_options_parse(arguments + 2, count - 2, &set) == NULL &&
-                 (set.session == 0 || kv->now.level >= FEATURE_QUOTAS) &&
-                 (set.condition.operand == NULL || kv->now.level >= FEATURE_REFUSALS);
+                 (set.session == 0 || kv_level(kv)->has_set_session) &&
+                 (set.condition.operand == NULL || kv_level(kv)->has_set_conditions);
     return valid && set.get ? bytes_of_values(kv, arguments, 1) : 0;
 }
 
@@ -388,7 +388,7 @@ static struct allowance *allowance_of(const struct kv *kv, struct transaction *t
 {
     bool copies = command == KV_COPY || command == KV_RENAME || command == KV_RENAMENX ||
                   command == KV_MOVE || command == KV_SETRANGE;
-    return copies && kv->now.level >= FEATURE_REFUSALS ? &transaction->copies
+    return copies && kv_level(kv)->limits_copies_apart ? &transaction->copies
                                                        : &transaction->replies;
 }
 
@@ -448,7 +448,7 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
         kv->journal.bytes = 0;
         kv->budget.reply_bytes = 0;
         kv->budget.reply_room = allowance->is_used ? allowance->left : UINT64_MAX;
-        if (is_script && kv->now.level >= FEATURE_REFUSALS)
+        if (is_script && kv_level(kv)->limits_all_replies)
             execute_script(kv, transaction, command, limit, count, answer);
         else
             kv_execute(kv, command, limit, kv->arguments, count, answer);
@@ -460,7 +460,7 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     }
     if (kv->journal.active && !is_script) {
         u64 flushes = kv->journal.flushes - flushes_before;
-        u64 kept = kv->now.level >= FEATURE_VOLUME ? kv->journal.kept_bytes : 0;
+        u64 kept = kv_level(kv)->charges_undo_records ? kv->journal.kept_bytes : 0;
         kv->scripting.consumed |= kv->journal.bytes > 0 && kv_command_consumes(command);
         (void)kv_afford_memory(&(struct execution){.kv = kv, .answer = answer},
                                flushes * FLUSH_BYTES + kept + kv_journal_copies(kv));
@@ -478,9 +478,9 @@ static void execute_parts(struct kv *kv, struct transaction *transaction, struct
 {
     struct kv_argument part;
     bool wrote = false;
-    kv->budget.charges_listings = kv->now.level >= FEATURE_REFUSALS;
+    kv->budget.charges_listings = kv_level(kv)->charges_listings;
     transaction->replies.is_used =
-        kv->now.level >= FEATURE_REFUSALS && transaction->small_answers > OVERRUN_MAX;
+        kv_level(kv)->limits_all_replies && transaction->small_answers > OVERRUN_MAX;
     value_array(answer, transaction->count);
     for (size_t at = transaction->first;
          !has_stopped(kv, transaction) &&
@@ -510,7 +510,7 @@ static void execute_atomically(struct kv *kv, struct transaction *transaction,
         kv_scripting_end(kv, "transaction", answer);
         return;
     }
-    if (transaction->needs_journal && kv->now.level >= FEATURE_REFUSALS)
+    if (transaction->needs_journal && kv_level(kv)->undoes_refusals)
         kv_journal_begin(kv);
     execute_parts(kv, transaction, answer);
     if (kv->journal.active)
@@ -523,7 +523,7 @@ void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct b
 {
     struct transaction transaction;
     if (!begin(&transaction, data, size) ||
-        (transaction.count > KV_TRANSACTION_COMMANDS_MAX && kv->now.level < FEATURE_REFUSALS)) {
+        (transaction.count > KV_TRANSACTION_COMMANDS_MAX && !kv_level(kv)->has_budgets)) {
         value_error(answer, "ERR the committed entry is not a valid transaction");
         return;
     }

@@ -8,10 +8,10 @@
 #ifndef MAILRAFT_KV_WORDING_H
 #define MAILRAFT_KV_WORDING_H
 
-#include "common/feature.h"
+#include "server/kv/kv_store.h"
 
 /* A macro, so that the compiler checks both texts when they are formats. */
 #define KV_WORDING(kv, from_level_9, before) \
-    ((kv)->now.level >= FEATURE_REFUSALS ? (from_level_9) : (before))
+    (kv_level(kv)->rewords_errors ? (from_level_9) : (before))
 
 #endif

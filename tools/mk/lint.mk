@@ -30,6 +30,7 @@ lint-structure: all
 	test/lint-cycles $(B)
 	test/lint-states
 	test/lint-names
+	test/lint-levels
 	test/lint-sizes
 	test/planted/run --check $(B)
 

@@ -240,7 +240,7 @@ static bool scan(struct claim *claim, u64 count, struct kv_stream_id *cursor)
     (void)kv_pending_open(&records, &claim->stream.value, claim->group.number, 0, *cursor,
                           KV_STREAM_ID_MAX);
     const struct kv *kv = claim->execution->kv;
-    claim->may_stop = kv->now.level >= FEATURE_VOLUME && kv_may_return_part(kv);
+    claim->may_stop = kv_level(kv)->cuts_stream_replies && kv_may_return_part(kv);
     for (u64 attempts = 0; kv_pending_next(&records, &pending); attempts++) {
         *cursor = pending.id;
         if (attempts == count * ATTEMPTS_PER_ENTRY || candidate_count(claim) == count)

@@ -230,7 +230,7 @@ static const char *scan_error(const struct execution *execution, enum kv_type ty
                               struct kv_scan_options *options)
 {
     const struct kv_argument *arguments = execution->arguments + 1;
-    const char *error = type == KV_TYPE_HASH && execution->kv->now.level >= FEATURE_REFUSALS
+    const char *error = type == KV_TYPE_HASH && kv_level(execution->kv)->has_hscan_novalues
                             ? kv_hash_scan_options_parse(arguments, execution->count - 1, options)
                             : kv_scan_options_parse(arguments, execution->count - 1, options);
     return error == NULL && options->has_type ? KV_SYNTAX_ERROR : error;

@@ -173,7 +173,7 @@ static void deliver_again(struct delivery *delivery, const struct buffer *select
     value_array(to, delivery->count);
     struct kv *kv = delivery->execution->kv;
     for (u64 i = 0; i < delivery->count; i++) {
-        if (kv->now.level >= FEATURE_VOLUME && !kv_afford_copies(kv, 0))
+        if (kv_level(kv)->checks_copies_early && !kv_afford_copies(kv, 0))
             return;
         struct kv_pending pending = all[i];
         struct kv_entry entry;

@@ -17,7 +17,7 @@ void kv_execute_copy(struct execution *execution)
     const char *error = kv_copy_options_parse(execution->arguments, execution->count, &options);
     u8 source = kv->database;
     u8 target = options.has_database ? options.database : source;
-    if (options.needs_databases && kv->now.level < FEATURE_QUOTAS)
+    if (options.needs_databases && !kv_level(kv)->has_databases)
         error = "ERR DB index is out of range";
     if (error == NULL && source == target &&
         kv_argument_equals(&execution->arguments[0], &execution->arguments[1]))

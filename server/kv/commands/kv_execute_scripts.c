@@ -26,7 +26,7 @@ void kv_scripting_begin(struct kv *kv, const struct kv_script_limits *limits,
 static const char *growth_error(const struct kv *kv)
 {
     u64 before = kv->scripting.used_before;
-    bool consumes = kv->scripting.consumed && kv->now.level >= FEATURE_REFUSALS;
+    bool consumes = kv->scripting.consumed && kv_level(kv)->has_overdraft;
     return kv->quota.used_bytes > before ? kv_quota_margin_error(&kv->quota, before, consumes)
                                          : NULL;
 }
@@ -44,7 +44,7 @@ static void refuse_for_limit(struct kv *kv, struct buffer *answer)
                           [SCRIPT_DEPTH] = SCRIPT_DEPTH_MAX};
     enum script_limit exceeded = scripting->budget.exceeded;
     kv_refuse(kv, answer, "ERR script exceeded the limit %s (%u)%s", names[exceeded],
-              values[exceeded], kv->now.level < FEATURE_REFUSALS ? "; no key was changed" : "");
+              values[exceeded], !kv_level(kv)->undoes_refusals ? "; no key was changed" : "");
 }
 
 void kv_scripting_end(struct kv *kv, const char *unit, struct buffer *answer)
@@ -148,7 +148,7 @@ static bool depend_on_lua(struct kv *kv, struct buffer *answer)
                   "Lua: " LUA_RECORD_ADVICE);
         return false;
     }
-    if (kv->now.level >= FEATURE_REFUSALS)
+    if (kv_level(kv)->records_script_cluster)
         kv->quota.script_cluster = kv->now.cluster;
     return true;
 }

@@ -47,7 +47,7 @@ static bool knows_user(const struct kv *kv, struct buffer *answer)
 {
     if (kv->user.size == 0)
         return true;
-    if (!kv_knows(kv, FEATURE_OWNERS, answer))
+    if (!kv_require(kv_level(kv)->has_session_owners, answer))
         return false;
     if (kv->users == NULL || kv_users_find(kv->users, &kv->user) != NULL)
         return true;

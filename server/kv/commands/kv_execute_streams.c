@@ -43,7 +43,7 @@ static void remove_entries(struct kv_handle *stream, u64 first, u64 count,
                            struct kv_stream_id deleted)
 {
     kv_tree_remove(&kv_edit(stream)->entries, first, count);
-    if (stream->kv->now.level < FEATURE_REFUSALS)
+    if (!kv_level(stream->kv)->counts_stream_removals)
         return;
     struct kv_stream_totals totals = kv_stream_totals_get(&stream->value);
     totals.removed += count;
@@ -518,7 +518,8 @@ static u64 count_affordable(const struct execution *execution, const struct kv_h
 /* Pays for the reply, and counts the streams in it. */
 static bool plan_reading(const struct execution *execution, struct reading *reading, u32 *ready)
 {
-    bool may_cut = execution->kv->now.level >= FEATURE_VOLUME && kv_may_return_part(execution->kv);
+    bool may_cut =
+        kv_level(execution->kv)->cuts_stream_replies && kv_may_return_part(execution->kv);
     struct kv_handle stream;
     struct kv_span span = {0};
     for (u32 i = 0; i < reading->keys; i++) {

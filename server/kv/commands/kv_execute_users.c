@@ -32,9 +32,9 @@ static const char *put_user(const struct kv *kv, struct kv_users **users, struct
                             const struct kv_argument *words, u32 count)
 {
     for (u32 i = 0; i < count; i++) {
-        if (kv->now.level < kv_user_word_level(&words[i]))
+        if (!kv_level_includes(kv->now.level, kv_user_word_level(&words[i])))
             return "a rule needs a newer feature level; upgrade every server to this release";
-        if (kv->now.level >= FEATURE_QUOTAS && kv_user_repeats_password(user, &words[i]))
+        if (kv_level(kv)->skips_known_passwords && kv_user_repeats_password(user, &words[i]))
             continue;
         const char *error = kv_user_change(user, &words[i]);
         if (error != NULL)

@@ -80,7 +80,7 @@ void kv_execute_strlen(struct execution *execution)
 static bool check_session(const struct execution *execution, u64 number, const struct kv_item *item,
                           bool sets)
 {
-    if (!kv_knows(execution->kv, FEATURE_QUOTAS, execution->answer))
+    if (!kv_require(kv_level(execution->kv)->has_set_session, execution->answer))
         return false;
     const struct kv_session *session = kv_session_use(execution->kv, number, 0, execution->answer);
     return session != NULL &&
@@ -93,13 +93,14 @@ void kv_execute_set(struct execution *execution)
     struct kv_set_options options;
     const char *error =
         kv_set_options_parse(execution->arguments + 2, execution->count - 2, &options);
-    if (options.condition.operand != NULL && execution->kv->now.level < FEATURE_REFUSALS)
+    if (options.condition.operand != NULL && !kv_level(execution->kv)->has_set_conditions)
         error = "ERR syntax error";
     if (error != NULL) {
         value_error(execution->answer, "%s", error);
         return;
     }
-    if (options.due.kind != KV_DUE_NONE && !kv_knows_newer(execution->kv, execution->answer))
+    if (options.due.kind != KV_DUE_NONE &&
+        !kv_require(kv_level(execution->kv)->has_revisions, execution->answer))
         return;
     const struct kv_argument *key = &execution->arguments[0];
     u64 hash = kv_hash_here(execution->kv, key);
@@ -220,7 +221,7 @@ static void write_paged(const struct execution *execution, u64 offset,
 static bool afford_append(const struct execution *execution, const struct kv_item *item, u64 size)
 {
     struct kv *kv = execution->kv;
-    if (!kv->journal.active || kv->now.level < FEATURE_REFUSALS)
+    if (!kv->journal.active || !kv_level(kv)->charges_undo_copies)
         return true;
     if (size < KV_APART_MIN)
         return kv_afford_memory(execution, size);

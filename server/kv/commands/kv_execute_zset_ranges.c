@@ -278,7 +278,7 @@ static bool remove_span(const struct execution *execution, struct kv_handle *han
     const struct portion removed = {span.count, kv_tree_range_bytes(index, span.first, span.count)};
     const struct portion kept = {kv_tree_count(index) - removed.members,
                                  kv_tree_bytes(index) - removed.bytes};
-    bool rebuilds = execution->kv->now.level >= FEATURE_LIBRARIES && kept.members > 0 &&
+    bool rebuilds = kv_level(execution->kv)->rebuilds_sorted_sets && kept.members > 0 &&
                     is_rebuilding_cheaper(&execution->kv->budget, kept, removed);
     const struct portion paid = rebuilds || kept.members == 0 ? kept : removed;
     if (!kv_zset_afford_changes(execution, paid.members, paid.bytes) ||

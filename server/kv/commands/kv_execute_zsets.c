@@ -47,7 +47,7 @@ bool kv_zset_parse_score(const struct execution *execution, const struct kv_argu
                          bool is_bound, const char *error, double *score)
 {
     u64 work = 0;
-    bool is_free = execution->kv->now.level >= FEATURE_REFUSALS && kv_score_is_plain(text);
+    bool is_free = kv_level(execution->kv)->exempts_plain_scores && kv_score_is_plain(text);
     if (!is_free && !kv_afford_float(execution))
         return false;
     bool valid = (is_bound ? kv_score_parse_bound : kv_score_parse)(text, score, &work);

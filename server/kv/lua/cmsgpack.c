@@ -142,7 +142,7 @@ static double take_number(struct decoder *decoder, u32 tag)
 static void unpack_table(struct decoder *decoder, bool is_map, u64 count, u32 depth)
 {
     if (depth == SCRIPT_DEPTH_MAX) {
-        if (sandbox.level >= FEATURE_REFUSALS)
+        if (kv_level_at(sandbox.level)->aborts_deep_nesting)
             sandbox_abort(SCRIPT_DEPTH);
         (void)luaL_error(decoder->lua, "Input is nested too deeply.");
     }

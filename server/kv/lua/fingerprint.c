@@ -66,7 +66,7 @@ static void run_probe(const char *source, u32 level, struct buffer *results)
 
 u32 script_fingerprint(u32 level)
 {
-    if (level < FEATURE_QUOTAS || level > FEATURE_NEWEST)
+    if (!kv_level_at(level)->has_scripts || !kv_level_includes(FEATURE_NEWEST, level))
         return 0;
     struct buffer results = {0};
     for (size_t i = 0; i < ARRAY_LENGTH(probes); i++)

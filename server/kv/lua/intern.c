@@ -63,7 +63,7 @@ static struct vm_string *intern_long(lua_State *lua, const char *data, size_t si
  * iterate in the same order as in Redis. */
 struct vm_string *meter_luaS_newlstr(lua_State *lua, const char *data, size_t size)
 {
-    if (size < SAMPLED_SIZE_MIN || sandbox.level < FEATURE_REFUSALS)
+    if (size < SAMPLED_SIZE_MIN || !kv_level_at(sandbox.level)->hashes_whole_strings)
         return intern_stock(lua, data, size);
     return intern_long(lua, data, size);
 }

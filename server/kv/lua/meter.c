@@ -30,7 +30,7 @@ static bool holds_subnormal(lua_State *lua)
 static void charge_instructions(lua_State *lua, lua_Debug *frame)
 {
     (void)frame;
-    bool is_slow = sandbox.level >= FEATURE_LIBRARIES && holds_subnormal(lua);
+    bool is_slow = kv_level_at(sandbox.level)->charges_subnormals && holds_subnormal(lua);
     sandbox_charge(is_slow ? SUBNORMAL_FACTOR * INSTRUCTIONS_PER_HOOK : INSTRUCTIONS_PER_HOOK);
 }
 

@@ -180,7 +180,7 @@ static i64 match_reference(const struct matcher *matcher, int number, i64 at)
 static i64 match(struct matcher *matcher, const char *pattern, i64 at, u32 depth)
 {
     if (++depth > SCRIPT_DEPTH_MAX) {
-        if (sandbox.level >= FEATURE_REFUSALS)
+        if (kv_level_at(sandbox.level)->aborts_deep_nesting)
             sandbox_abort(SCRIPT_DEPTH);
         fail(matcher, "pattern too complex");
     }
@@ -296,7 +296,7 @@ static bool search_plain(struct matcher *matcher, i64 from, size_t size)
 {
     const char *text = matcher->text + from;
     size_t text_size = (size_t)(matcher->size - from);
-    const char *found = sandbox.level >= FEATURE_LIBRARIES
+    const char *found = kv_level_at(sandbox.level)->charges_partial_matches
                             ? find_bytes(text, text_size, matcher->pattern, size)
                             : memmem(text, text_size, matcher->pattern, size);
     matcher->start = found != NULL ? found - matcher->text : matcher->size;

@@ -63,7 +63,7 @@ static void create_state(u32 level)
     library_open_math(lua);
     library_open_msgpack(lua);
     library_open_redis(lua);
-    if (level >= FEATURE_LIBRARIES)
+    if (kv_level_at(level)->has_struct_library)
         library_open_struct(lua);
     lua_settop(lua, 0);
     lua_pushcfunction(lua, describe_error);
@@ -123,7 +123,7 @@ static bool compile(const struct kv_argument *source, struct buffer *reply)
 /* Using an image copies its heap and compares its source. */
 static u64 reuse_steps(const struct sandbox_image *image)
 {
-    u64 compared = sandbox.level >= FEATURE_LIBRARIES ? image->source_size : 0;
+    u64 compared = kv_level_at(sandbox.level)->charges_reruns ? image->source_size : 0;
     return image->heap_size / 256 + compared / 128;
 }
 

@@ -72,8 +72,7 @@ void sandbox_trim(void);
 
 static inline size_t sandbox_heap_limit(const struct script_budget *budget, u32 level)
 {
-    return u64_min(budget->heap_bytes,
-                   level < FEATURE_REFUSALS ? SCRIPT_HEAP_MAX_LEVEL_8 : SCRIPT_HEAP_MAX);
+    return u64_min(budget->heap_bytes, kv_level_at(level)->script_heap_max);
 }
 
 _Noreturn void sandbox_abort(enum script_limit limit);

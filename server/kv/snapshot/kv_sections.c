@@ -161,7 +161,7 @@ static bool read_users(struct kv *kv, const u8 *data, size_t size)
 static void write_quota(const struct kv *kv, struct buffer *to)
 {
     u8 bytes[8 + QUOTA_SIZE_MAX];
-    if (kv->now.level < FEATURE_QUOTAS)
+    if (!kv_level(kv)->has_quotas)
         return;
     store_u64(bytes, kv->quota.maxmemory);
     buffer_append(to, bytes, 8 + quota_encode(&kv->quota.logged, bytes + 8));

@@ -351,7 +351,7 @@ void kv_snapshot_begin(struct machine *machine)
     struct kv *kv = kv_of(machine);
     ASSERT(!kv->taking.active);
     kv->epoch = (kv->epoch + 1) & KV_EPOCH_MASK;
-    kv->taking = (struct kv_taking){.active = true, .with_lives = kv->now.level >= FEATURE_LIVES};
+    kv->taking = (struct kv_taking){.active = true, .with_lives = kv_level(kv)->has_revisions};
     write_state_head(kv, &kv->taking.head);
 }
 

@@ -45,7 +45,7 @@ enum { KV_SETRANGE_PAGED_MIN = 64 * 1024 }; /* bytes; a change needs a feature l
  * copy, and stays flat so that watchers get its value. */
 static inline bool kv_setrange_pages(const struct kv *kv, const struct kv_item *item)
 {
-    return item != NULL && (item->paged || (kv->now.level >= FEATURE_VOLUME &&
+    return item != NULL && (item->paged || (kv_level(kv)->pages_setrange &&
                                             kv_item_flat_size(item) >= KV_SETRANGE_PAGED_MIN));
 }
 
