@@ -163,7 +163,7 @@ struct kv_argument access_name(const struct access *access, const struct kv_user
 static struct access_verdict deny_command(const char *name, const struct kv_argument *arguments,
                                           u32 count)
 {
-    const struct kv_traits *row = kv_traits_of_call(name, arguments, count);
+    const struct kv_command_info *row = kv_traits_of_call(name, arguments, count);
     const char *whole = row != NULL ? row->name : name;
     return (struct access_verdict){ACCESS_NO_COMMAND, {(const u8 *)whole, (u32)strlen(whole)}};
 }
@@ -192,7 +192,8 @@ struct access_verdict access_to_machine(const struct access *access, const struc
         !kv_user_may_match(user, KV_SCOPE_KEYS,
                            &everything)) /* older servers would let him use any */
         return (struct access_verdict){ACCESS_NO_KEY, everything};
-    const struct kv_argument *denied = kv_access_denied_key(user, info, arguments, count);
+    const struct kv_argument *denied =
+        kv_access_denied_key(kv_level_at(FEATURE_NEWEST), user, info, arguments, count);
     return denied == NULL ? granted : (struct access_verdict){ACCESS_NO_KEY, *denied};
 }
 
@@ -218,7 +219,7 @@ struct access_verdict access_to_port(const struct kv_user *user, const char *nam
                               kv_user_may_match(user, KV_SCOPE_READ, &everything),
                           ACCESS_NO_KEY, &everything);
     if (rule->keys == PORT_KEYS_SECOND && count > 1)
-        return verdict_on(kv_user_may_touch(user, KV_SCOPE_READ, &arguments[1]), ACCESS_NO_KEY,
+        return verdict_on(kv_user_may_touch(user, KV_SCOPE_EITHER, &arguments[1]), ACCESS_NO_KEY,
                           &arguments[1]);
     if (rule->keys == PORT_KEYS_PREFIX && count > 0)
         return verdict_on(kv_user_may_touch_all(user, KV_SCOPE_READ, &arguments[0]), ACCESS_NO_KEY,

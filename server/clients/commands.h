@@ -51,10 +51,12 @@ enum local_flag {
         32,              /* it exposes only applied state, and that state has no access control */
     LOCAL_OWN_DATA = 64, /* it asks no other server, and this one has caught up and found none */
 
-    LOCAL_IN_MULTI = 128 /* as LOCAL_INSTANT inside MULTI, but timed outside */
+    LOCAL_IN_MULTI = 128, /* as LOCAL_INSTANT inside MULTI, but timed outside */
+    LOCAL_ADMIN = 256,    /* an admin port has it; it must not reach the state machine */
+    LOCAL_SENTINEL = 512  /* the Sentinel port has it */
 };
 
-/* A command that the port handles itself. Store commands are in kv/kv_command_table.h. */
+/* A command that the port handles itself: a row of kv/table/port.def. */
 struct local_command {
     const char *name; /* lower case */
     int arity;        /* as in Redis: with the name; negative: at least that many */
@@ -79,10 +81,6 @@ static inline bool command_has(const struct local_command *command, enum local_f
 const struct local_command *command_table_find(const struct kv_argument *name);
 /* The port's commands in order; NULL after the last. */
 const struct local_command *command_table_at(size_t position);
-/* Whether an admin port has this command. None of them reaches the state machine. */
-bool command_is_administrative(const struct local_command *command);
-/* Whether the Sentinel port has this command. */
-bool command_is_of_sentinel(const struct local_command *command);
 #define ADMIN_ONLY_ERROR \
     "NOSTORE this is the admin port of an embedded server, which has no key-value store"
 void command_run_command(struct call *call);

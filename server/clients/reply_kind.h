@@ -2,10 +2,7 @@
 #ifndef MAILRAFT_CLIENTS_REPLY_KIND_H
 #define MAILRAFT_CLIENTS_REPLY_KIND_H
 
-#include "common/types.h"
-
-struct kv_argument;
-struct kv_command_info;
+#include "server/kv/kv_command_table.h"
 
 enum reply_kind {
     REPLY_SHORT, /* a status, a number or an error */
@@ -13,8 +10,11 @@ enum reply_kind {
     REPLY_POPPED /* the only copy of data that the command has removed from the store */
 };
 
-/* The command must be valid. `arguments` excludes its name. */
-enum reply_kind reply_kind_of(const struct kv_command_info *info,
-                              const struct kv_argument *arguments, u32 count);
+static inline enum reply_kind reply_kind_of(const struct kv_call *call)
+{
+    if (!call->info->writes || kv_call_has(call, KV_SCRIPTING | KV_RETURNS_DATA))
+        return REPLY_DATA;
+    return kv_call_has(call, KV_POPS) ? REPLY_POPPED : REPLY_SHORT;
+}
 
 #endif

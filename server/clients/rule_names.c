@@ -7,7 +7,7 @@
 
 #define UNKNOWN "Unknown command or category name in ACL"
 
-/* Names of Redis 7.0 and 8.8 that kv_traits.c lacks, each followed by a space. */
+/* Names of Redis 7.0 and 8.8 that are valid without a row, each followed by a space. */
 static const char redis_names[] =
     "@array acl|log arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems "
     "arlen armget armset arnext arop arring arscan arseek arset bgrewriteaof bgsave client|pause "
@@ -47,9 +47,9 @@ static const char *check_category(const struct kv_argument *name)
     return is_known ? NULL : UNKNOWN;
 }
 
-static const char *check_row(const struct kv_traits *row)
+static const char *check_row(const struct kv_command_info *row)
 {
-    return kv_rules_public_name(row->name) == NULL
+    return row->public_name == NULL
                ? NULL
                : "this internal command uses the ACL rules of its public equivalent";
 }
@@ -63,7 +63,7 @@ static const char *check_first_argument(const struct kv_argument *name, bool gra
     if (!grants || bar <= 1)
         return UNKNOWN;
     const struct kv_argument command = {name->data, bar - 1};
-    const struct kv_traits *row = kv_traits_find(&command);
+    const struct kv_command_info *row = kv_traits_find(&command);
     if (row == NULL && !is_redis_name(&command))
         return UNKNOWN;
     if (memchr(command.data, '|', command.size) != NULL)
@@ -80,7 +80,7 @@ const char *rule_names_check(const struct kv_argument *word)
     if (word->size == 0 || (word->data[0] != '+' && word->data[0] != '-'))
         return NULL;
     const struct kv_argument name = {word->data + 1, word->size - 1};
-    const struct kv_traits *row = kv_traits_find(&name);
+    const struct kv_command_info *row = kv_traits_find(&name);
     if (row != NULL)
         return check_row(row);
     if (is_redis_name(&name))

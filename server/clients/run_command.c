@@ -153,10 +153,9 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
                                         const struct kv_argument *arguments, u32 count)
 {
     buffer_clear(&clients->reply);
+    const struct kv_call described = kv_call_of(info, arguments, count);
     bool good = kv_command_check(&clients->options.limits, info, arguments, count, &clients->reply);
-    good = good &&
-           dispatch_check_level(clients, info->name, kv_command_level(info, arguments, count),
-                                &clients->reply) &&
+    good = good && dispatch_check_level(clients, info->name, described.level, &clients->reply) &&
            !dispatch_refuses(clients, connection);
     if (good && info->command == KV_RAFT_USER)
         good = users_check_rules(clients, arguments, count, &clients->reply);
@@ -167,7 +166,7 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     struct submission submission = {
         .class = kv_command_is_logged(info, arguments, count) ? COMMAND_WRITE : COMMAND_READ,
         .then = info->command == KV_WATCH ? &remember_watched : NULL,
-        .reply_kind = good ? reply_kind_of(info, arguments, count) : REPLY_SHORT,
+        .reply_kind = good ? reply_kind_of(&described) : REPLY_SHORT,
         .number = (u16)info->command};
     if (good ? !may_submit(clients, connection, blocks, &submission)
              : !may_take(clients, connection, TAKE_LOCAL))
@@ -358,7 +357,7 @@ static const struct local_command *find_local(const struct clients *clients,
     if (local == NULL)
         return NULL;
     if (connection->is_sentinel)
-        return command_is_of_sentinel(local) ? local : NULL;
+        return command_has(local, LOCAL_SENTINEL) ? local : NULL;
     return local->run != command_run_sentinel || clients->options.mode == REDIS_MODE_ALL ? local
                                                                                          : NULL;
 }
@@ -369,7 +368,7 @@ static bool is_for_operators(const struct local_command *local, const struct kv_
 {
     if (local != NULL && local->run == command_run_acl)
         return true;
-    if (local == NULL || !command_is_administrative(local))
+    if (local == NULL || !command_has(local, LOCAL_ADMIN))
         return false;
     if (local->run == command_run_client)
         return count > 1 &&
@@ -435,7 +434,7 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
             return dispatch_denied(clients, connection);
     }
     if (clients->options.admin_only && name != NULL &&
-        (local == NULL || !command_is_administrative(local))) {
+        (local == NULL || !command_has(local, LOCAL_ADMIN))) {
         buffer_clear(&clients->reply);
         reply_error(&(struct reply){&clients->reply, connection->protocol}, ADMIN_ONLY_ERROR);
         return dispatch_denied(clients, connection);

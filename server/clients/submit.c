@@ -41,27 +41,24 @@ bool dispatch_check_level(struct clients *clients, const char *name, u32 level,
 }
 
 /* Until the upgrade is complete, absolute expiry times are converted to TTLs. */
-static bool needs_extended_header(struct clients *clients, const struct kv_command_info *info,
-                                  const struct kv_argument *arguments, u32 count)
+static bool needs_extended_header(struct clients *clients, const struct kv_call *call)
 {
-    if (!kv_command_needs_origin(info, arguments, count))
+    if (!kv_call_needs_origin(call))
         return false;
     if (clients->configuration.feature < FEATURE_QUOTAS)
         dispatch_take_members(clients);
-    return clients->configuration.feature >= FEATURE_QUOTAS ||
-           kv_command_level(info, arguments, count) >= FEATURE_QUOTAS;
+    return clients->configuration.feature >= FEATURE_QUOTAS || call->level >= FEATURE_QUOTAS;
 }
 
 /* One command carries the budget of a whole transaction. */
 static bool needs_budget(const struct clients *clients, const struct transaction *transaction,
-                         const struct kv_command_info *info, const struct kv_argument *arguments,
-                         u32 count)
+                         const struct kv_call *call)
 {
     if (clients->configuration.feature < FEATURE_REFUSALS ||
         (transaction != NULL && transaction->has_budget))
         return false;
-    return kv_command_needs_budget(info, arguments, count) ||
-           (transaction != NULL && transaction->words + count > KV_UNBUDGETED_ARGUMENTS_MAX);
+    return !kv_call_has(call, KV_BOUNDED) ||
+           (transaction != NULL && transaction->words + call->count > KV_UNBUDGETED_ARGUMENTS_MAX);
 }
 
 /* A blocking pop reads its keys only to decide when to write. */
@@ -83,8 +80,9 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
     prepared->logged_read = false;
     *origin =
         (struct kv_origin){.user = access_name(&clients->access, user, info, arguments, count)};
-    bool is_budgeted = needs_budget(clients, connection->transaction, info, arguments, count);
-    if (database == 0 && !is_budgeted && !needs_extended_header(clients, info, arguments, count)) {
+    const struct kv_call call = kv_call_of(info, arguments, count);
+    bool is_budgeted = needs_budget(clients, connection->transaction, &call);
+    if (database == 0 && !is_budgeted && !needs_extended_header(clients, &call)) {
         u64 wall_ms = kv_command_needs_time(info, count) ? clock_wall_ns() / NS_PER_MS : 0;
         kv_command_time(info, arguments, count, wall_ms, &prepared->timed);
         return;
@@ -93,7 +91,7 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
     origin->extended = true;
     origin->database = database;
     origin->wall_us = clock_wall_ns() / NS_PER_US;
-    bool is_script = kv_command_is_script(info, arguments, count);
+    bool is_script = kv_call_has(&call, KV_SCRIPTING);
     if (is_script || is_budgeted)
         origin->script = budgets_of(clients, is_script);
     if (is_script && user != NULL && !access_is_rescuer(&clients->access, user)) {
@@ -187,12 +185,13 @@ void submit_store_command(struct clients *clients, struct connection *connection
                           const struct continuation *then)
 {
     const struct kv_command_info *info = kv_command_info(kind);
+    const struct kv_call call = kv_call_of(info, arguments, count);
     struct prepared prepared;
     dispatch_prepare(clients, connection, database, info, arguments, count, &prepared);
     submit(clients, connection,
            &(struct submission){.class = info->writes ? COMMAND_WRITE : COMMAND_READ,
                                 .body = dispatch_encode(clients, &prepared),
-                                .reply_kind = reply_kind_of(info, arguments, count),
+                                .reply_kind = reply_kind_of(&call),
                                 .then = then});
 }
 

@@ -24,14 +24,6 @@
 #include "server/kv/kv_level.h"
 #include "server/machine/machine.h"
 
-enum kv_command {
-    KV_NONE = 0,
-#define X(NAME, name, ...) KV_##NAME,
-    KV_COMMANDS(X)
-#undef X
-        KV_COMMAND_END
-};
-
 enum {
     KV_ARGUMENTS_MAX = 1024 * 1024 - 1, /* of one command, behind its name: Redis' bound */
     KV_DATABASES = 16,
@@ -70,23 +62,6 @@ struct kv_argument {
     u32 size;
 };
 
-/* A row of kv_command_table.h. */
-struct kv_command_info {
-    enum kv_command command;
-    const char *name; /* "get" */
-    bool writes;
-    int arguments_min;
-    int arguments_max;
-    int key_step; /* enum kv_key_step */
-    u8 right;     /* enum kv_right */
-    u32 flags;    /* enum kv_flag */
-    enum kv_cost cost;
-    u32 level;
-    const char *group;
-    const char *syntax;
-    const char *summary;
-};
-
 /* The command with this name, in any case, or NULL. */
 const struct kv_command_info *kv_command_find(const u8 *name, size_t size);
 const struct kv_command_info *kv_command_info(enum kv_command command);
@@ -103,22 +78,9 @@ bool kv_command_check(const struct kv_limits *limits, const struct kv_command_in
 bool kv_command_check_sizes(const struct kv_limits *limits, const struct kv_command_info *info,
                             const struct kv_argument *arguments, u32 count, struct buffer *answer);
 
-/* The feature level that a call needs, and whether it can enlarge the state. Both look inside
- * RAFT.DO. The number of arguments must be valid. Thread: any. */
-u32 kv_command_level(const struct kv_command_info *info, const struct kv_argument *arguments,
-                     u32 count);
-bool kv_command_grows(const struct kv_command_info *info, const struct kv_argument *arguments,
-                      u32 count);
-/* The key to which a call such as LMOVE moves an element, or NULL for any other call. */
-const struct kv_argument *kv_command_move_target(const struct kv_command_info *info,
-                                                 const struct kv_argument *arguments, u32 count);
 /* Whether an encoded command or transaction can enlarge the state, other than by moving elements.
  * Thread: any. */
 bool kv_can_grow(const u8 *data, size_t size);
-
-/* Whether the argument at that position is a key. */
-bool kv_command_is_key(const struct kv_command_info *info, const struct kv_argument *arguments,
-                       u32 count, u32 position);
 
 /* Bytes of the command's encoding, and the encoding itself (`to` has that room). Thread: any. */
 size_t kv_command_size(const struct kv_argument *arguments, u32 count);

@@ -287,15 +287,15 @@ const char *kv_blocking_check(const struct kv_command_info *info,
     bool right[2];
     struct kv_multi_pop pop;
     const char *error = NULL;
-    if (info->key_step == KV_STEP_STREAMS)
+    if (info->keys[0].search == KV_SEARCH_STREAMS)
         return NULL;
     if (info->command == KV_BLMOVE)
         error = kv_directions_parse(arguments + 2, right);
     else if (info->command == KV_BLMPOP)
         error = kv_multi_pop_parse(arguments, count, 1, "left", "right", &pop);
-    else if (info->key_step == KV_STEP_COUNTED)
+    else if (info->keys[0].search == KV_SEARCH_COUNTED)
         error = kv_multi_pop_parse(arguments, count, 1, "min", "max", &pop);
-    u32 timeout = info->key_step == KV_STEP_COUNTED ? 0 : count - 1;
+    u32 timeout = info->keys[0].search == KV_SEARCH_COUNTED ? 0 : count - 1;
     return error != NULL ? error : kv_timeout_parse(&arguments[timeout], &ms);
 }
 

@@ -3,8 +3,8 @@
 #include "server/kv/kv_execute.h"
 
 static void (*const handlers[KV_COMMAND_END])(struct execution *execution) = {
-#define X(NAME, name, min, max, keys, acl, flags, cost, level, handler, ...) [KV_##NAME] = handler,
-    KV_COMMANDS(X)
+#define X(NAME, opcode, handler) [KV_##NAME] = handler,
+    KV_OPCODES(X)
 #undef X
 };
 

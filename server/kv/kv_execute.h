@@ -56,10 +56,9 @@ struct kv_session *kv_session_use(struct kv *kv, u64 number, u64 serial, struct 
 bool kv_session_can_bind(struct kv *kv, const struct kv_session *session,
                          const struct kv_item *item, struct buffer *answer);
 
-/* The command table declares the handlers. */
-#define X(NAME, name, min, max, keys, acl, flags, cost, level, handler, ...) \
-    void handler(struct execution *execution);
-KV_COMMANDS(X)
+/* The list of opcodes declares the handlers. */
+#define X(NAME, opcode, handler) void handler(struct execution *execution);
+KV_OPCODES(X)
 #undef X
 
 #endif

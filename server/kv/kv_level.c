@@ -66,6 +66,7 @@
     .script_heap_max = SCRIPT_HEAP_MAX
 
 #define LEVEL_10 LEVEL_9, \
+    .follows_key_specs = true, \
     .pages_setrange = true, \
     .cuts_stream_replies = true, \
     .checks_copies_early = true, \

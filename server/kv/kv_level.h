@@ -42,6 +42,7 @@ struct kv_level {
     /* Users */
     bool skips_known_passwords; /* adding a hash that the user has changes nothing */
     bool has_command_rules;     /* and RAFT.USER LOAD */
+    bool follows_key_specs;     /* otherwise KV_ONCE_STRICTER reads need %R, and writes %RW */
 
     /* Quotas */
     bool has_quotas;         /* they are enforced, and stored in snapshots */

@@ -9,12 +9,6 @@
 
 static const char not_an_integer[] = "ERR value is not an integer or out of range";
 
-static const char *const invalid_time[KV_COMMAND_END] = {
-#define X(NAME, name, ...) [KV_##NAME] = "ERR invalid expire time in '" name "' command",
-    KV_COMMANDS(X)
-#undef X
-};
-
 bool kv_time_parse(const struct kv_argument *argument, bool seconds, i64 *ms)
 {
     if (!kv_number_parse(argument->data, argument->size, ms))
@@ -31,7 +25,7 @@ static const char *time_error(enum kv_command command, const struct kv_argument 
         return not_an_integer;
     bool fits = kv_time_parse(time, seconds, &ms) && (!positive || ms > 0) &&
                 (!from_now || ms <= INT64_MAX - WALL_MS_ABOUT);
-    return fits ? NULL : invalid_time[command];
+    return fits ? NULL : kv_command_info(command)->time_error;
 }
 
 /* ---- options of SET and GETEX ---- */

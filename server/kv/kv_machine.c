@@ -259,7 +259,8 @@ static struct quota_usage kv_usage(const struct machine *machine)
 static bool begin_budget(struct kv *kv, enum kv_command command, u32 count, struct buffer *answer)
 {
     bool is_script =
-        kv->origin.extended && kv_command_is_script(kv_command_info(command), kv->arguments, count);
+        kv->origin.extended &&
+        (kv_call_of(kv_command_info(command), kv->arguments, count).flags & KV_SCRIPTING) != 0;
     return kv_budget_begin(kv, &kv->origin.script, is_script, count, answer);
 }
 
@@ -371,7 +372,7 @@ static u32 key_in(const u8 *data, size_t size)
         return 0;
     /* In RAFT.DO the key, if there is one, is behind a session, a serial and a name. */
     u32 skipped = data[0] == KV_RAFT_DO ? 3 : 0;
-    if (skipped == 0 && kv_command_info((enum kv_command)data[0])->key_step == 0)
+    if (skipped == 0 && !kv_command_has_keys(kv_command_info((enum kv_command)data[0])))
         return 0;
     skipped += kv_command_names_user(data);
     size_t at = KV_ENCODING_HEADER_SIZE;

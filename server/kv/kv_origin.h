@@ -49,14 +49,13 @@ struct kv_origin {
     struct kv_script_limits script;
 };
 
-/* Whether a call in database 0 needs the extended header. Looks inside RAFT.DO, as the next. */
-bool kv_command_needs_origin(const struct kv_command_info *info,
-                             const struct kv_argument *arguments, u32 count);
-bool kv_command_is_script(const struct kv_command_info *info, const struct kv_argument *arguments,
-                          u32 count);
-/* Whether a call should carry limits, from FEATURE_REFUSALS on. */
-bool kv_command_needs_budget(const struct kv_command_info *info,
-                             const struct kv_argument *arguments, u32 count);
+/* Whether a call in database 0 needs the extended header. From FEATURE_REFUSALS on, a call without
+ * KV_BOUNDED needs it too, for its limits. */
+static inline bool kv_call_needs_origin(const struct kv_call *call)
+{
+    return kv_call_has(call, KV_CLOCK | KV_SCRIPTING) ||
+           (u32)call->info->command >= KV_SHORT_OPCODES;
+}
 
 size_t kv_origin_encoded_size(const struct kv_origin *origin, const struct kv_argument *arguments,
                               u32 count);

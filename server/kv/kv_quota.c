@@ -94,18 +94,6 @@ void kv_quota_end_entry(struct kv *kv, u64 base_bytes)
     kv->quota.overdraft_bytes = kv->quota.used_bytes - u64_min(kv->quota.used_bytes, base_bytes);
 }
 
-bool kv_command_consumes(enum kv_command command)
-{
-    static const bool consumes[KV_COMMAND_END] = {
-        [KV_LPOP] = true,       [KV_RPOP] = true,     [KV_LMPOP] = true,   [KV_BLPOP] = true,
-        [KV_BRPOP] = true,      [KV_BLMPOP] = true,   [KV_LMOVE] = true,   [KV_BLMOVE] = true,
-        [KV_RPOPLPUSH] = true,  [KV_LREM] = true,     [KV_SPOP] = true,    [KV_SMOVE] = true,
-        [KV_BRPOPLPUSH] = true, [KV_ZPOPMIN] = true,  [KV_ZPOPMAX] = true, [KV_ZMPOP] = true,
-        [KV_BZPOPMIN] = true,   [KV_BZPOPMAX] = true, [KV_BZMPOP] = true,  [KV_ZREM] = true,
-        [KV_XREADGROUP] = true, [KV_XACK] = true,     [KV_XCLAIM] = true,  [KV_XAUTOCLAIM] = true};
-    return consumes[command];
-}
-
 /* A move adds no element, but it can create a key. It has twice the overdraft, so that it still
  * works when scripts have used up theirs. */
 static bool allows_move(const struct kv_quota *quota)
@@ -117,9 +105,10 @@ static bool allows_move(const struct kv_quota *quota)
 bool kv_quota_refuses(const struct kv *kv, const struct kv_command_info *info,
                       const struct kv_argument *arguments, u32 count)
 {
-    if (kv_level(kv)->has_overdraft && kv_command_move_target(info, arguments, count) != NULL)
+    const struct kv_call call = kv_call_of(info, arguments, count);
+    if (kv_level(kv)->has_overdraft && kv_call_has(&call, KV_MOVES))
         return !allows_move(&kv->quota);
-    return kv_command_grows(info, arguments, count);
+    return kv_call_has(&call, KV_GROWS);
 }
 
 /* ---- admission and reports ---- */

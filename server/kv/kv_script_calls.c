@@ -77,7 +77,7 @@ static const char *check_user(struct kv *kv, const struct kv_command_info *info,
         if (i == 0 || kv_command_is_key(info, arguments, count, i))
             name_bytes += 8 + arguments[i].size;
     if (script_spend(&kv->scripting.budget, name_bytes * user->pattern_count / 2) &&
-        kv_access_denied_key(user, info, arguments, count) == NULL)
+        kv_access_denied_key(kv_level(kv), user, info, arguments, count) == NULL)
         return NULL;
     return (info->flags & KV_PUBLISHES) != 0
                ? USER_CANNOT "publish to the channel mentioned in the command"
@@ -149,7 +149,7 @@ static const char *run_store_command(struct kv_script_caller *caller,
         return WRONG_ARITY;
     if ((info->flags & (KV_NO_MULTI | KV_SCRIPTING)) != 0 || info->command == KV_STATE)
         return NOT_ALLOWED;
-    if (info->key_step == KV_STEP_SECOND) {
+    if ((info->flags & KV_KEYED_SUBCOMMANDS) != 0) {
         enum kv_stream_subcommand which =
             kv_stream_subcommand_parse(info->command, arguments, count, NULL);
         if (which > KV_SUBCOMMAND_HELP)
@@ -172,7 +172,7 @@ static const char *run_store_command(struct kv_script_caller *caller,
         kv_script_list_keys(&execution, info->command, &caller->scan);
     else
         kv_execute(kv, info->command, limit, arguments, count, &caller->reply);
-    kv->scripting.consumed |= kv->journal.bytes > 0 && kv_command_consumes(info->command);
+    kv->scripting.consumed |= kv->journal.bytes > 0 && (info->flags & KV_CONSUMES) != 0;
     return NULL;
 }
 

@@ -426,9 +426,6 @@ const char *kv_quota_error(const struct kv_quota *quota);
  * it began by deleting or moving. `consumes`: it takes an element from a queue. */
 const char *kv_quota_margin_error(const struct kv_quota *quota, u64 used_before, bool consumes);
 
-/* Whether the command takes elements from a queue, if it changes anything. */
-bool kv_command_consumes(enum kv_command command);
-
 /* Applies a quota entry. */
 void kv_quota_set(struct kv *kv, const struct quota *logged);
 
@@ -546,7 +543,7 @@ const char *kv_hash_scan_options_parse(const struct kv_argument *arguments, u32 
 const char *kv_flushall_parse(const struct kv_argument *arguments, u32 count);
 const char *kv_copy_options_parse(const struct kv_argument *arguments, u32 count,
                                   struct kv_copy_options *options);
-/* Reads the numkeys of a KV_STEP_COUNTED command. */
+/* Reads the numkeys of a script. */
 const char *kv_key_count_parse(const struct kv_argument *arguments, u32 count, u32 *keys);
 /* Checks the name and arity of a subcommand of SCRIPT. If they are wrong, replies with an error. */
 bool kv_script_subcommand_check(const struct kv_argument *arguments, u32 count,

@@ -1,8 +1,7 @@
 /* kv_traits.h - Redis' flags, ACL categories, key positions and tips for every command.
  *
- * One table covers the store's commands, the client port's and their subcommands, by name. It is
- * in this module so that scripts can use it too. test_command_table.py compares it with
- * redis-server. The store finds the keys of a call with kv_command_is_key, not with this table.
+ * These functions cover all rows of table/: the store's commands, the client port's and their
+ * subcommands. test_command_table.py compares the rows with redis-server.
  * Apply checks scripts against the categories, so those of a released command must not change.
  *
  * Thread: any. */
@@ -56,47 +55,22 @@ enum kv_tip { KV_TIPS(X) };
 #undef X
 /* clang-format on */
 
-enum kv_key_search {
-    KV_SEARCH_NONE,
-    KV_SEARCH_RANGE,   /* every `step`th word from `first` to `last` */
-    KV_SEARCH_COUNTED, /* the word at `first` is the number of keys that follow it */
-    KV_SEARCH_STREAMS  /* the first half of the words after STREAMS, which is at `first` or later */
-};
-
-/* A group of keys. Positions count from the command's name, which is 0. */
-struct kv_key_spec {
-    enum kv_key_search search;
-    int first;
-    int last; /* inclusive; negative: counted from the end, where -1 is the last word */
-    int step;
-    u32 uses; /* enum kv_key_use */
-};
-
-enum { KV_KEY_SPECS_MAX = 2, KV_TRAITS_ROWS_MAX = 512 };
-
-struct kv_traits {
-    const char *name; /* lower case; "client|id" for a subcommand */
-    u32 categories;   /* those that the flags do not imply; see kv_traits_categories */
-    u32 flags;        /* see kv_traits_flags */
-    struct kv_key_spec keys[KV_KEY_SPECS_MAX];
-    u32 tips;  /* enum kv_tip */
-    int arity; /* of a subcommand, with both words; 0 for a command */
-};
+enum { KV_TRAITS_ROWS_MAX = 512 };
 
 /* The row with this name in any case, or NULL. */
-const struct kv_traits *kv_traits_find(const struct kv_argument *name);
+const struct kv_command_info *kv_traits_find(const struct kv_argument *name);
 /* The row of the subcommand that the first argument names, or else the command's own, or NULL. */
-const struct kv_traits *kv_traits_of_call(const char *name, const struct kv_argument *arguments,
-                                          u32 count);
+const struct kv_command_info *kv_traits_of_call(const char *name,
+                                                const struct kv_argument *arguments, u32 count);
 /* Rows by position; NULL after the last. Positions change between releases: never store one. */
-const struct kv_traits *kv_traits_at(u32 position);
-u32 kv_traits_position(const struct kv_traits *traits);
+const struct kv_command_info *kv_traits_at(u32 position);
+u32 kv_traits_position(const struct kv_command_info *row);
 /* The number of subcommands. They are the rows that follow the command's own. */
-u32 kv_traits_subcommands(const struct kv_traits *traits);
+u32 kv_traits_subcommands(const struct kv_command_info *row);
 
 /* All flags (enum kv_trait) and all ACL categories (enum kv_category). */
-u32 kv_traits_flags(const struct kv_traits *traits);
-u32 kv_traits_categories(const struct kv_traits *traits);
+u32 kv_traits_flags(const struct kv_command_info *row);
+u32 kv_traits_categories(const struct kv_command_info *row);
 
 /* The category with this name in any case, or KV_CATEGORY_COUNT. */
 enum kv_category kv_category_find(const struct kv_argument *name);

@@ -24,10 +24,11 @@ static bool encoding_can_grow(const u8 *data, size_t size)
     if (command == KV_SCRIPT) /* SCRIPT FLUSH may be the only way to free the disk */
         return count > 0 && kv_word_is(&arguments[0], "load");
     const struct kv_command_info *info = kv_command_info(command);
-    if (kv_command_grows(info, arguments, (u32)count))
-        return kv_command_move_target(info, arguments, (u32)count) == NULL;
+    const struct kv_call call = kv_call_of(info, arguments, (u32)count);
+    if (kv_call_has(&call, KV_GROWS))
+        return !kv_call_has(&call, KV_MOVES);
     /* What a script does is unknown before apply. */
-    return info->writes && kv_command_is_script(info, arguments, (u32)count);
+    return info->writes && kv_call_has(&call, KV_SCRIPTING);
 }
 
 bool kv_can_grow(const u8 *data, size_t size)
@@ -386,8 +387,7 @@ static bool may_execute(struct allowance *allowance, u64 size)
 static struct allowance *allowance_of(const struct kv *kv, struct transaction *transaction,
                                       enum kv_command command)
 {
-    bool copies = command == KV_COPY || command == KV_RENAME || command == KV_RENAMENX ||
-                  command == KV_MOVE || command == KV_SETRANGE;
+    bool copies = (kv_command_info(command)->flags & KV_COPIES) != 0;
     return copies && kv_level(kv)->limits_copies_apart ? &transaction->copies
                                                        : &transaction->replies;
 }
@@ -461,7 +461,8 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     if (kv->journal.active && !is_script) {
         u64 flushes = kv->journal.flushes - flushes_before;
         u64 kept = kv_level(kv)->charges_undo_records ? kv->journal.kept_bytes : 0;
-        kv->scripting.consumed |= kv->journal.bytes > 0 && kv_command_consumes(command);
+        kv->scripting.consumed |=
+            kv->journal.bytes > 0 && (kv_command_info(command)->flags & KV_CONSUMES) != 0;
         (void)kv_afford_memory(&(struct execution){.kv = kv, .answer = answer},
                                flushes * FLUSH_BYTES + kept + kv_journal_copies(kv));
     }

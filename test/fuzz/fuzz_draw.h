@@ -94,9 +94,10 @@ static inline struct drawn_call draw_call(struct rng *rng)
     call.count = (u32)u64_min(most, (u64)call.info->arguments_min + rng_range(rng, 0, 3));
     ASSERT(call.count <= DRAWN_ARGUMENTS_MAX);
     for (u32 i = 0; i < call.count; i++) {
-        const char *word = i == 0 && call.info->key_step > 0
-                               ? keys[rng_range(rng, 0, ARRAY_LENGTH(keys) - 1)]
-                               : words[rng_range(rng, 0, ARRAY_LENGTH(words) - 1)];
+        const char *word =
+            i == 0 && call.info->keys[0].search == KV_SEARCH_RANGE && call.info->keys[0].first == 1
+                ? keys[rng_range(rng, 0, ARRAY_LENGTH(keys) - 1)]
+                : words[rng_range(rng, 0, ARRAY_LENGTH(words) - 1)];
         const struct kv_argument option = draw_option(rng, call.info->syntax);
         call.arguments[i] = option.size > 0 && rng_chance(rng, 1, 4)
                                 ? option

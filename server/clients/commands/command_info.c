@@ -48,7 +48,7 @@ static size_t count_entries(void)
     return count;
 }
 
-static const struct kv_traits *traits_of(const struct listed *entry)
+static const struct kv_command_info *traits_of(const struct listed *entry)
 {
     return kv_traits_find(&(struct kv_argument){(const u8 *)entry->name, (u32)strlen(entry->name)});
 }
@@ -120,7 +120,7 @@ static void put_key_spec(struct reply *reply, const struct kv_key_spec *spec)
 }
 
 /* The keys at fixed positions as one range, for clients from before Redis 7. */
-static struct kv_key_spec fixed_keys(const struct kv_traits *traits)
+static struct kv_key_spec fixed_keys(const struct kv_command_info *traits)
 {
     struct kv_key_spec range = {0};
     if (traits->keys[0].search == KV_SEARCH_RANGE)
@@ -131,7 +131,7 @@ static struct kv_key_spec fixed_keys(const struct kv_traits *traits)
 }
 
 /* All of an entry but its last element, the subcommands. */
-static void put_traits(struct reply *reply, const struct kv_traits *traits, int arity)
+static void put_traits(struct reply *reply, const struct kv_command_info *traits, int arity)
 {
     const struct kv_key_spec range = fixed_keys(traits);
     size_t specs = 0;
@@ -151,7 +151,7 @@ static void put_traits(struct reply *reply, const struct kv_traits *traits, int 
         put_key_spec(reply, &traits->keys[i]);
 }
 
-static void put_subcommand(struct reply *reply, const struct kv_traits *traits)
+static void put_subcommand(struct reply *reply, const struct kv_command_info *traits)
 {
     put_traits(reply, traits, traits->arity);
     reply_array(reply, 0);
@@ -159,9 +159,9 @@ static void put_subcommand(struct reply *reply, const struct kv_traits *traits)
 
 static void put_entry(struct reply *reply, const struct listed *entry)
 {
-    const struct kv_traits *traits = traits_of(entry);
+    const struct kv_command_info *traits = traits_of(entry);
     u32 count = traits != NULL ? kv_traits_subcommands(traits) : 0;
-    put_traits(reply, traits != NULL ? traits : &(struct kv_traits){.name = entry->name},
+    put_traits(reply, traits != NULL ? traits : &(struct kv_command_info){.name = entry->name},
                entry->arity);
     reply_array(reply, count);
     for (u32 i = 1; i <= count; i++)
@@ -178,7 +178,7 @@ static void put_all(struct reply *reply)
 
 static void put_one(struct reply *reply, const struct kv_argument *name)
 {
-    const struct kv_traits *traits = kv_traits_find(name);
+    const struct kv_command_info *traits = kv_traits_find(name);
     struct listed entry;
     if (find_entry(name, &entry))
         put_entry(reply, &entry);
@@ -214,7 +214,7 @@ struct name_filter {
 };
 
 /* Returns the number of names that it appended. */
-static size_t put_if_wanted(const struct name_filter *filter, const struct kv_traits *traits,
+static size_t put_if_wanted(const struct name_filter *filter, const struct kv_command_info *traits,
                             struct reply *reply)
 {
     if ((filter->categories != 0 && (filter->categories & kv_traits_categories(traits)) == 0) ||
@@ -232,7 +232,7 @@ static void put_filtered(const struct name_filter *filter, struct reply *reply)
     struct listed entry;
     size_t count = 0;
     for (size_t cursor = 0; next_entry(&cursor, &entry);) {
-        const struct kv_traits *traits = traits_of(&entry);
+        const struct kv_command_info *traits = traits_of(&entry);
         if (traits == NULL || (filter->right != 0 && (filter->right & entry.right) == 0))
             continue;
         u32 subcommands = filter->right == 0 ? kv_traits_subcommands(traits) : 0;
@@ -342,7 +342,7 @@ static void put_keys(struct call *call)
     } else if (info == NULL && local->access.keys == PORT_KEYS_SECOND && count > 2) {
         reply_array(reply, 1);
         reply_bulk(reply, name[2].data, name[2].size);
-    } else if (info == NULL || info->key_step == KV_STEP_NONE) {
+    } else if (info == NULL || !kv_command_has_keys(info)) {
         reply_error(reply, "ERR The command has no key arguments");
     } else if (count <= (u32)info->arguments_min ||
                (info->arguments_max >= 0 && count - 1 > (u32)info->arguments_max)) {

@@ -94,7 +94,7 @@ static bool queue_machine(struct clients *clients, const struct connection *conn
         reply_error(reply, "ERR Command not allowed inside a transaction");
         return false;
     }
-    if (!dispatch_check_level(clients, info->name, kv_command_level(info, arguments, count),
+    if (!dispatch_check_level(clients, info->name, kv_call_of(info, arguments, count).level,
                               reply->to))
         return false;
     struct prepared prepared;

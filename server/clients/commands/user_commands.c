@@ -620,7 +620,7 @@ static void dry_run(struct call *call)
     const struct kv_command_info *info = kv_command_find(words[0].data, words[0].size);
     const struct local_command *local = info != NULL ? NULL : command_table_find(&words[0]);
     const char *name = info != NULL ? info->name : local != NULL ? local->name : "";
-    const struct kv_traits *row = kv_traits_of_call(name, words + 1, count - 1);
+    const struct kv_command_info *row = kv_traits_of_call(name, words + 1, count - 1);
     char shown[KV_USER_NAME_MAX + 1];
     (void)argument_text(user == NULL ? &call->arguments[2] : &words[0], shown, sizeof(shown));
     if (user == NULL) {

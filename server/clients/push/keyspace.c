@@ -49,11 +49,6 @@ static bool renames(const struct kv_change *change)
 
 static void tell_set(struct keyspace *keyspace, u32 wanted, const struct kv_change *change)
 {
-    static const char *const events[KV_COMMAND_END] = {
-        [KV_INCR] = "incrby",       [KV_INCRBY] = "incrby", [KV_DECR] = "incrby",
-        [KV_DECRBY] = "incrby",     [KV_APPEND] = "append", [KV_INCRBYFLOAT] = "incrbyfloat",
-        [KV_SETRANGE] = "setrange", [KV_SETBIT] = "setbit", [KV_BITFIELD] = "setbit",
-        [KV_PFADD] = "pfadd",       [KV_PFMERGE] = "pfadd"};
     /* In Redis a key that is copied or renamed to is removed first, so it always is a new one. */
     if (change->is_new || renames(change) || change->command == KV_COPY)
         tell_event(keyspace, wanted, CLASS_NEW, "new", &change->key);
@@ -71,7 +66,8 @@ static void tell_set(struct keyspace *keyspace, u32 wanted, const struct kv_chan
         if (change->value.size > 0) /* as in Redis, deliveries and acknowledgements have no event */
             tell_named(keyspace, wanted, classes[change->type], &change->value, &change->key);
     } else {
-        const char *event = events[change->command];
+        const char *event =
+            change->command != KV_NONE ? kv_command_info(change->command)->event : NULL;
         tell_event(keyspace, wanted, CLASS_STRING, event != NULL ? event : "set", &change->key);
     }
 }

@@ -2,7 +2,6 @@
 #include "server/kv/acl/kv_access.h"
 
 #include "common/value.h"
-#include "server/kv/kv_lives.h"
 
 static const struct kv_argument everything = {(const u8 *)"*", 1};
 
@@ -16,40 +15,20 @@ static const struct kv_argument *scanned(const struct kv_argument *arguments, u3
     return pattern;
 }
 
-static bool has_word(const struct kv_argument *arguments, u32 first, u32 count, const char *word)
+/* The permission for the keys of a spec. As in Redis, either one suffices for a command that
+ * neither returns nor changes the value, such as EXISTS. */
+static enum kv_scope scope_of(const struct kv_level *level, const struct kv_command_info *info,
+                              const struct kv_key_spec *spec, const struct kv_argument *arguments,
+                              u32 count)
 {
-    for (u32 i = first; i < count; i++)
-        if (kv_word_is(&arguments[i], word))
-            return true;
-    return false;
-}
-
-/* Whether a write that otherwise needs no read access returns or compares the value. */
-static bool examines_value(enum kv_command command, const struct kv_argument *arguments, u32 count)
-{
-    if (command == KV_SET)
-        return has_word(arguments, 2, count, "get") || kv_set_has_condition(arguments, count);
-    return command == KV_DELEX && count > 1;
-}
-
-/* What a command needs of the key at `position`. As in Redis, a write needs read access too if it
- * returns, compares or moves the value; so does every write whose row has no flag for it. */
-static enum kv_scope scope_of(const struct kv_command_info *info,
-                              const struct kv_argument *arguments, u32 count, u32 position)
-{
-    if (!info->writes || (info->command == KV_COPY && position == 0))
-        return KV_SCOPE_READ;
-    if (info->command == KV_BITFIELD && !has_word(arguments, 1, count, "set") &&
-        !has_word(arguments, 1, count, "incrby"))
-        return KV_SCOPE_READ;
-    if (info->command == KV_PFMERGE && position == 0)
-        return KV_SCOPE_KEYS;
-    if ((info->flags & KV_STORES) != 0)
-        return position == (info->command == KV_BITOP ? 1U : 0U) ? KV_SCOPE_WRITE : KV_SCOPE_READ;
-    if (examines_value(info->command, arguments, count))
-        return KV_SCOPE_KEYS;
-    bool is_target = position == 1 && ((info->flags & KV_MOVES) != 0 || info->command == KV_COPY);
-    return is_target || (info->flags & KV_BLIND) != 0 ? KV_SCOPE_WRITE : KV_SCOPE_KEYS;
+    if (!level->follows_key_specs && (info->flags & KV_ONCE_STRICTER) != 0)
+        return info->writes ? KV_SCOPE_KEYS : KV_SCOPE_READ;
+    bool varies = (spec->uses & 1U << KV_USE_VARIABLE) != 0;
+    u32 uses = varies ? kv_call_of(info, arguments, count).key_uses : spec->uses;
+    bool writes = (uses & (1U << KV_USE_INSERT | 1U << KV_USE_UPDATE | 1U << KV_USE_DELETE)) != 0;
+    if ((uses & 1U << KV_USE_ACCESS) != 0)
+        return writes ? KV_SCOPE_KEYS : KV_SCOPE_READ;
+    return writes ? KV_SCOPE_WRITE : KV_SCOPE_EITHER;
 }
 
 static const struct kv_argument *denied_pattern(const struct kv_user *user, enum kv_scope scope,
@@ -58,14 +37,15 @@ static const struct kv_argument *denied_pattern(const struct kv_user *user, enum
     return kv_user_may_match(user, scope, pattern) ? NULL : pattern;
 }
 
-const struct kv_argument *kv_access_denied_key(const struct kv_user *user,
+const struct kv_argument *kv_access_denied_key(const struct kv_level *level,
+                                               const struct kv_user *user,
                                                const struct kv_command_info *info,
                                                const struct kv_argument *arguments, u32 count)
 {
     if ((info->flags & KV_PUBLISHES) != 0)
         return count == 0 || kv_access_to_publish(user, &arguments[0]) ? NULL : &arguments[0];
     if ((info->flags & KV_ALL_KEYS) != 0)
-        return denied_pattern(user, scope_of(info, arguments, count, 0), &everything);
+        return denied_pattern(user, info->writes ? KV_SCOPE_WRITE : KV_SCOPE_READ, &everything);
     switch ((int)info->command) {
     case KV_KEYS:
         return count == 0 ? NULL : denied_pattern(user, KV_SCOPE_READ, &arguments[0]);
@@ -78,10 +58,12 @@ const struct kv_argument *kv_access_denied_key(const struct kv_user *user,
     default:
         break;
     }
-    for (u32 i = 0; i < count; i++)
-        if (kv_command_is_key(info, arguments, count, i) &&
-            !kv_user_may_touch(user, scope_of(info, arguments, count, i), &arguments[i]))
+    for (u32 i = 0; i < count; i++) {
+        const struct kv_key_spec *spec = kv_command_key_at(info, arguments, count, i);
+        if (spec != NULL &&
+            !kv_user_may_touch(user, scope_of(level, info, spec, arguments, count), &arguments[i]))
             return &arguments[i];
+    }
     return NULL;
 }
 

@@ -167,7 +167,7 @@ void kv_rules_write(const struct kv_rules *rules, struct buffer *to)
 
 /* The bits of the row's verdict that a rule for this category sets or clears. */
 static u8 covered_by(const struct kv_rules *rules, const struct kv_argument *category,
-                     const struct kv_traits *row)
+                     const struct kv_command_info *row)
 {
     u8 rights = rules->are_redis ? 0 : rights_of(category);
     if (rights != 0)
@@ -183,7 +183,7 @@ static void decide(u8 *verdict, u8 bits, bool grants)
 
 static void compile_command(struct kv_rules *rules, const struct kv_argument *name, bool grants)
 {
-    const struct kv_traits *row = kv_traits_find(name);
+    const struct kv_command_info *row = kv_traits_find(name);
     if (row != NULL) {
         for (u32 i = 0; i <= kv_traits_subcommands(row); i++)
             decide(&rules->verdicts[kv_traits_position(row) + i], ALLOWED, grants);
@@ -211,7 +211,7 @@ void kv_rules_compile(struct kv_rules *rules)
 }
 
 /* Whether a rule names the first argument, and no later category takes the command away. */
-static bool allows_argument(const struct kv_rules *rules, const struct kv_traits *row, u8 bit,
+static bool allows_argument(const struct kv_rules *rules, const struct kv_command_info *row, u8 bit,
                             const struct kv_argument *argument)
 {
     bool is_allowed = false;
@@ -233,19 +233,6 @@ static bool allows_argument(const struct kv_rules *rules, const struct kv_traits
     return is_allowed;
 }
 
-const char *kv_rules_public_name(const char *name)
-{
-    static const char *const forms[][2] = {
-        {"raft.maxmemory", "config|set"}, {"raft.publish", "publish"},
-        {"raft.spublish", "spublish"},    {"raft.time", "time"},
-        {"raft.usage", "memory|usage"},   {"raft.user", "acl|setuser"},
-        {"raft.xready", "xreadgroup"}};
-    for (size_t i = 0; name[0] == 'r' && i < ARRAY_LENGTH(forms); i++)
-        if (strcmp(name, forms[i][0]) == 0)
-            return forms[i][1];
-    return NULL;
-}
-
 bool kv_rules_allow(const struct kv_rules *rules, const char *name, u8 right,
                     const struct kv_argument *arguments, u32 count)
 {
@@ -253,9 +240,9 @@ bool kv_rules_allow(const struct kv_rules *rules, const char *name, u8 right,
         return true;
     if (!kv_rules_are_extended(rules))
         return right == 0 || (rules->rights & right) != 0;
-    const char *public_name = kv_rules_public_name(name);
-    const struct kv_traits *row =
-        kv_traits_of_call(public_name != NULL ? public_name : name, arguments, count);
+    const struct kv_command_info *row = kv_traits_of_call(name, arguments, count);
+    if (row != NULL && row->public_name != NULL)
+        row = kv_traits_of_call(row->public_name, arguments, count);
     if (row == NULL)
         return false;
     u8 bit = right != 0 ? right : NO_CATEGORY;

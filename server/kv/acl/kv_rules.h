@@ -60,7 +60,4 @@ bool kv_rules_allow(const struct kv_rules *rules, const char *name, u8 right,
 /* An administrator may run ACL SETUSER, and so could obtain any other permission. */
 bool kv_rules_make_administrator(const struct kv_rules *rules);
 
-/* The command that an internal form stands for, or NULL. */
-const char *kv_rules_public_name(const char *name);
-
 #endif

@@ -293,6 +293,8 @@ void kv_password_format(const struct kv_password *password, char text[KV_PASSWOR
 
 static bool applies(const struct kv_user *user, u32 position, enum kv_scope scope)
 {
+    if (scope == KV_SCOPE_EITHER)
+        return user->scopes[position] != KV_SCOPE_CHANNELS;
     bool by_keys = scope == KV_SCOPE_CHANNELS && !user->has_channel_rules;
     return includes(user->scopes[position], by_keys ? KV_SCOPE_KEYS : scope);
 }

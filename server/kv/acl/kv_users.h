@@ -42,10 +42,11 @@ enum {
 
 /* What a pattern grants, or a command needs. All but the first need FEATURE_QUOTAS. */
 enum kv_scope {
-    KV_SCOPE_KEYS,    /* ~pattern: reading and writing */
-    KV_SCOPE_READ,    /* %R~pattern */
-    KV_SCOPE_WRITE,   /* %W~pattern */
-    KV_SCOPE_CHANNELS /* &pattern */
+    KV_SCOPE_KEYS,     /* ~pattern: reading and writing */
+    KV_SCOPE_READ,     /* %R~pattern */
+    KV_SCOPE_WRITE,    /* %W~pattern */
+    KV_SCOPE_CHANNELS, /* &pattern */
+    KV_SCOPE_EITHER    /* only as a need: reading or writing */
 };
 
 /* A read of this one byte returns kv_users_version of the machine's table. */

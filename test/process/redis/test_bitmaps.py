@@ -80,7 +80,7 @@ class OneServer(Case):
                 "BITFIELD {} GET u8 0 SET u8 0 0": "rw", "BITOP NOT {} r": "w rw", "BITOP OR w r {}": "r rw",
                 "PFADD {} x": "w rw", "PFCOUNT r {}": "r rw", "PFMERGE {} r": "rw", "PFMERGE rw {}": "r rw",
                 "SET {} x IFEQ y": "rw", "DELIFEQ {} x": "rw", "DELEX {}": "w rw", "DELEX {} IFNE x": "rw",
-                "DIGEST {}": "r rw", "OBJECT ENCODING {}": "r rw"}.items():
+                "DIGEST {}": "r rw", "OBJECT ENCODING {}": "r w rw"}.items():
             for key in "r", "w", "rw", "other":
                 words = command.format(key).split()
                 for reply in app(*words), app("EVAL", "return redis.pcall(unpack(ARGV))", 0, *words):

@@ -1,4 +1,5 @@
 """COMMAND, for every command that the server has: against redis-server, and against what the server does."""
+import itertools
 import os
 import re
 from types import SimpleNamespace
@@ -71,7 +72,7 @@ class CommandTable(BesideRedis):
             self.assertEqual(*listed, category)
 
     def test_every_command_and_subcommand_has_a_row(self):
-        self.assertEqual(set(self.ours("COMMAND LIST")), set(self.table), "add a row to kv_traits.c")
+        self.assertEqual(set(self.ours("COMMAND LIST")), set(self.table), "add a row in server/kv/table")
         for name, entry in self.table.items():
             self.assertEqual(self.ours("COMMAND", "INFO", name.upper()), [entry])
             if entry[9]:
@@ -97,6 +98,29 @@ class CommandTable(BesideRedis):
             if not entry[9] and len(words) > 1 and not name.endswith("|help"):
                 self.assertEqual(self.ours("COMMAND", "GETKEYS", *words),
                                  keys or "-ERR The command has no key arguments", words)
+
+    @pytest.mark.extended
+    def test_key_permissions_equal_redis(self):
+        self.require_redis_7_0()
+        reference = Wire(self, SimpleNamespace(port=self.redis_port))
+        for wire in self.ours, reference:
+            self.assertEqual(wire("ACL SETUSER app on >secret +@all %R~r %W~w ~rw &other"), "+OK")
+        examples = [example(entry) for name, entry in table(reference).items() if name in self.table]
+        examples += [(text.split(), ["k"]) for text in (
+            "set k v GET", "zadd k INCR 1 m", "bitfield k GET u8 0", "bitfield k GET u8 0 INCRBY u8 0 1")]
+        examples.remove(example(self.table["bitfield"]))  # its permissions depend on valid options
+        calls = [[dict(zip(keys, names)).get(word, word) for word in words] for words, keys in examples if keys
+                 for names in itertools.product(("r", "w", "rw", "other"), repeat=len(keys))]
+        self.assertGreater(len({words[0] for words in calls}), 150)
+        ours, theirs = (wire.pipeline(*(["ACL", "DRYRUN", "app", *words] for words in calls))
+                        for wire in (self.ours, reference))
+        script = "local reply = redis.pcall(unpack(ARGV)) return type(reply) == 'table' and reply.err or ''"
+        scripted = Wire(self, self.one, "app", "secret").pipeline(*(["EVAL", script, 0, *words] for words in calls))
+        self.assertIn("+OK", theirs)
+        for words, direct, error, expected in zip(calls, ours, scripted, theirs):
+            self.assertEqual(direct == "+OK", expected == "+OK", (words, direct, expected))
+            if "not allowed from script" not in error and words[0] != "memory":  # it parses its options first
+                self.assertEqual("can't access" not in error, expected == "+OK", (words, error))
 
     def test_noscript_marks_what_scripts_cannot_call(self):
         script = "local reply = redis.pcall(unpack(ARGV)) return type(reply) == 'table' and reply.err or ''"

@@ -16,8 +16,8 @@ NAMES = ["".join(name) for size in range(4) for name in itertools.product("aAb\0
 # Elements of a glob, and the regular expression of each.
 ELEMENTS = {"a": "a", "A": "A", "b": "b", "\0": "\0", "*": ".*", "?": ".", "[a-b]": "[ab]", "[b-a]": "[ab]",
             "[^a]": "[^a]", "[Ab]": "[Ab]", "\\*": "[*]", "\\a": "a"}
-# The access that a command needs to each of its keys.
-COMMANDS = {"GET $": "R", "MGET $ $ $": "R R R", "WATCH $ $": "R R", "MEMORY USAGE $": "R", "SET $ 1": "W",
+# The access that a command needs to each of its keys. "?" is either R or W.
+COMMANDS = {"GET $": "R", "MGET $ $ $": "R R R", "WATCH $ $": "? ?", "MEMORY USAGE $": "?", "SET $ 1": "W",
             "SET $ 1 GET": "RW", "MSET $ 1 $ 1": "W W", "DEL $ $": "W W", "INCR $": "RW", "GETDEL $": "RW",
             "COPY $ $": "R W", "RENAME $ $": "RW W", "CAS $ 1 2": "RW", "RAFT.DO 1 1 GETSET $ 1": "RW"}
 KEYSPACE = "__keyspace@0__:"
@@ -55,6 +55,7 @@ class Matching(Logins):
             kinds[glob.text] += "RW" if kind == "~" else kind
         allowed = {need: {name for _, glob in rules if set(need) <= set(kinds[glob.text]) for name in glob.matches}
                    for need in ("R", "W", "RW", "&")}
+        allowed["?"] = allowed["R"] | allowed["W"]
         if all(kind != "&" for kind, _ in rules):
             allowed["&"] = allowed["RW"]
         return Wire(self, self.server, "u", "any"), rules, allowed

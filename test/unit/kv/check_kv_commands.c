@@ -62,17 +62,15 @@ static const struct kv_command_info *find_shouted(const char *name)
 
 START_TEST(kv_command_find__in_any_case)
 {
-#define X(NAME, word, ...)                                                       \
-    {                                                                            \
-        const struct kv_command_info *info = find_shouted(word);                 \
-        ck_assert_ptr_nonnull(info);                                             \
-        ck_assert_int_eq((int)info->command, KV_##NAME);                         \
-        ck_assert_str_eq(info->name, word);                                      \
-        ck_assert_ptr_eq(kv_command_find((const u8 *)word, strlen(word)), info); \
-        ck_assert_ptr_eq(kv_command_info(KV_##NAME), info);                      \
+    for (enum kv_command opcode = KV_NONE + 1; opcode < KV_COMMAND_END; opcode++) {
+        const struct kv_command_info *info = kv_command_info(opcode);
+        ck_assert_uint_eq(info->command, opcode);
+        ck_assert_ptr_eq(find_shouted(info->name), info);
+        ck_assert_ptr_eq(kv_command_find((const u8 *)info->name, strlen(info->name)), info);
+        ck_assert_msg(info->right != 0 && info->group != NULL && info->syntax != NULL &&
+                          info->summary != NULL,
+                      "the row of %s is incomplete", info->name);
     }
-    KV_COMMANDS(X)
-#undef X
     ck_assert_int_eq((int)kv_command_find((const u8 *)"gEtDeL", 6)->command, KV_GETDEL);
     ck_assert(!kv_command_info(KV_GET)->writes);
     ck_assert(kv_command_info(KV_SET)->writes);
@@ -86,6 +84,8 @@ START_TEST(kv_command_find__other_words_are_no_commands)
                                         "gett",
                                         "get ",
                                         "geoadd",
+                                        "ping",
+                                        "xgroup|create",
                                         ("\xc7" /* apart, for \xc7e would be one number */
                                          "et"),
                                         "@et"};

@@ -1,4 +1,4 @@
-/* check_kv_levels.c - pins the opcodes and commands of each feature level.
+/* check_kv_levels.c - pins the opcodes and commands of each released feature level.
  *
  * Levels 0 to 9 are frozen. Older servers would not execute a command added to one, so a rolling
  * upgrade would lose acknowledged writes. Never edit a released level's list: add a level. */
@@ -7,7 +7,7 @@
 #include "server/rules/membership/configuration.h"
 #include "test/unit/support/kv_unit.h"
 
-static const char *const commands_by_level[FEATURE_NEWEST + 1] = {
+static const char *const commands_by_level[] = {
     [0] = "1:get 2:set 3:mget 4:mset 5:del 6:exists 7:incr 8:incrby 9:decr 10:decrby 11:append "
           "12:strlen 13:getdel 14:cas 15:dbsize 16:scan 17:flushall 19:getrange 20:substr 28:touch "
           "29:type 30:keys 31:randomkey 37:ttl 38:pttl 39:expiretime 40:pexpiretime 45:raft.get "
@@ -40,7 +40,8 @@ static const char *const commands_by_level[FEATURE_NEWEST + 1] = {
 
 START_TEST(table__each_level_has_exactly_its_commands)
 {
-    for (u32 level = 0; level <= FEATURE_NEWEST; level++) {
+    ck_assert_uint_ge(ARRAY_LENGTH(commands_by_level), FEATURE_NEWEST); /* all but the open one */
+    for (u32 level = 0; level < ARRAY_LENGTH(commands_by_level); level++) {
         struct buffer found;
         buffer_init(&found);
         for (u32 opcode = KV_NONE + 1; opcode < KV_COMMAND_END; opcode++) {

@@ -261,7 +261,7 @@ static const char *script(const char *text, u32 rounds)
 
 /* Undo copies are charged at half of their size, and a script has its heap besides. The journal may
  * also hold an entry's arguments as events, in a buffer that doubles. */
-static void assert_bounded(enum mode mode, const char *text, u32 rounds)
+static void run_bounded(enum mode mode, const char *text, u32 rounds, bool may_be_refused)
 {
     const char *reply = NULL;
     u64 allowed = (2 * BUDGET) + OVERHEAD;
@@ -278,12 +278,29 @@ static void assert_bounded(enum mode mode, const char *text, u32 rounds)
         reply = script(text, rounds);
         allowed += BUDGET + 2 * (u64)pattern_limits.reply_bytes;
     }
-    ck_assert_msg(reply[0] != '-' || (mode != PIPELINE && strstr(reply, "max-") != NULL), "%s: %s",
-                  text, reply);
+    ck_assert_msg(reply[0] != '-' || (may_be_refused && strstr(reply, "max-") != NULL),
+                  "%s: %s; give it valid arguments in `uses`", text, reply);
     tidy();
     u64 excess = peak_bytes - u64_max(before, heap_bytes);
     ck_assert_msg(excess <= allowed, "%s: %u KiB beyond the data, and %u are allowed", text,
                   (u32)(excess / KIB), (u32)(allowed / KIB));
+}
+
+static void assert_bounded(enum mode mode, const char *text, u32 rounds)
+{
+    run_bounded(mode, text, rounds, mode != PIPELINE);
+}
+
+/* A command that `uses` omits gets the key of a string for each required argument. */
+static void check_with_strings(enum mode mode, const struct kv_command_info *info)
+{
+    char text[128];
+    (void)snprintf(text, sizeof(text), "%s%.*s", info->name, 3 * info->arguments_min,
+                   " kN kN kN kN kN kN");
+    prepare(FEATURE_NEWEST, &strings);
+    pattern_limits.reply_bytes = BUDGET / 2;
+    run_bounded(mode, text, KEYS, true);
+    finish();
 }
 
 static bool runs_in(enum mode mode, const struct kv_command_info *info)
@@ -323,7 +340,8 @@ static void check_every_command(enum mode mode)
     }
     finish();
     for (u32 command = KV_NONE + 1; command < KV_COMMAND_END; command++)
-        ck_assert_msg(seen[command], "add %s to `uses`", kv_command_info(command)->name);
+        if (!seen[command] && runs_in(mode, kv_command_info(command)))
+            check_with_strings(mode, kv_command_info(command));
 }
 
 START_TEST(every_command__in_a_pipeline_behind_garbage)

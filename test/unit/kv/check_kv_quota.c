@@ -226,8 +226,7 @@ START_TEST(random_entries__keep_the_accounts_and_grow_only_if_declared)
         context.time_ns += NS_PER_MS;
         store->ops->apply(store, &context, entry.data, entry.size, NULL);
         if (used() > before) {
-            bool moves =
-                (kv_command_info(entry.data[0])->flags & (KV_MOVES | KV_RENAMES)) == KV_MOVES;
+            bool moves = (kv_command_info(entry.data[0])->flags & KV_MOVES) != 0;
             ck_assert_msg(moves ? used() - before <= KV_KEY_OVERHEAD + entry.size
                                 : kv_can_grow(entry.data, entry.size),
                           "opcode %u", entry.data[0]);

@@ -40,7 +40,7 @@ class CompileCheck:
                                       stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
                 if done.returncode != 0:
                     return done.stdout.replace(overlay + "/", "").strip() or f"{path}: exit status {done.returncode}"
-                if path.endswith((".c", ".h")):
+                if path.endswith((".c", ".h", ".def")):
                     words = Path(overlay, "inputs").read_text().split()[1:]
                     inputs += [word for word in words if word != "\\" and not word.startswith(overlay)]
         entry.write_text(json.dumps([self.digest(files, inputs), inputs]))
@@ -48,11 +48,14 @@ class CompileCheck:
 
     def command_for(self, path: str, overlay: str) -> list[str]:
         mutated = Path(overlay, path)
-        if mutated.suffix not in (".c", ".h"):
+        if mutated.suffix not in (".c", ".h", ".def"):
             is_python = mutated.suffix == ".py" or "python" in mutated.read_text("utf-8").partition("\n")[0]
             return ["/usr/bin/python3", "-m", "py_compile", str(mutated)] if is_python else ["bash", "-n", str(mutated)]
         # A header is compiled through the source file of the same name, if there is one.
         source = Path(path).with_suffix(".c")
+        if mutated.suffix == ".def":  # rows of a table, which need a file that includes them
+            source = next(each.relative_to(self.tree) for each in sorted(self.tree.glob("server/**/*.c"))
+                          if f'#include "{path}"' in each.read_text("utf-8"))
         unit = next(each for each in (overlay / source, source, mutated) if (self.tree / each).exists())
         return [*self.command, "-iquote", overlay, "-MMD", "-MF", f"{overlay}/inputs", str(unit)]
 

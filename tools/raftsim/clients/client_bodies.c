@@ -116,7 +116,8 @@ static struct span line_body(const struct kv_limits *limits, const struct client
     u8 *to;
     (void)parse_line(request->key, request->value, wall_ns, &line);
     if (line.code == KV_EVAL ||
-        kv_command_needs_budget(kv_command_info(line.code), line.arguments, line.count))
+        (kv_call_of(kv_command_info(line.code), line.arguments, line.count).flags & KV_BOUNDED) ==
+            0)
         set_budget(budget_seed(call), &line.origin);
     size_t size = kv_origin_encoded_size(&line.origin, line.arguments, line.count);
     struct span body = body_create(size, &to);
