@@ -191,7 +191,8 @@
     X(DELIFEQ, 181, kv_execute_delifeq) \
     X(DELEX, 182, kv_execute_delex) \
     X(DIGEST, 183, kv_execute_digest) \
-    X(OBJECT, 184, kv_execute_object)
+    X(OBJECT, 184, kv_execute_object) \
+    X(LCS, 185, kv_execute_lcs)
 
 #define X(NAME, opcode, handler) KV_##NAME = (opcode),
 enum kv_command { KV_NONE = 0, KV_OPCODES(X) KV_COMMAND_END };
