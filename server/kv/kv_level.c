@@ -1,8 +1,6 @@
 /* kv_level.c - one row per feature level. Never change the row of a released level. */
 #include "server/kv/kv_level.h"
 
-#include "server/kv/lua/script.h"
-
 /* A row repeats the previous one, and then adds or overrides fields. */
 #pragma GCC diagnostic ignored "-Woverride-init"
 
@@ -15,7 +13,7 @@
     .leaf_bytes = 2048, \
     .record_bytes = 128, \
     .change_bytes = 64, \
-    .script_heap_max = SCRIPT_HEAP_MAX_LEVEL_8
+    .script_heap_max = 128 * MIB
 
 #define LEVEL_4 LEVEL_0, \
     .has_revisions = true
@@ -63,7 +61,7 @@
     .aborts_deep_nesting = true, \
     .hashes_whole_strings = true, \
     .records_script_cluster = true, \
-    .script_heap_max = SCRIPT_HEAP_MAX
+    .script_heap_max = 1024 * MIB
 
 #define LEVEL_10 LEVEL_9, \
     .follows_key_specs = true, \

@@ -11,11 +11,8 @@
 
 enum { SCRIPT_SHA_SIZE = 40 };
 
-/* A larger script_budget.heap_bytes has no effect. */
-enum {
-    SCRIPT_HEAP_MAX = 1024 * 1024 * 1024,
-    SCRIPT_HEAP_MAX_LEVEL_8 = 128 * 1024 * 1024 /* below FEATURE_REFUSALS */
-};
+/* At least kv_level.script_heap_max of every level. */
+enum { SCRIPT_HEAP_MAX = 1024 * 1024 * 1024 };
 
 /* No script needs more C stack, in any build; see unwind.c. */
 enum { SCRIPT_STACK_BYTES = 2 * 1024 * 1024 };
