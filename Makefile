@@ -292,7 +292,7 @@ library: $(LIBRARIES:%=$(B)/lib%.a) $(LIBRARIES:%=$(B)/lib%.so.0) ## build libma
 MANUALS := $(B)/manuals
 manuals: $(MANUALS)/man5/cluster.conf.5 ## generate manual pages and shell completions from the --help texts
 $(MANUALS)/man5/cluster.conf.5: $(BINARIES) $(addprefix tools/,$(INSTALLED_SCRIPTS)) cluster.conf \
-		$(wildcard tools/package/*.awk) tools/package/manuals
+		$(wildcard tools/package/*.awk tools/mailraft/*/cli.py) tools/package/manuals
 	tools/package/manuals $(B) $(VERSION) $(BINARIES) $(addprefix tools/,$(INSTALLED_SCRIPTS))
 
 .PHONY: install

@@ -11,4 +11,4 @@ if sys.version_info < OLDEST_PYTHON:
 if not os.path.isdir(TOOLS):
     sys.exit("raftlab: %s is missing; unpack the whole archive, and leave raftlab.py in it" % TOOLS)
 sys.path.insert(0, TOOLS)
-sys.exit(runpy.run_path(os.path.join(TOOLS, "raftlab"))["main"]())
+runpy.run_path(os.path.join(TOOLS, "raftlab"), run_name="__main__")

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """raftbench - Benchmark new mailraft clusters on this host, and print the results as Markdown.
 
 Three servers of each design take turns with a no-consensus baseline ("bound"), one redis-server with
@@ -20,11 +19,10 @@ import sys
 import tempfile
 import time
 
-sys.dont_write_bytecode = True
-from mailraft.bench import applications, clusters, costs, fail_over, hostile, idle, loads, networks, reference  # noqa: E402
-from mailraft.bench import bitmaps, faults, memory, recovery, regression, scale, secure  # noqa: E402
-from mailraft.bench import data_types, disks, groups, large_values, locks, sentinel, snapshots, tails, targets  # noqa: E402
-from mailraft.harness import BUILD, INSTALLED, inputs, open_standard_streams, progress, release  # noqa: E402
+from mailraft.bench import applications, clusters, costs, fail_over, hostile, idle, loads, networks, reference
+from mailraft.bench import bitmaps, faults, memory, recovery, regression, scale, secure
+from mailraft.bench import data_types, disks, groups, large_values, locks, sentinel, snapshots, tails, targets
+from mailraft.harness import BUILD, INSTALLED, inputs, open_standard_streams, progress, release
 
 # How it is measured and shown, in this order; by itself only what is marked so.
 PARTS = {
@@ -213,6 +211,6 @@ def main():
     sys.exit(1 if bench.failed else 0)
 
 
-if __name__ == "__main__":
+def launch():
     open_standard_streams()
     main()

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """raftcompare - the designs of the server side by side, in build/compare/report.md and report.html.
 
 Reads the sources, plays a scenario with every design, starts real clusters of each and measures
@@ -12,12 +11,10 @@ import shutil
 import signal
 import sys
 
-sys.dont_write_bytecode = True
-
-from mailraft.compare import drawing, flow, follow, measure, mistakes, page, pages, prose, rules, size, slides  # noqa: E402
-from mailraft.compare import conclusions, lecture, story  # noqa: E402
-from mailraft.compare.source import Source  # noqa: E402
-from mailraft.harness import BUILD, INSTALLED, TOP, open_standard_streams, release  # noqa: E402
+from mailraft.compare import drawing, flow, follow, measure, mistakes, page, pages, prose, rules, size, slides
+from mailraft.compare import conclusions, lecture, story
+from mailraft.compare.source import Source
+from mailraft.harness import BUILD, INSTALLED, TOP, open_standard_streams, release
 
 
 def parse_arguments():
@@ -265,6 +262,6 @@ def main():
     return report(source, found, said, arguments) or (1 if missing else 0)
 
 
-if __name__ == "__main__":
+def launch():
     open_standard_streams()
     sys.exit(main())

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """raftlab - A Raft course in four labs: 1 elections, 2 the log, 3 persistence, 4 snapshots."""
 import argparse
 import json
@@ -6,8 +5,6 @@ import os
 import shutil
 import signal
 import sys
-
-sys.dont_write_bytecode = True
 
 from mailraft.lab import host, linked, piped, skeleton, verify
 from mailraft.lab.lockstep import grader as lockstep
@@ -298,5 +295,5 @@ def main():
         return getattr(error, "status", EXIT_CANNOT_MAKE if isinstance(error, OSError) else EXIT_DATA)
 
 
-if __name__ == "__main__":
+def launch():
     sys.exit(main())

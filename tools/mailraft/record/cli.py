@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """raftrecord - Record the commands and replies of Redis clients for raftcheck, as a transparent proxy."""
 import argparse
 import asyncio
@@ -6,9 +5,8 @@ import contextlib
 import signal
 import sys
 
-sys.dont_write_bytecode = True
-from mailraft.harness import inputs, open_standard_streams, release  # noqa: E402
-from mailraft.record import proxy, recorder  # noqa: E402
+from mailraft.harness import inputs, open_standard_streams, release
+from mailraft.record import proxy, recorder
 
 EXIT_USAGE, EXIT_UNAVAILABLE, EXIT_CANNOT_MAKE, EXIT_IN_USE = 64, 69, 73, 75
 
@@ -119,7 +117,7 @@ async def record(options):
             print("raftrecord: " + line, file=sys.stderr)
 
 
-if __name__ == "__main__":
+def launch():
     open_standard_streams()
     try:
         sys.exit(asyncio.run(record(parse())))

@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """raftstress - Test real servers under load and faults, and check the cluster's guarantees.
 
 examples:
@@ -18,11 +17,10 @@ import signal
 import sys
 import traceback
 
-sys.dont_write_bytecode = True
-from mailraft.harness import BUILD, inputs, open_standard_streams, release  # noqa: E402
-from mailraft.stress import (attach, compare, description, hosts, nemeses, network, pauses, play, report, run,  # noqa: E402
+from mailraft.harness import BUILD, inputs, open_standard_streams, release
+from mailraft.stress import (attach, compare, description, hosts, nemeses, network, pauses, play, report, run,
                              servers, summary, systems, target_run, workloads)
-from mailraft.stress.overload import command as overload, plan as overload_plan  # noqa: E402
+from mailraft.stress.overload import command as overload, plan as overload_plan
 
 EXIT = {run.KEPT: 0, run.BROKEN: 1, run.UNCLEAR: 2}
 EXIT_USAGE, EXIT_FORMAT, EXIT_MISSING, EXIT_INTERNAL, EXIT_NOT_SAVED = 64, 65, 66, 70, 73
@@ -484,7 +482,7 @@ def again(options):
     return words + ["--build", os.path.relpath(options.build)]
 
 
-if __name__ == "__main__":
+def launch():
     open_standard_streams()
     try:
         sys.exit(main())
