@@ -1,6 +1,6 @@
 /* port.h - the state of the client port, private to this folder.
  *
- * Calls go down these layers (test/lint-cycles):
+ * Calls go down these layers (test/lint/cycles):
  *   clients.c                        creates and destroys the port
  *   event_loop.c, drain.c, stall.c   the event loop
  *   run_command.c, commands/         dispatch, the command table and the handlers

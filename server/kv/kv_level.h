@@ -1,6 +1,6 @@
 /* kv_level.h - the prices and behaviours of the store at each feature level.
  *
- * The store reads a field here instead of comparing levels; test/lint-levels checks that. To change
+ * The store reads a field here instead of comparing levels; test/lint/levels checks that. To change
  * what an entry does, add a field and set it in the open level's row in kv_level.c.
  *
  * Thread: any. */

@@ -2,8 +2,8 @@
 
 C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,server/raftd/web.c tools/page/site.c),$(shell find common server test tools -name '*.[ch]' 2>/dev/null))
 C_SOURCES := $(filter %.c,$(C_FILES))
-PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/fuzz/* test/planted/* tools/* 2>/dev/null) \
-	$(wildcard test/process/*.py test/process/*/*.py test/planted/*.py tools/*/*.py tools/mailraft/*/*.py)
+PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/lint/* test/fuzz/* test/planted/* tools/* 2>/dev/null) \
+	$(wildcard test/process/*.py test/process/*/*.py test/planted/*.py tools/*/*.py tools/mailraft/*/*.py tools/mailraft/*/*/*.py)
 # cppcheck reads a file again for each #if in its headers. These only add annotations, tracing and extern "C".
 CPPCHECK_OMITS := -U__clang__ -URULE_WITNESS -U__cplusplus
 lint: lint-structure ## formatting, static analysis and structure of the whole tree (tools/setup lint)
@@ -23,15 +23,15 @@ lint-quick: lint-structure
 	$(if $(or $(CHANGED),$(if $(wildcard .git),,all)),test/lint-new $(CHANGED))
 lint-structure: all
 	@pyflakes3 $(PYTHON_FILES)
-	test/lint-tags
+	test/lint/tags
 	tools/raftcompare --check
 	tools/raftlab check
-	test/lint-rooms
-	test/lint-cycles $(B)
-	test/lint-states
-	test/lint-names
-	test/lint-levels
-	test/lint-sizes
+	test/lint/rooms
+	test/lint/cycles $(B)
+	test/lint/states
+	test/lint/names
+	test/lint/levels
+	test/lint/sizes
 	test/planted/run --check $(B)
 
 # Only what is shipped: gcc 12 does not see that the tests' and the simulator's allocations end the

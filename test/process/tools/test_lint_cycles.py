@@ -1,4 +1,4 @@
-"""test/lint-cycles, on a ring of small C files."""
+"""test/lint/cycles, on a ring of small C files."""
 import os
 import subprocess
 from pathlib import Path
@@ -15,7 +15,7 @@ class LintCycles(Case):
             (folder / f"{this}.c").write_text(f"void {callee}(void); void f{this}(void) {{ {callee}(); }}\n")
         if build:
             subprocess.run(["cc", "-c", *folder.glob("*.c")], cwd=folder, check=True)
-        return run(os.path.join(TOP, "test", "lint-cycles"), self.directory, "--root", self.directory)
+        return run(os.path.join(TOP, "test", "lint", "cycles"), self.directory, "--root", self.directory)
 
     def test_six_files_pass_and_seven_fail(self):
         self.assertEqual(self.lint_ring(6)[0], 0)
