@@ -3,22 +3,11 @@ import time
 import unittest
 
 from cluster import CALM, Case, wait_until
-from test_monitoring_tools import lines_until_end, monitor
+from observing import lines_until_end, monitor, wait_until_it_serves
 from wire import Wire, logged_reads
 
 SHORT_LOG = ("trailing-entries 0\nsnapshot-log-bytes 64KiB\nsnapshot-ratio 0\nsegment-bytes 256KiB\n"
              "client-input-bytes 128KiB\nmessage-bytes 64KiB\nmax-value-bytes 32KiB\nmax-key-bytes 1KiB\n")
-
-
-def wait_until_it_serves(follower):
-    client = follower.client()
-    before = follower.info()["raft_follower_reads"]
-
-    def serves():
-        client.get("probe")
-        return follower.info()["raft_follower_reads"] > before
-    wait_until("the follower executes a read", serves)
-    return client
 
 
 class FollowerReads(Case):

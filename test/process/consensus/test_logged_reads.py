@@ -2,8 +2,8 @@
 import signal
 
 from cluster import CALM, Case, wait_until
-from test_follower_reads import wait_until_it_serves
-from test_tracking import Cache
+from observing import wait_until_it_serves
+from client_cache import Cache
 from wire import Wire, alternate, logged_reads
 
 PATIENT = "leader-wait 60s\nforward-timeout 60s\n"  # an election then causes no error

@@ -13,7 +13,7 @@ import redis
 
 from cluster import CALM, PATIENCE, RAFTCTL, RAFTD, Case, Load, Server, free_ports, run, wait_until
 from mailraft.harness import resp
-from test_stop import CLIENTS, Talker
+from talkers import CLIENTS, Talker
 
 REMOVED = 77
 

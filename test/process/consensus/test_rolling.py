@@ -13,10 +13,10 @@ import redis
 
 from cluster import BUILD, CALM, RAFTCTL, RAFTD, RAFTDUMP, TOP, Load, run, wait_until
 from fixtures import newest_level
-from test_collections import ADD
-from test_disk_full import MIB, SETTINGS, SmallDisks
-from test_divergence import NO_TRAIL, begin_dispute, compact_past, is_disputed, lose_a_write
-from test_follower_reads import wait_until_it_serves
+from store_limits import ADD
+from small_disks import MIB, SETTINGS, SmallDisks
+from diverging import NO_TRAIL, begin_dispute, compact_past, is_disputed, lose_a_write
+from observing import wait_until_it_serves
 from wire import Wire, alternate, logged_reads
 
 PREVIOUS = os.environ.get("PREVIOUS_RAFTD")

@@ -7,7 +7,7 @@ import unittest
 
 from cluster import PATIENCE, RAFTCTL, RAFTD, Case, die_with_parent, run, wait_until
 from conftest import can_unshare
-from test_peers import FlippingProxy
+from flipping_proxy import FlippingProxy
 
 SMALL = ("--segment-bytes=2MiB", "--client-input-bytes=1MiB", "--max-value-bytes=512KiB")
 FIRST = "--server=1 127.0.0.1:7001 client=127.0.0.1:6001"

@@ -8,7 +8,7 @@ import pytest
 from cluster import TOP
 from firefox import Firefox
 from live_page import Chromium, Visit, lessons
-from test_sim_live import DESIGNS, ORDERS, Session
+from live_session import DESIGNS, ORDERS, Session
 
 pytestmark = pytest.mark.separate
 PAGE = Path(TOP, "build/playground/index.html")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from cluster import run
 from live_page import DESIGNS, LIVE, Chromium, Visit, lessons
-from test_sim_live import RAFTSIM, Session
+from live_session import RAFTSIM, Session
 
 ELECTION = "cluster 3\npaper\nlatency 10ms\ndisk-sync 1ms\ntimers off\nrun 100ms\ntimeout 1\nrun 5ms\n"
 FAILED_CHECKS = {"keeps-leading": "election safety", "early-reply": "persist before sending",

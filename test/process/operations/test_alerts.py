@@ -10,10 +10,10 @@ import unittest
 import urllib.request
 
 import cluster
-import test_disk_full
+import small_disks
 from cluster import CALM, RAFTCTL, Case, die_with_parent, free_http_base, free_ports, run, wait_until
-from test_divergence import lose_a_write
-from test_tls import Tls
+from diverging import lose_a_write
+from tls_clusters import Tls
 
 RULES = os.path.join(cluster.TOP, "tools", "package", "prometheus", "mailraft.rules.yml")
 
@@ -172,15 +172,15 @@ class Certificates(Watched, Tls):
 
 @unittest.skipUnless(shutil.which("prometheus"), "Prometheus is not installed: tools/setup metrics")
 class FullDisk(Watched, Case):
-    cluster_on_small_disks = test_disk_full.DiskFull.cluster_on_small_disks
+    cluster_on_small_disks = small_disks.SmallDisks.cluster_on_small_disks
 
     def test_a_disk_is_full(self):
         base = free_http_base(3)
         servers = self.cluster_on_small_disks(
-            16 * 1024 * 1024, settings=CALM + "http-base 127.0.0.1:%d\n" % base + test_disk_full.SETTINGS)
+            16 * 1024 * 1024, settings=CALM + "http-base 127.0.0.1:%d\n" % base + small_disks.SETTINGS)
         self.watch(servers, base)
         self.ends()
-        filler = test_disk_full.DiskFull.fill(servers.followers()[0])
+        filler = small_disks.SmallDisks.fill(servers.followers()[0])
         with servers.wait_for_leader().client() as client:
             wait_until("there is no room", lambda: client.set("key", "x" * 50000) and
                        "MailraftDiskFull" in (self.firing() or ()))

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from cluster import SLOW, TOP, run
-from test_docs import Shell, blocks
+from doc_shell import Shell, blocks
 
 
 class InstalledExamples(Shell):

@@ -1,9 +1,7 @@
 """The Debian packages, on machines of their own with a real systemd (make package-test): installed, run, upgraded
 while clients write, removed. PACKAGES is the folder with the packages."""
-import glob
 import json
 import os
-import re
 import subprocess
 import tempfile
 import time
@@ -13,9 +11,7 @@ import pytest
 
 import machine
 from cluster import PATIENCE, TOP, run, wait_until
-
-PACKAGES = os.environ.get("PACKAGES", "")
-RESTART_FAILED = r"mailraft: mailraft@\d+"  # begins every complaint of mailraft.postinst
+from debs import PACKAGES, RESTART_FAILED, later_package, package
 
 # Writes one key after the other until /run/enough is there, at whichever server takes it, and says what became
 # of that: how many were written, what was answered besides OK, and the longest pause.
@@ -40,28 +36,6 @@ while not os.path.exists("/run/enough"):
 lost = [i for i in range(done) if client.get("key:%d" % i) != b"%d" % i]
 print(json.dumps({"done": done, "said": said, "longest": longest, "lost": lost}))
 """
-
-
-def package(name):
-    found = glob.glob(os.path.join(PACKAGES, name + "_*.deb"))
-    assert len(found) == 1, "%s: %r" % (name, found)
-    return found[0]
-
-
-def later_package(directory):
-    """The same programs as a later version: the path of that package."""
-    tree = os.path.join(directory, "tree")
-    code, text = run("dpkg-deb", "--raw-extract", package("mailraft"), tree)
-    assert code == 0, text
-    control = os.path.join(tree, "DEBIAN", "control")
-    with open(control) as file:
-        lines = re.sub(r"(?m)^Version: (.*)$", r"Version: \1+next", file.read())
-    with open(control, "w") as file:
-        file.write(lines)
-    path = os.path.join(directory, "mailraft_next.deb")
-    code, text = run("dpkg-deb", "--root-owner-group", "-Znone", "--build", tree, path)
-    assert code == 0, text
-    return path
 
 
 @unittest.skipUnless(PACKAGES, "PACKAGES names no folder with packages: make package-test does")

@@ -9,7 +9,7 @@ import redis
 
 from cluster import CALM, RAFTCTL, RAFTD, Case, die_with_parent, free_ports, run, wait_until
 from conftest import can_unshare
-from test_web import get
+from observing import get
 
 
 def write(path, text):

@@ -1,60 +1,17 @@
 """raftd under a supervisor: what systemd hears of it, its log file, the journal's levels, and its unit."""
-import contextlib
 import os
 import re
 import shutil
 import signal
-import socket
 import unittest
 
 import pytest
 import redis
 
 from cluster import PATIENCE, RAFTD, TOP, Case, run, wait_until
+from service_manager import Ear, environment
 
 UNIT = os.path.join(TOP, "tools", "package", "mailraft@.service")
-
-
-class Ear:
-    """A socket as systemd has it, and all that was said to it."""
-
-    def __init__(self, directory):
-        self.path = os.path.join(directory, "notify")
-        self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-        self.socket.bind(self.path)
-        self.heard = []
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *error):
-        self.socket.close()
-        os.remove(self.path)
-
-    def listen(self):
-        """All that was said so far."""
-        with contextlib.suppress(BlockingIOError):
-            while True:
-                self.heard.append(self.socket.recv(4096, socket.MSG_DONTWAIT).decode())
-        return self.heard
-
-    def wait_for(self, pattern, after=0):
-        """The place of the first message that matches, from that place on."""
-        def find():
-            return next((i + 1 for i, text in enumerate(self.listen())
-                         if i >= after and re.search(pattern, text)), None)
-        return wait_until("%r is said" % pattern, find) - 1
-
-
-@contextlib.contextmanager
-def environment(**names):
-    before = dict(os.environ)
-    os.environ.update(names)
-    try:
-        yield
-    finally:
-        os.environ.clear()
-        os.environ.update(before)
 
 
 class Supervision(Case):

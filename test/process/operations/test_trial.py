@@ -15,8 +15,8 @@ import redis
 
 import machine
 from cluster import PATIENCE, TOP, Load, PatientClient, roaming, wait_until
-from test_package import PACKAGES, RESTART_FAILED, later_package, package
-from test_tls import Authority
+from debs import PACKAGES, RESTART_FAILED, later_package, package
+from mailraft.harness.authority import Authority
 
 CONFIG = "/etc/mailraft/cluster.conf"
 DATA = "/var/lib/mailraft"

@@ -10,27 +10,15 @@ import subprocess
 import threading
 import time
 import unittest
-import urllib.error
-import urllib.request
 
 import pytest
 
 from cluster import CALM, PATIENCE, Case, free_http_base, run, wait_until
-from test_bad_input import samples, throw
-from test_tls import first_bytes
+from garbage import samples, throw
+from tls_clusters import first_bytes
+from observing import get
 
 PROMTOOL = shutil.which("promtool")
-
-
-def get(port, path, host="127.0.0.1", **headers):
-    """Status and text."""
-    request = urllib.request.Request("http://%s:%d%s" % (host, port, path), headers=headers)
-    try:
-        with urllib.request.urlopen(request, timeout=PATIENCE) as answer:
-            return answer.status, answer.read().decode()
-    except urllib.error.HTTPError as error:
-        with error:
-            return error.code, error.read().decode()
 
 
 def metrics(port):

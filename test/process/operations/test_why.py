@@ -7,7 +7,7 @@ import unittest
 
 import redis
 
-import test_disk_full
+import small_disks
 from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
 
 
@@ -192,13 +192,13 @@ class Why(Case):
         self.ask_until(cluster, ("lag", str(victim.number)), "lags", victim.number)
 
     def test_full_disks(self):
-        cluster = test_disk_full.DiskFull.cluster_on_small_disks(self, 12 * test_disk_full.MIB)
+        cluster = small_disks.SmallDisks.cluster_on_small_disks(self, 12 * small_disks.MIB)
         cluster.start()
         leader = cluster.wait_for_leader()
         for server in cluster.servers:
-            test_disk_full.DiskFull.fill(server)
+            small_disks.SmallDisks.fill(server)
         with leader.client() as client:
-            test_disk_full.DiskFull.write_until(client, "NOSPACE")
+            small_disks.SmallDisks.write_until(client, "NOSPACE")
         self.ask_until(cluster, (), "not-writable")
         self.ask_until(cluster, ("refused", "NOSPACE the disk is full"), "full", leader.number,
                        "the disk is full", "Figure 2")

@@ -4,8 +4,8 @@ test_redis_strings.py compares the replies with Redis."""
 import os
 
 from cluster import CALM, RAFTCTL, Case, run, wait_until
-from test_blocking import PATIENT, SHORT_LOG
-from test_tracking import Cache
+from blocked_clients import PATIENT, SHORT_LOG
+from client_cache import Cache
 from wire import Wire
 
 LAST_BIT = 8 * 2 ** 23 - 1  # of a string of max-value-bytes

@@ -10,42 +10,11 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-import test_disk_full
+import small_disks
 from beside_redis import talk
-from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
+from cluster import CALM, RAFTCTL, SLOW, run, wait_until
 from wire import Wire
-
-PATIENT = "leader-wait 60s\nforward-timeout 60s\n"
-SHORT_LOG = ("trailing-entries 0\nsegment-bytes 256KiB\nclient-input-bytes 128KiB\nmessage-bytes 64KiB\n"
-             "max-value-bytes 32KiB\nlog-memory-bytes 16KiB\n")
-
-
-class Blocking(Case):
-    def wait_for_blocked(self, server, count):
-        with server.client() as client:
-            wait_until(f"{count} clients are blocked", lambda: client.info("clients")["blocked_clients"] == count)
-
-    def block(self, server, *commands, wire=None):
-        """Sends the commands, and returns the connection once it waits."""
-        wire = wire or Wire(self, server)
-        wire.id = wire("CLIENT ID")
-        wire.send(*commands)
-        admin = Wire(self, server)
-        wait_until("the client is blocked", lambda: " flags=b " in admin("CLIENT", "LIST", "ID", wire.id))
-        admin.close()
-        return wire
-
-    def start_with_faults(self, settings):
-        cluster = self.cluster(settings=settings)
-        cluster.init()
-        for server in cluster.servers:
-            server.start("--allow-faults")
-        wait_until("all servers vote", lambda: all(server.info().get("raft_voting") for server in cluster.servers))
-        return cluster
-
-    def fault(self, cluster, *words):
-        code, text = run(RAFTCTL, "fault", "-c", cluster.config, *map(str, words))
-        self.assertEqual(code, 0, text)
+from blocked_clients import PATIENT, SHORT_LOG, Blocking
 
 
 class OneServer(Blocking):
@@ -362,13 +331,13 @@ class Idle(Blocking):
 
 
 @pytest.mark.extended
-class FullDisk(Blocking, test_disk_full.SmallDisks):
+class FullDisk(Blocking, small_disks.SmallDisks):
     @staticmethod
     def job(number):
         return "%050000d" % number
 
     def start(self):
-        cluster = self.cluster_on_small_disks(16 * test_disk_full.MIB).start()
+        cluster = self.cluster_on_small_disks(16 * small_disks.MIB).start()
         wait_until("the quota is logged", lambda: all(s.info().get("raft_disk_quota_bytes") for s in cluster.servers))
         return cluster
 
@@ -409,7 +378,7 @@ class FullDisk(Blocking, test_disk_full.SmallDisks):
         waiters = [self.block(server, "BLPOP later 0") for server in cluster.servers]
         for number in range(4):  # the lowered quota can refuse even the first push after the fill
             self.assertEqual(ask("RPUSH", "jobs", self.job(number)), number + 1)
-        fillers = [test_disk_full.DiskFull.fill(server) for server in cluster.servers]
+        fillers = [small_disks.SmallDisks.fill(server) for server in cluster.servers]
         length = self.push_until_refused(ask)
         for number, server in enumerate(cluster.servers):
             waiters.append(self.block(server, "BLPOP later 0"))

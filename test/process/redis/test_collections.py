@@ -7,18 +7,10 @@ import redis
 
 from cluster import CALM, RAFTCTL, RAFTDUMP, Case, run, wait_until
 from mailraft.harness import launcher
-from test_disk_full import MIB, SmallDisks
-from test_maxmemory import OOM, SMALL
+from small_disks import MIB, SmallDisks
+from store_limits import ADD, OOM, SMALL
 from wire import Wire
 
-# Per type: adds element `e` (a number) to key `k`, and removes the only element.
-ADD = {
-    "list": lambda k, e: ["RPUSH", k, e],
-    "hash": lambda k, e: ["HSET", k, e, "v"],
-    "set": lambda k, e: ["SADD", k, e],
-    "zset": lambda k, e: ["ZADD", k, "0.1", e],
-    "stream": lambda k, e: ["XADD", k, "*", "f", e],
-}
 REMOVE = {"list": "LPOP %s", "hash": "HDEL %s 1", "set": "SPOP %s", "zset": "ZPOPMIN %s", "stream": "XTRIM %s MAXLEN 0"}
 READ = {"list": "LRANGE %s 0 -1", "hash": "HGETALL %s", "set": "SMEMBERS %s", "zset": "ZRANGE %s 0 -1 WITHSCORES",
         "stream": "XRANGE %s - +"}

@@ -9,43 +9,16 @@ import pytest
 from beside_redis import BesideRedis
 from cluster import TOP
 from wire import Wire
+from command_examples import example, pairs, table
 
 # These flags describe mailraft's own behaviour.
 OWN_FLAGS = {"+denyoom", "+noscript"}
-
-
-def pairs(flat):
-    return dict(zip(flat[::2], flat[1::2]))
-
-
-def table(wire):
-    """Commands and subcommands by name."""
-    return {entry[0]: entry for command in wire("COMMAND") for entry in (command, *command[9])}
 
 
 def comparable(entry):
     specs = [{name: value for name, value in pairs(spec).items() if name != "notes"} for spec in entry[8]]
     return {"arity": entry[1], "flags": set(entry[2]) - OWN_FLAGS, "positions": entry[3:6],
             "categories": entry[6], "tips": set(entry[7]), "key specs": specs}
-
-
-def example(entry):
-    """A call with the right number of words, and its keys according to the key specs."""
-    name = entry[0].split("|")
-    words = name + [f"w{i}" for i in range(len(name), abs(entry[1]) + (2 if entry[1] < 0 else 0))]
-    keys = []
-    for spec in map(pairs, entry[8]):
-        begin, find = (pairs(pairs(spec[part])["spec"]) for part in ("begin_search", "find_keys"))
-        if "keyword" in begin:
-            words[begin["startfrom"]:] = [begin["keyword"], "a", "b", "0", "0"]
-            keys += ["a", "b"]
-        elif "keynumidx" in find:
-            words[begin["index"]] = "2"
-            keys += words[begin["index"] + 1:][:2]
-        elif "+not_key" not in spec["flags"]:
-            last = find["lastkey"] + (len(words) if find["lastkey"] < 0 else begin["index"])
-            keys += words[begin["index"]:last + 1:find["keystep"]]
-    return words, keys
 
 
 class CommandTable(BesideRedis):

@@ -4,8 +4,8 @@ test_redis_groups.py compares the replies with Redis."""
 import os
 
 from cluster import CALM, RAFTCTL, run, wait_until
-from test_blocking import PATIENT, SHORT_LOG, Blocking
-from test_disk_full import MIB, SmallDisks, resize
+from blocked_clients import PATIENT, SHORT_LOG, Blocking
+from small_disks import MIB, SmallDisks, resize
 from wire import Wire
 
 READ = "XREADGROUP GROUP {} COUNT 1 BLOCK 0 STREAMS s >"

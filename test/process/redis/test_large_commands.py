@@ -7,8 +7,8 @@ import pytest
 import redis
 
 from cluster import CALM, HEAVY, RAFTCTL, SLOW, Case, limited, run, wait_until
-from test_disk_full import MIB, SmallDisks
-from test_divergence import compact_past
+from small_disks import MIB, SmallDisks
+from diverging import compact_past
 from wire import Wire
 
 DEFAULT_SEGMENTS = "segment-bytes 64MiB\n"  # the harness lowers them otherwise

@@ -8,7 +8,7 @@ import os
 import random
 import re
 
-from test_login import Logins
+from logins import Logins
 from wire import Wire
 
 SEED = int(os.environ.get("MATCHING_SEED", 1))

@@ -12,26 +12,11 @@ from beside_redis import BesideRedis
 from cluster import CALM, PATIENCE, Case, free_ports, wait_until
 from mailraft.harness import launcher
 from wire import Wire
+from observing import lines_until_end, monitor
 
 
 def info(wire, section="all"):
     return dict(line.split(":", 1) for line in wire("INFO", section).split("\r\n") if ":" in line)
-
-
-def monitor(case, server, *credentials):
-    wire = Wire(case, server, *credentials)
-    case.assertEqual(wire("MONITOR"), "+OK")
-    return wire
-
-
-def lines_until_end(watcher, client):
-    """The monitor's lines up to now, without their times and the client's address."""
-    client("ECHO end")
-    address = "%s:%d" % client.socket.getsockname()
-    lines = []
-    while not (line := watcher.read()).endswith('"ECHO" "end"'):
-        lines.append(" ".join(re.fullmatch(r"\+\d{10}\.\d{6} \[(\d+) %s\] (.*)" % address, line).groups()))
-    return lines
 
 
 class LikeRedis(BesideRedis):

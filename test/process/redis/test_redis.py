@@ -5,21 +5,18 @@ A story is a row of commands over one connection, on few keys, in an empty store
 it. A difference is told as the shortest row that still shows it. COMMANDS=n plays so many commands (a
 million takes minutes), SEED=n begins with that story."""
 import hashlib
-import math
 import os
 import random
 import re
-import socket
 import time
 import unittest
 
-from beside_redis import BesideRedis, read_value
-from cluster import CALM, PATIENCE
-from mailraft.harness import resp
+from beside_redis import BesideRedis
+from cluster import CALM
+from redis_sides import FLOATS, MIB, NUMBERS, Side, about, short
 
 STORY_COMMANDS = 100
 SECONDS = 20  # without COMMANDS: no more stories after that
-MIB = 1024 * 1024
 
 # (what the command looks like, its words joined by spaces; what our answer and Redis' become before they
 # are compared; why)
@@ -50,17 +47,6 @@ def ordered(answer):
     return (answer[0], sorted(answer[1])) if answer[0] == "*" else answer
 
 
-class About(int):
-    """A time, which is equal to one nearby."""
-
-    def __eq__(self, other):
-        return isinstance(other, About) and math.isclose(self, other, rel_tol=0.05)
-
-
-def about(answer):
-    return (":", About(answer[1])) if answer[0] == ":" and int(answer[1]) > 0 else answer
-
-
 def without(answer, key):
     if answer[0] != "*":
         return answer
@@ -70,13 +56,6 @@ def without(answer, key):
 # ---- what is drawn ----
 
 KEYS = [b"a", b"b", b"c", b"d", b"", b"{x}1", b"\x00\r\n\xff", b"k" * 300]
-NUMBERS = [b"0", b"1", b"-1", b"2", b"10", b"-0", b"+1", b"01", b" 1", b"1 ", b"", b"x", b"1x", b"0x10", b"--1",
-           b"2147483647", b"2147483648", b"-2147483649", b"4294967296", b"9223372036854775807",
-           b"9223372036854775808", b"-9223372036854775808", b"-9223372036854775809",
-           b"18446744073709551615", b"18446744073709551616", b"1" * 40]
-FLOATS = [b"1.5", b"-2.5e3", b"1e400", b"1e-400", b"1e5000", b"1e-5000", b"nan", b"inf", b"-Infinity", b"0x1.8p3",
-          b".5", b"5.", b".", b"1e", b"1e17", b"123456789012.345678", b"0.1", b"-0.0", b"3.0", b"1,5",
-          b"99999999999999999999.99"]
 OFFSETS = [b"0", b"1", b"3", b"-1", b"-3", b"-5", b"7", b"20", b"4095", b"4096", b"5000", b"-4096"]
 
 
@@ -255,23 +234,6 @@ def draw_story(seed):
 
 # ---- what is answered ----
 
-class Side:
-    """One of both servers, over one connection."""
-
-    def __init__(self, port):
-        self.connection = socket.create_connection(("127.0.0.1", port), timeout=PATIENCE)
-        self.stream = self.connection.makefile("rb", buffering=MIB)
-
-    def close(self):
-        self.stream.close()
-        self.connection.close()
-
-    def send(self, commands):
-        self.connection.sendall(b"".join(map(resp.command, commands)))
-
-    def answers(self, count):
-        return [read_value(self.stream) for _ in range(count)]
-
 
 def as_meant(words, answer):
     command = b" ".join(words).upper()
@@ -333,11 +295,6 @@ def shortest(sides, hello, commands):
         else:
             commands = fewer[:found[0] + 1]
     return commands
-
-
-def short(thing):
-    text = repr(thing)
-    return text if len(text) < 300 else "%s... (%d characters)" % (text[:200], len(text))
 
 
 class Random(BesideRedis):

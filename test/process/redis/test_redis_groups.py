@@ -3,7 +3,7 @@ describes the method and its variables."""
 import pytest
 
 import group_commands
-import test_redis_collections
+import redis_comparison
 from collection_commands import CALL, CALL_RESP3, KEYS
 
 
@@ -22,7 +22,7 @@ def without_clock(reply, name=None):
     return reply
 
 
-class Groups(test_redis_collections.Comparison):
+class Groups(redis_comparison.Comparison):
     draw_steps = staticmethod(group_commands.draw_steps)
 
     @staticmethod
@@ -31,7 +31,7 @@ class Groups(test_redis_collections.Comparison):
         kind, rows = reply
         if name == b"XPENDING" and kind == "*" and rows and rows[0][0] == "*":
             return [(*row[:2], without_clock(row[2], b"idle"), row[3]) for _, row in rows]
-        return without_clock(reply) if name == b"XINFO" else test_redis_collections.comparable(words, reply)
+        return without_clock(reply) if name == b"XINFO" else redis_comparison.comparable(words, reply)
 
     def difference(self, protocol, steps, keys):
         last = [[b"XINFO", b"STREAM", key, b"FULL", b"COUNT", b"0"] for key in KEYS["stream"]]

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 import string_commands
-import test_redis_collections
+import redis_comparison
 from beside_redis import BesideRedis
 from cluster import CALM, TOP
 from collection_commands import CALL, CALL_RESP3
@@ -21,7 +21,7 @@ def called(words):
     return words[3:] if words[0] == b"EVAL" and words[1] in (CALL, CALL_RESP3) else words
 
 
-class Strings(test_redis_collections.Comparison):
+class Strings(redis_comparison.Comparison):
     large_size = 20000
 
     def compare_strings(self, commands):

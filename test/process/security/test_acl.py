@@ -8,8 +8,8 @@ from types import SimpleNamespace
 
 from beside_redis import BesideRedis
 from cluster import CALM, RAFTCTL, Case, run, wait_until
-from test_command_table import example, table
-from test_divergence import NO_TRAIL, compact_past
+from command_examples import example, table
+from diverging import NO_TRAIL, compact_past
 from wire import Wire
 
 HASH = hashlib.sha256(b"pw").hexdigest()

@@ -13,17 +13,14 @@ from cluster import BUILD, PATIENCE, RAFTCTL, RAFTD, Case, die_with_parent, run,
 from mailraft.harness import resp
 from mailraft.harness.authority import Authority
 from mailraft.stress import attach
-from test_tls import SETTINGS, Tls
+from tls_clusters import SETTINGS, Tls
+from observing import wait_for_log
 
 
 def edit(path, old, new):
     text = Path(path).read_text()
     assert old in text
     Path(path).write_text(text.replace(old, new))
-
-
-def wait_for_log(server, text, start=0):
-    wait_until("the log has: " + text, lambda: text in server.log()[start:])
 
 
 class Secured(Tls):

@@ -8,7 +8,7 @@ import subprocess
 import redis
 
 from cluster import CALM, RAFTCLUSTER, RAFTCTL, RAFTDUMP, Case, run, wait_until
-from test_compat import newest_level
+from fixtures import newest_level
 
 PASSWORD = "a long # secret"
 

@@ -1,7 +1,7 @@
 """A server under a memory cap survives entries that allocate much and add no data, and replays them."""
 from cluster import Case
-from test_disk_full import MIB
-from test_resource_limits import STACKS, start_capped
+from small_disks import MIB
+from memory_cap import STACKS, start_capped
 
 CAP = STACKS + 128 * MIB
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import redis
 
 from cluster import CALM, RAFTCTL, Case, run, wait_until
-from test_divergence import NO_TRAIL, compact_past
+from diverging import NO_TRAIL, compact_past
 
 VALUE = b"balance-of-account=100"
 FLIPPED = b"balance-of-account=101"

@@ -3,8 +3,8 @@ import unittest
 
 import cluster
 from cluster import CALM, SLOW, Case, wait_until
-from test_stall import STALLED, hear
-from test_stop import command
+from service_manager import STALLED, hear
+from talkers import command
 
 BACKGROUND = "background-sync 1us\n"
 

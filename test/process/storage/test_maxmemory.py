@@ -7,10 +7,9 @@ import unittest
 import redis
 
 from cluster import RAFTCTL, SLOW, Case, limited, run, wait_until
+from store_limits import OOM, SMALL
 
 MIB = 1 << 20
-SMALL = "segment-bytes 2MiB\nclient-input-bytes 1MiB\nmax-value-bytes 512KiB\ntrailing-entries 0\n"
-OOM = "used memory > 'maxmemory'"
 
 
 def maxmemory(server):

@@ -13,8 +13,8 @@ import pytest
 
 from cluster import BUILD, CALM, RAFTCTL, SLOW, die_with_parent, run, wait_until
 from mailraft.harness import launcher
-from test_disk_full import MIB, see_mounts_alone
-from test_point_in_time import SMALL_LOG, Archives, fill, sample
+from small_disks import MIB, see_mounts_alone
+from archives import SMALL_LOG, Archives, fill, sample
 
 KEYS = 1_000_000
 LOAD = os.path.join(BUILD, "load")

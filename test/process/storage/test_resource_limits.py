@@ -2,23 +2,17 @@
 import os
 import pathlib
 import re
-import resource
 import signal
 
 import pytest
 import redis
 
-from cluster import CALM, RAFTCTL, SLOW, WAITS, limited, run, wait_until
+from cluster import CALM, RAFTCTL, SLOW, WAITS, run, wait_until
 from mailraft.harness import resp
-from test_disk_full import MIB, SETTINGS, SmallDisks, resize
+from small_disks import MIB, SETTINGS, SmallDisks, resize
+from memory_cap import CAP, STACKS, start_capped
 
-STACKS = 128 * MIB  # docs/sizing.md states this size and the next
-CAP = STACKS + 72 * MIB
 VALUE_BYTES = 50000
-
-
-def start_capped(server, cap=CAP):
-    server.start(prepare=limited({resource.RLIMIT_DATA: cap} if SLOW == 1 else {}))  # sanitizers map terabytes
 
 
 def memory(server, field):

@@ -5,21 +5,8 @@ import unittest
 
 import cluster
 from cluster import CALM, INLINE, RAFTCTL, SLOW, Case, run, wait_until
-from test_stop import command
-from test_supervision import Ear, environment
-
-STALLED = b"-CLUSTERDOWN this server has stalled, see INFO raft; nothing was executed\r\n"
-
-
-def hear(link, size=1, until=b""):
-    """At least so many bytes, and up to these."""
-    heard = b""
-    while len(heard) < size or not heard.endswith(until):
-        more = link.recv(10000)
-        if not more:
-            raise ConnectionError("hung up on after %r" % heard)
-        heard += more
-    return heard
+from talkers import command
+from service_manager import Ear, STALLED, environment, hear
 
 
 @unittest.skipIf(SLOW > 1, "a sanitizer wants to be loaded first")

@@ -7,7 +7,7 @@ import functools
 import itertools
 import random
 
-from test_redis import FLOATS, NUMBERS
+from redis_sides import FLOATS, NUMBERS
 
 TYPES = ("list", "hash", "set", "zset", "stream")
 KEYS = {kind: [b"%s%d" % (kind.encode(), number) for number in range(3)] for kind in (*TYPES, "string")}

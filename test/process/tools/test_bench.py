@@ -11,7 +11,7 @@ import unittest
 from collections import Counter
 
 from cluster import BUILD, CALM, RAFTD, SLOW, TOP, Case, run
-from test_tls import Tls
+from tls_clusters import Tls
 
 from mailraft.bench import clusters, reference, targets, turns
 

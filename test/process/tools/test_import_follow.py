@@ -17,7 +17,7 @@ import redis
 from beside_redis import pack, talk
 from cluster import PATIENCE, RAFTCTL, free_ports, wait_until
 from mailraft.harness import launcher
-from test_migration import HOUR_MS, Migration, connect, contents, fill
+from migrating import HOUR_MS, Migration, connect, contents, fill
 
 READY = "To cut over"
 WRITES = [
