@@ -15,32 +15,21 @@ SANITIZER_SKIPS = r"sanitizer|loaded first|uses the release build"
 PRIVILEGE_SKIPS = r"\broot\b|can be mounted|no name server can be played"
 HOST_SKIPS = r"core files|no IPv6|no address but loopback|the reference is Redis 7\.0"
 
-# Whole files outside the standard tier, by the time budgets of `tools/setup test` and `.ci/run`. A marker can move a
-# single test to a later tier.
-FILES = {
-    "extended": """adversaries compat costs day_two docs exhaustion import_follow lab_grades migration nightly
-                   observers raftcheck raftsim recipes redis_collections resource_limits sim_live stress
-                   sim_lessons tools""".split(),
-    "nightly": "alerts attach backlogs bench book client_libraries compare cost lab page record".split(),
-}
-
 
 def pytest_addoption(parser):
     parser.addoption("--select", action="append", default=[], metavar="NAME",
                      help="run the tests whose test_file.Class.test_case contains NAME")
-    parser.addoption("--tier", action="append", default=[], help="standard, or a marker of pytest.ini")
+    parser.addoption("--tier", action="append", default=[], help="standard, or a marker of test/pyproject.toml")
     parser.addoption("--omit", action="append", default=[], metavar="NAME", help="the opposite of --select")
     parser.addoption("--part", default="1/1", metavar="I/N", help="run every Nth selected test, from the Ith")
 
 
 def full_name(item):
-    return os.path.basename(item.nodeid).replace(".py::", ".").replace("::", ".")
+    return item.nodeid[item.nodeid.index(item.path.name):].replace(".py::", ".").replace("::", ".")
 
 
 def tier_of(item):
-    name = item.path.stem.removeprefix("test_")
-    return next((tier for tier in ("separate", "nightly", "extended")
-                 if item.get_closest_marker(tier) or name in FILES.get(tier, ())), "standard")
+    return next((tier for tier in ("separate", "nightly", "extended") if item.get_closest_marker(tier)), "standard")
 
 
 def fail_unmatched(name):

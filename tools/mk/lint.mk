@@ -23,6 +23,8 @@ lint-quick: lint-structure
 	$(if $(or $(CHANGED),$(if $(wildcard .git),,all)),test/lint-new $(CHANGED))
 lint-structure: all
 	@pyflakes3 $(PYTHON_FILES)
+	@! grep -rnE --include='*.py' '^ *(from|import) test_' test/process || \
+	    { echo "lint: these lines import a test file; move what they need to test/process/support" >&2; exit 1; }
 	test/lint/tags
 	tools/raftcompare --check
 	tools/raftlab check

@@ -4,8 +4,12 @@ import os
 import time
 import unittest
 
+import pytest
+
 from cluster import BUILD, TOP, Case, run
 from mailraft.harness import browser
+
+pytestmark = pytest.mark.nightly
 
 
 @unittest.skipUnless(all(map(importlib.util.find_spec, ("markdown_it", "pygments"))),

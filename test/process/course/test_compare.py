@@ -6,7 +6,11 @@ import shutil
 import subprocess
 import sys
 
+import pytest
+
 from cluster import BUILD, TOP, Case, run
+
+pytestmark = pytest.mark.nightly
 
 RAFTCOMPARE = os.path.join(TOP, "tools", "raftcompare")
 VOID = {"meta", "br", "link", "img"}

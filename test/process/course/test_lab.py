@@ -11,6 +11,8 @@ import pytest
 
 from cluster import BUILD, TOP, Case
 
+pytestmark = pytest.mark.nightly
+
 RAFTLAB = os.path.join(TOP, "tools", "raftlab")
 RAFTPIPE = shlex.quote(os.path.join(os.path.abspath(BUILD), "raftpipe")) + " --json"
 PAPER_RAFT = os.path.join(TOP, "test", "process", "support", "paper_raft.py")
@@ -157,7 +159,6 @@ class ThroughAPipe(Lab):
             failure = self.grade(test, "--real-time")["tests"][0]["failure"]
             self.assertEqual(failure["rule"], "election safety" if lab == 1 else rule)
 
-    @pytest.mark.nightly
     def test_json_keeps_the_released_name_of_a_rule(self):
         self.paper_raft(1)
         self.edit("raft.py", 'return self.term, self.role == "leader"', "return max(9 - self.term, 0), False")
@@ -182,7 +183,6 @@ class ThroughAPipe(Lab):
             self.assertRegex(done.stderr, "frame 2 .*" + words)
 
     @unittest.skipUnless(shutil.which("go"), "needs Go: tools/setup examples")
-    @pytest.mark.nightly
     def test_the_go_shim_carries_every_frame(self):
         self.new(4, "--language", "go")
         for old, new in (("// TODO lab 3", "Save(state, snapshot); Send(count-me, 5) //"), ("0, false", "7, true"),

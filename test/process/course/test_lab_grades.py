@@ -19,7 +19,8 @@ import mistakes_c  # noqa: E402
 from mistakes import MISTAKES, NEED_A_REPORT, PER_STATE_MISTAKES  # noqa: E402
 from variations import NO_REPORT, PER_STATE, VARIATIONS, edited  # noqa: E402
 
-pytestmark = pytest.mark.skipif(os.path.basename(BUILD) != "release", reason="raftlab uses the release build")
+pytestmark = [pytest.mark.extended,
+              pytest.mark.skipif(os.path.basename(BUILD) != "release", reason="raftlab uses the release build")]
 LABS = (1, 2, 3, 4)
 
 

@@ -4,8 +4,12 @@ import os
 import signal
 import unittest
 
+import pytest
+
 from cluster import BUILD, TOP, Case, run
 from mailraft.harness import browser
+
+pytestmark = pytest.mark.nightly
 
 # What a person would do, and what is seen then.
 HANDS = """

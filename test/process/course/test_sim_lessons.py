@@ -4,9 +4,13 @@ import random
 import re
 from pathlib import Path
 
+import pytest
+
 from cluster import run
 from live_page import DESIGNS, LIVE, Chromium, Visit, lessons
 from live_session import RAFTSIM, Session
+
+pytestmark = pytest.mark.extended
 
 ELECTION = "cluster 3\npaper\nlatency 10ms\ndisk-sync 1ms\ntimers off\nrun 100ms\ntimeout 1\nrun 5ms\n"
 FAILED_CHECKS = {"keeps-leading": "election safety", "early-reply": "persist before sending",

@@ -6,9 +6,13 @@ import random
 import re
 import unittest
 
+import pytest
+
 from cluster import TOP, run, wait_until
 from mailraft.harness import browser
 from live_session import DESIGNS, ORDERS, RAFTSIM, Session, events
+
+pytestmark = pytest.mark.extended
 
 
 class Requests(Session):

@@ -9,11 +9,15 @@ import subprocess
 import unittest
 import urllib.request
 
+import pytest
+
 import cluster
 import small_disks
 from cluster import CALM, RAFTCTL, Case, die_with_parent, free_http_base, free_ports, run, wait_until
 from diverging import lose_a_write
 from tls_clusters import Tls
+
+pytestmark = pytest.mark.nightly
 
 RULES = os.path.join(cluster.TOP, "tools", "package", "prometheus", "mailraft.rules.yml")
 

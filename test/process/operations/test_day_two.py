@@ -6,8 +6,12 @@ import select
 import sys
 import time
 
+import pytest
+
 from beside_redis import BesideRedis, pack, talk
 from cluster import BUILD, CALM, PATIENCE, RAFTCTL, RAFTD, TOP, Case, run
+
+pytestmark = pytest.mark.extended
 
 
 def shape(value):

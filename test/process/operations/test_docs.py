@@ -8,8 +8,12 @@ import shutil
 import textwrap
 from pathlib import Path
 
+import pytest
+
 from cluster import BUILD, TOP, Case, run, wait_until
 from doc_shell import Shell, blocks
+
+pytestmark = pytest.mark.extended
 
 README = Path(TOP, "README.md")
 

@@ -12,9 +12,12 @@ import threading
 import time
 import unittest
 
+import pytest
 import redis
 
 from cluster import CALM, PATIENCE, RAFTD, SLOW, Case, Load, limited, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 EX_OSERR = 71
 TICKS = os.sysconf("SC_CLK_TCK")

@@ -9,9 +9,12 @@ import subprocess
 import threading
 import time
 
+import pytest
 import redis
 
 from cluster import CALM, PATIENCE, Case, die_with_parent, wait_until
+
+pytestmark = pytest.mark.extended
 
 PIPE_BYTES = 4096
 

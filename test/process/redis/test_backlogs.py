@@ -8,9 +8,12 @@ import sys
 import unittest
 import uuid
 
+import pytest
 import redis
 
 from cluster import PATIENCE, SLOW, TOP, Case, die_with_parent, limited, run, wait_until
+
+pytestmark = pytest.mark.nightly
 
 HERE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BACKLOG = 100_000

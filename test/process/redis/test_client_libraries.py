@@ -6,8 +6,12 @@ import signal
 import subprocess
 import time
 
+import pytest
+
 from cluster import CALM, PATIENCE, RAFTCTL, TOP, Case, die_with_parent, run, wait_until
 from wire import Wire
+
+pytestmark = pytest.mark.nightly
 
 SOURCES = os.path.join(TOP, "test", "process", "libraries")
 INSTALLED = os.path.join(TOP, "build", "libraries")

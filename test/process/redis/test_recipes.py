@@ -6,9 +6,12 @@ import sys
 import time
 import unittest
 
+import pytest
 import redis
 
 from cluster import CALM, TOP, Case, die_with_parent, wait_until
+
+pytestmark = pytest.mark.extended
 
 EXAMPLES = os.path.join(TOP, "tools", "examples")
 

@@ -8,6 +8,8 @@ import pytest
 from collection_commands import TYPES
 from redis_comparison import Comparison
 
+pytestmark = pytest.mark.extended
+
 
 class Short(Comparison):
     def test_all_types(self):

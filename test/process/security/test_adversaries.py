@@ -1,8 +1,12 @@
 """Everything that costs more than it weighs, asked of all servers at once, beside honest clients: they
 are served, or refused with an error that says so, never left in doubt; leadership stays where it is,
 and memory within what cluster.conf promises."""
+import pytest
+
 from cluster import HEAVY, SLOW, Case
 from mailraft.bench import adversary
+
+pytestmark = pytest.mark.extended
 
 MIB = 1 << 20
 # Nobody is in doubt only because the machine is busy: honest writes wait behind some hundred MiB of

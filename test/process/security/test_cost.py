@@ -6,9 +6,12 @@ import time
 import unittest
 import unittest.mock
 
+import pytest
 import redis
 
 from cluster import BUILD, CALM, INLINE, PATIENCE, SLOW, Case
+
+pytestmark = pytest.mark.nightly
 
 MIB = 1024 * 1024
 

@@ -9,8 +9,12 @@ import threading
 import time
 import unittest
 
+import pytest
+
 from cluster import CALM, PATIENCE, SLOW, Case, run, wait_until
 from conftest import can_unshare
+
+pytestmark = pytest.mark.extended
 
 MEBIBYTE = 1024 * 1024
 

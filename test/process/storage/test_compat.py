@@ -5,6 +5,7 @@ import re
 import subprocess
 from pathlib import Path
 
+import pytest
 import redis
 
 import fixture_level_9
@@ -12,6 +13,8 @@ import interface
 from cluster import RAFTCTL, RAFTDUMP, Case, run, wait_until
 from fixtures import (FIXTURES, LEVEL_EXPIRY, LEVEL_GROUPS, LEVEL_RELEASED, LEVEL_USERS, contents, fixture_cluster,
                       fixture_file, lua_fingerprint, newest_level)
+
+pytestmark = pytest.mark.extended
 
 
 class StoredData(Case):

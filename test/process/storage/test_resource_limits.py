@@ -12,6 +12,8 @@ from mailraft.harness import resp
 from small_disks import MIB, SETTINGS, SmallDisks, resize
 from memory_cap import CAP, STACKS, start_capped
 
+pytestmark = pytest.mark.extended
+
 VALUE_BYTES = 50000
 
 

@@ -6,7 +6,11 @@ import signal
 import subprocess
 import sys
 
+import pytest
+
 from cluster import BUILD, PATIENCE, RAFTCLUSTER, RAFTCTL, TOP, Case, run, wait_until
+
+pytestmark = pytest.mark.nightly
 
 RAFTSTRESS = os.path.join(TOP, "tools", "raftstress")
 

@@ -10,10 +10,14 @@ import time
 import unittest
 from collections import Counter
 
+import pytest
+
 from cluster import BUILD, CALM, RAFTD, SLOW, TOP, Case, run
 from tls_clusters import Tls
 
 from mailraft.bench import clusters, reference, targets, turns
+
+pytestmark = pytest.mark.nightly
 
 DATE_MARK_ENTRIES = 4096  # the leader adds a no-op after so many writes
 LOAD = os.path.join(BUILD, "load")

@@ -19,6 +19,8 @@ from cluster import PATIENCE, RAFTCTL, free_ports, wait_until
 from mailraft.harness import launcher
 from migrating import HOUR_MS, Migration, connect, contents, fill
 
+pytestmark = pytest.mark.extended
+
 READY = "To cut over"
 WRITES = [
     "SET s{k} {v}", "SET s{k} {v} PX 3600000", "DEL s{k}", "INCR n{k}", "SET brief{k} {v} PX 20", "PERSIST s{k}",

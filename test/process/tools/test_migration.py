@@ -17,6 +17,8 @@ from mailraft.harness import launcher
 from mailraft.harness.authority import Authority
 from migrating import HOUR_MS, Migration, connect, contents, fill
 
+pytestmark = pytest.mark.extended
+
 
 class Import(Migration):
     def test_copies_everything_and_can_be_repeated(self):
@@ -254,7 +256,6 @@ class UnreadSources(Migration):
         self.prune(port, 69, "has restarted or failed over")
 
 
-@pytest.mark.extended
 class FromRedisCluster(Migration):
     def start_node(self):
         port, bus = free_ports(2)

@@ -13,6 +13,8 @@ from nightly.scheduler import next_step  # noqa: E402
 from nightly.step import Load, Step  # noqa: E402
 from nightly.steps import all_steps  # noqa: E402
 
+pytestmark = pytest.mark.extended
+
 
 class Repository:
     def __init__(self, top: Path) -> None:

@@ -7,7 +7,11 @@ import sys
 import tempfile
 import unittest
 
+import pytest
+
 from cluster import BUILD, SLOW
+
+pytestmark = pytest.mark.extended
 
 RAFTCHECK = os.path.join(BUILD, "raftcheck")
 

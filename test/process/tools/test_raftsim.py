@@ -7,7 +7,11 @@ import tempfile
 import time
 import unittest
 
+import pytest
+
 from cluster import BUILD, SLOW, TOP
+
+pytestmark = pytest.mark.extended
 
 RAFTSIM = os.path.join(BUILD, "raftsim")
 

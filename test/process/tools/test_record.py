@@ -9,12 +9,15 @@ import sys
 import threading
 import time
 
+import pytest
 import redis
 
 from cluster import BUILD, CALM, PATIENCE, SLOW, TOP, Case, die_with_parent, free_ports, run, wait_until
 
 TOOLS = os.path.join(TOP, "tools")
 from mailraft.harness import resp
+
+pytestmark = pytest.mark.nightly
 
 RAFTRECORD = os.path.join(TOOLS, "raftrecord")
 RAFTCHECK = os.path.join(BUILD, "raftcheck")

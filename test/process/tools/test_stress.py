@@ -20,6 +20,8 @@ from conftest import is_privileged
 from mailraft.stress import checks, leases, nemeses, skew, vitals, workloads
 from mailraft.stress.nemesis import OnNetwork
 
+pytestmark = pytest.mark.extended
+
 RAFTSTRESS = os.path.join(TOP, "tools", "raftstress")
 LENIENT = ("--least", "5", "--progress", "%ds" % PATIENCE)  # the host may be overloaded
 

@@ -10,8 +10,12 @@ import socket
 import subprocess
 import time
 
+import pytest
+
 from cluster import (BUILD, CALM, PATIENCE, RAFTCLUSTER, RAFTCTL, SLOW, TOP, Case, die_with_parent,
                      run, wait_until)
+
+pytestmark = pytest.mark.extended
 
 
 class Version(Case):
