@@ -176,3 +176,11 @@ def test_go_runs_in_virtual_time_only_if_it_describes_its_state(tmp_path):
     (tmp_path / "raft.go").write_text((SOLUTIONS / "raft.go").read_text().replace("DescribeState", "unused"))
     result = grade(tmp_path, "no-majority")
     assert result["real_time"] and result["points"] == result["of"]
+
+
+def test_a_lab_with_the_include_paths_of_earlier_releases_is_graded(tmp_path):
+    raftlab("new", 1, "--solved", tmp_path)
+    source = tmp_path / "server/rules/election.c"
+    source.write_text('#include "server/rules/trust.h"\n#include "server/mail/status.h"\n' + source.read_text())
+    test, = grade(tmp_path, "first-election")["tests"]
+    assert test["points"] == test["of"] > 0
