@@ -1,0 +1,1 @@
+../mailraft/bench/publish.py
