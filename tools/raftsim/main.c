@@ -18,6 +18,7 @@
 #include "tools/raftsim/differ/differential.h"
 #include "tools/raftsim/explore/command.h"
 #include "tools/raftsim/live/live.h"
+#include "tools/raftsim/parse.h"
 #include "tools/raftsim/partitions/partitions.h"
 #include "tools/raftsim/play/scenario_play.h"
 #include "tools/raftsim/play/sweep.h"
@@ -296,6 +297,7 @@ static const char description[] =
     "Run mailraft servers in a deterministic simulator.\v"
     "Commands:\n"
     "  play       run scenario files (see docs/scenarios.md)\n"
+    "  parse      print a scenario as JSON (see raftsim parse --help)\n"
     "  chaos      inject random faults under load, then heal and check\n"
     "  replay     repeat one chaos run, as printed by a failure\n"
     "  explore    search sequences of faults (see raftsim explore --help)\n"
@@ -312,16 +314,17 @@ static const char description[] =
     "Exit status: 0 all checks passed; 1 a check failed; 64 usage error; 65 invalid scenario; 130 "
     "interrupted before any failure.";
 
-static const struct argp parser = {options,
-                                   parse_option,
-                                   "play FILE...\nwhy [FILE] [QUESTION...]\nchaos "
-                                   "[OPTION...]\nreplay [OPTION...]\ndiffer [OPTION...]\n"
-                                   "explore [OPTION...]\npartitions [OPTION...] "
-                                   "[PATTERN...]\npredict [OPTION...]\nlive [OPTION...] [FILE]",
-                                   description,
-                                   NULL,
-                                   NULL,
-                                   NULL};
+static const struct argp parser = {
+    options,
+    parse_option,
+    "play FILE...\nwhy [FILE] [QUESTION...]\nchaos "
+    "[OPTION...]\nreplay [OPTION...]\ndiffer [OPTION...]\n"
+    "explore [OPTION...]\npartitions [OPTION...] "
+    "[PATTERN...]\npredict [OPTION...]\nlive [OPTION...] [FILE]\nparse",
+    description,
+    NULL,
+    NULL,
+    NULL};
 
 /* ---- what it does ---- */
 
@@ -506,6 +509,7 @@ static const struct {
     int (*run)(int argc, char **argv);
 } separate[] = {{"explore", explore_main},
                 {"live", live_main},
+                {"parse", parse_command_main},
                 {"partitions", partitions_main},
                 {"predict", predict_main}};
 

@@ -95,8 +95,8 @@ class Stress(Case):
                                 "processes: all messages of a link"),
                                ("expect log 2 \"1 1\"", "\"expect log 2\" cannot be checked on real "
                                 "processes: an entry"),
-                               ("jump 2", "\"jump\" is not a scenario statement"),
-                               ("until expect peace within 1s", "\"expect peace\" is not a scenario statement")):
+                               ("jump 2", "\"jump\" is not a valid statement"),
+                               ("until expect peace within 1s", "\"peace\"")):
             with open(path, "w", encoding="utf-8") as file:
                 file.write("cluster 3\n%s\n" % line)
             code, text = run(*words, path)

@@ -54,9 +54,9 @@ class ToolLimits(Case):
             self.assert_result(self.script(*words), code, ".json: the file exceeds the limit of %d MiB" % limit)
 
     def test_raftstress_refuses_scenarios_that_expand(self):
-        for text, message in (('set k "a"*8000000\n' * 400, "6: the expanded scenario exceeds the limit of 40 MiB"),
+        for text, message in (('set k "a"*8000000\n' * 400, "6: the scenario expands to more than the limit of 40 MiB"),
                               ("repeat 2 {\n" * 2000, "17: nesting exceeds the limit of 16"),
-                              ("not " * 2000, "1: the line exceeds the limit of 256 words"),
+                              ("not " * 2000, "1: the line has too many words, expected at most 128"),
                               ("cluster 33", "1: a cluster has 1 to 32 servers")):
             pathlib.Path(self.directory, "large.scn").write_text(text)
             self.assert_result(self.script("raftstress", "play", "--build", BUILD, "large.scn"), 65, "scn:" + message)

@@ -101,7 +101,7 @@ static bool split_times(struct line_reader *reader, const char *text, size_t siz
     for ((*at)++; *at < size && text[*at] >= '0' && text[*at] <= '9'; (*at)++, digits++)
         if (*times < 100000000)
             *times = *times * 10 + (u64)(text[*at] - '0');
-    if (digits == 0 || *times == 0 || *times > 16 * MIB)
+    if (digits == 0 || (*times == 0 && !reader->lenient) || *times > 16 * MIB)
         return line_fail(reader, "invalid repeat count, expected \"text\"*1 to \"text\"*16777216");
     return true;
 }
@@ -118,7 +118,7 @@ static bool split_quoted(struct line_reader *reader, const char *text, size_t si
             break;
         if (text[*at] == '\\') {
             (*at)++;
-            if (*at == size || (text[*at] != '"' && text[*at] != '\\'))
+            if (*at == size || (text[*at] != '"' && text[*at] != '\\' && !reader->lenient))
                 return line_fail(reader, "invalid \\ escape in a string, expected \\\" or \\\\");
         }
         plain[used++] = text[*at];
@@ -134,7 +134,7 @@ static bool split_quoted(struct line_reader *reader, const char *text, size_t si
     if (!has_memory(reader, used * times))
         return false;
     char *whole = plain;
-    if (times > 1) {
+    if (times != 1) {
         whole = scenario_alloc(reader->scenario, used * times + 1, 1);
         for (u64 i = 0; i < times; i++)
             memcpy(whole + i * used, plain, used);
@@ -166,7 +166,7 @@ bool line_split(struct line_reader *reader, const char *text, size_t size)
         }
         size_t begin = at;
         while (at < size && !is_blank(text[at]) && text[at] != '#') {
-            if ((unsigned char)text[at] < ' ' || text[at] == '"')
+            if ((unsigned char)text[at] < ' ' || (text[at] == '"' && !reader->lenient))
                 return line_fail(reader,
                                  "invalid byte (0x%02x), expected letters, digits and punctuation",
                                  (unsigned char)text[at]);

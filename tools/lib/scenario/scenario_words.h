@@ -25,6 +25,7 @@ struct line_reader {
     size_t begin; /* of the first word in the line, bytes; and the end of the last */
     size_t end;
     u32 servers_max; /* highest number that a server may have here */
+    bool lenient;    /* accept any escape, "text"*0 and quotes inside a word, as raftstress must */
 };
 
 /* Memory of the scenario's, zeroed, freed with it. */

@@ -1,4 +1,5 @@
 """Grades a Raft in any language: plays scenario files, in real time, on the cluster of bench.py."""
+import io
 import json
 import operator
 import os
@@ -6,7 +7,7 @@ import random
 import re
 import shutil
 
-from mailraft.lab import child, linked
+from mailraft.lab import child, linked, scenario_words
 from mailraft.lab.bench import Bench
 from mailraft.lab.course import EXIT_DATA, EXIT_MISSING, EXIT_USAGE, HERE, Failure, Refused, ROOT, read, write
 from mailraft.harness import inputs, scenario
@@ -42,11 +43,20 @@ class Script(scenario.Scenario):
         verbs |= {"expect " + name[len("expect_"):].replace("_", "-") for name in vars(Player)
                   if name.startswith("expect_")}
         self.crashes = False
-        super().__init__(path, verbs, False)
+        super().__init__(path, verbs)
 
-    def refusal(self, words):
+    def statements(self, text):
+        splitter = scenario_words.Splitter()
+        for number, line in enumerate(io.StringIO(text, newline=None), 1):
+            try:
+                if words := splitter.split(line):
+                    yield number, words
+            except ValueError as error:
+                self.fail(number, str(error))
+
+    def refusal(self, number, words):
         self.crashes |= words[0] in ("crash", "restart")
-        if words[0] in ("at", "after") or self.unknown(words):
+        if words[0] in ("at", "after") or self.unknown(words) is not None:
             return "\"%s\" cannot be played through a pipe; these can: %s" % (" ".join(words), ", ".join(sorted(self.verbs)))
         return None
 

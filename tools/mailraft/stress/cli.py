@@ -439,7 +439,7 @@ def main():
     if options.command == "play":
         kind = play.Play
         try:
-            options.scenario = play.read(options.file, options.network)
+            options.scenario = play.read(options.file, options.network, options.build)
         except OSError as problem:
             print("raftstress: %s" % problem, file=sys.stderr)
             return EXIT_MISSING

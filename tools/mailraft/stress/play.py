@@ -9,12 +9,13 @@ import time
 
 from mailraft.harness import disk, log_events
 from mailraft.harness.patience import Patience, Stuck
-from mailraft.harness.scenario import Scenario, Unplayable, seconds
+from mailraft.harness.scenario import Unplayable, seconds
 from mailraft.stress import nemeses, nemesis, speakers
 from mailraft.stress.checks import KEPT, Verdict
 from mailraft.stress.members import Members
 from mailraft.stress.rules import Rules
 from mailraft.stress.run import Fault, Run
+from mailraft.stress.scenario_file import ScenarioFile
 
 NETWORK = {"partition", "isolate", "cut", "join", "ring", "bridge", "heal", "delay", "loss", "duplicate",
            "reorder", "corrupt", "hold", "release"}
@@ -26,11 +27,11 @@ ORDERS = {"sync=EIO": {"sync_errno": errno.EIO}, "write=EIO": {"write_errno": er
           "write=ENOSPC": {"write_errno": errno.ENOSPC}, "stall": {"stalled": 1}}
 
 
-def read(path, network):
+def read(path, network, build):
     """The scenario, for Play; `network`: the name of the one that it will have."""
     verbs = {name[3:] for name in dir(Play) if name.startswith("do_")}
     verbs |= {"expect " + name[3:] for name in dir(Play) if name.startswith("is_")}
-    return Scenario(path, verbs | NETWORK | CLIENT, network == "proxy")
+    return ScenarioFile(path, verbs | NETWORK | CLIENT, network == "proxy", build)
 
 
 class Play(Run):
