@@ -14,7 +14,7 @@ from pathlib import Path
 from . import report
 from .results import DIRTY, Results, current_commit
 from .scheduler import Scheduler
-from .step import Load, Step
+from .step import Load, Step, Tier
 
 EXIT_USAGE, EXIT_BUSY = 64, 75
 
@@ -52,6 +52,7 @@ def run(steps: list[Step], options: argparse.Namespace) -> None:
 def main(steps: list[Step]) -> int:
     """The current directory must be the top of the tree."""
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # the results are on disk, and the steps end with this process
+    steps = [step for step in steps if not step.tier.is_ci]
     groups = " ".join(sorted({step.group for step in steps}))
     options = parse(groups)
     for name in options.names:
@@ -62,7 +63,7 @@ def main(steps: list[Step]) -> int:
     if options.names:
         selected = [step for step in steps if {step.name, step.group} & set(options.names)]
     else:
-        selected = [step for step in steps if options.release or not step.release_only]
+        selected = [step for step in steps if options.release or step.tier is Tier.NIGHTLY]
     if not options.status:
         run(selected, options)
         print()

@@ -1,6 +1,19 @@
-"""What the nightly runner needs to know about a step."""
+"""What the runners need to know about a step."""
 from dataclasses import dataclass
 from enum import Enum, auto
+
+
+class Tier(Enum):
+    """When a step runs without being named."""
+    CI = auto()
+    CI_IF_NAMED = auto()
+    NIGHTLY = auto()
+    RELEASE = auto()
+
+    @property
+    def is_ci(self) -> bool:
+        """Whether the step belongs to .ci/run or to test/run-nightly. A group such as "sim" can have steps in both."""
+        return self in (Tier.CI, Tier.CI_IF_NAMED)
 
 
 class Load(Enum):
@@ -14,14 +27,14 @@ class Load(Enum):
 
 @dataclass(frozen=True)
 class Preparation:
-    """An installation or build. Runs once per invocation before all steps, so it must be quick when repeated."""
+    """An installation or build. Runs once per invocation before its steps, so it must be quick when repeated."""
     name: str
     command: str
 
 
 @dataclass(frozen=True)
 class Step:
-    """`command` is run by bash, with these variables:
+    """`command` is run by bash. test/run-nightly sets these variables:
 
     OUT    a directory for this step and commit, which is kept when the step is interrupted or repeated
     SEED   the first of 100,000 fresh seeds; fixed per commit, so that a failure repeats
@@ -33,7 +46,7 @@ class Step:
     needs: tuple[Preparation, ...] = ()
     cpu_seconds: int = 0  # the command is repeated until it has used this much
     lock: str = ""  # steps with the same lock never overlap
-    release_only: bool = False  # runs with --release, or if it is named
+    tier: Tier = Tier.NIGHTLY
 
     @property
     def group(self) -> str:

@@ -1,4 +1,4 @@
-"""The steps of the nightly run, in the order in which they start. Little that .ci/run checks is repeated."""
+"""Every step of CI, the nightly run and a release, in the order in which they start."""
 import re
 from dataclasses import replace
 from pathlib import Path
@@ -7,7 +7,7 @@ from typing import Iterable, Iterator
 from mailraft.lab.course import LABS
 from mailraft.harness import edits
 
-from .step import Load, Preparation, Step
+from .step import Load, Preparation, Step, Tier
 
 MAKE = 'make -s -j"$(nproc)"'
 RAFTSIM = "build/release/raftsim"
@@ -50,8 +50,58 @@ PACKAGES = (*RELEASE, *setup("package"), Preparation("deb", f"""
     rm -rf build/package; {MAKE_PACKAGES} deb; echo "$built" >build/package/built-from"""))
 
 
+def ci_step(name: str, load: Load, needs: tuple[Preparation, ...], *commands: str) -> Step:
+    return Step(name, "\n".join(commands), load, needs, tier=Tier.CI)
+
+
+def ci() -> Iterator[Step]:
+    """The background steps come first, so that they use the time in which the process tests wait."""
+    lint, extended = setup("lint"), setup("extended")
+    chaos = 'chaos --seconds 20 -j "$(nproc)" --design mixed'
+    asan, tsan = f"{MAKE} VARIANT=asan", f"{MAKE} VARIANT=tsan -o build/tsan/raftsim"
+    yield ci_step("lint/structure", Load.ALL_CORES, lint, f"{MAKE} lint-structure")
+    # These have the packages of "lint", so that "test" still runs without the extended ones.
+    yield ci_step("compat/build", Load.BACKGROUND, lint, "make -s previous")
+    yield ci_step("asan/build", Load.BACKGROUND, lint, f"{asan} process-programs unit-programs UNIT=fuzz",
+                  "build/asan/raftsim differ --seeds 1..20 --pile 8",
+                  f"build/asan/raftsim {chaos} --servers 5 --seeds 1..20")
+    yield ci_step("tsan/build", Load.BACKGROUND, lint, f"{tsan} process-programs")
+    yield ci_step("lint/files", Load.BACKGROUND, lint,
+                  "make -s -o lint-structure VARIANT=lint BUILD_DIR=build/lint build/lint/proto/raft.pb.h lint")
+    # "test" plays the scenarios in the per-state design.
+    yield ci_step("sim", Load.BACKGROUND, (Preparation("setup", "tools/setup"),),
+                  "test/run-scenarios build/release dispatch step",
+                  *(f"{RAFTSIM} differ --seeds 1..50 --pile {pile}" for pile in (1, 8)),
+                  *(f"{RAFTSIM} {chaos} --servers {servers} --seeds 1..100" for servers in (1, 3, 5)),
+                  f'{RAFTSIM} explore --cpu --time 40s -j "$(nproc)"')
+    yield ci_step("model", Load.BACKGROUND, setup("model"), "make -s model")
+    yield ci_step("test", Load.ALL_CORES, (),
+                  "grep -qx ' *tools/setup test' README.md || { echo 'README.md lacks the test command'; exit 1; }",
+                  "tools/setup test")
+    yield ci_step("test/docs", Load.ALL_CORES, (), f"{MAKE} check-docs")
+    yield ci_step("extended/unit", Load.ALL_CORES, extended, f"{MAKE} unit-slow")
+    yield ci_step("extended/process", Load.ALL_CORES, extended, f"{MAKE} process TIER=extended")
+    yield ci_step("compat/tests", Load.ALL_CORES, extended, f"{MAKE} -k QUICK=yes rolling released-scenarios abi")
+    yield ci_step("asan/tests", Load.ALL_CORES, extended, f"{asan} unit UNIT=fuzz",
+                  f'DESIGN=mixed {asan} TIER=standard process PROCESS="test_failures test_order test_restore '
+                  'test_lives test_sessions test_users test_alike test_scripts test_databases test_divergence '
+                  'test_login test_log_writer test_blocking test_collections"')
+    yield ci_step("tsan/tests", Load.ALL_CORES, extended,
+                  f'DESIGN=mixed {tsan} TIER=standard process PROCESS="test_failures test_transfer test_transactions '
+                  'test_log_writer test_blocking"')
+    # A few for each kind of checker: the simulator, unit tests and process tests.
+    yield ci_step("mutants", Load.ALL_CORES, extended,
+                  f'{MAKE} planted PLANTED="07-reply-before-sync 19-read-without-round peers-length-believed-unchecked '
+                  'identity-renamed-server-campaigns transactions-came-and-went start-descriptors-left-closed"')
+    yield Step("package", "make -s deb", Load.ALL_CORES, setup("package"), tier=Tier.CI_IF_NAMED)
+
+
+def tier_of(design: str) -> Tier:
+    return Tier.RELEASE if design in DESIGNS_IN_MIXED else Tier.NIGHTLY
+
+
 def release_only(steps: Iterable[Step]) -> Iterator[Step]:
-    return (replace(step, release_only=True) for step in steps)
+    return (replace(step, tier=Tier.RELEASE) for step in steps)
 
 
 def process_tests(name: str, count: int, variables: str, needs: tuple[Preparation, ...],
@@ -100,13 +150,14 @@ def simulator() -> Iterator[Step]:
     yield search("sim/scenarios", "JOBS=1 test/run-scenarios build/release dispatch-mailbox mixed")
     yield search("sim/differ", "; ".join(f"{RAFTSIM} differ --seeds 1..300 {options}"
                                          for options in ("", "--servers 5", "--pile 8")))
+    yield search("sim/explore", f"{RAFTSIM} explore --cpu --time 100s -j 1")
     yield search("sim/coverage", "make -s sim-coverage JOBS=1", (*RELEASE, build("simcov", "build/simcov/raftsim")))
     yield search("sim/designs", "; ".join(
         f"{RAFTSIM} chaos --design {design} --servers {servers} --seconds 20 --seeds $SEED..$((SEED + 399))"
         for design in ("dispatch", "step") for servers in (3, 5)))
     for design in edits.DESIGNS:
         step = search(f"asan/scenarios-{design}", f"JOBS=1 test/run-scenarios build/asan {design}", SANITIZED["asan"])
-        yield replace(step, release_only=design in DESIGNS_IN_MIXED)
+        yield replace(step, tier=tier_of(design))
     yield search("asan/sweeps", "make -s VARIANT=asan sim-sweeps SEEDS=1..100 DIFFER_SEEDS=1..100 JOBS=1",
                  SANITIZED["asan"])
 
@@ -155,7 +206,7 @@ def stress() -> Iterator[Step]:
         for design in ("mixed", *DESIGNS_IN_MIXED):
             yield Step(f"stress/{design}-{network}", f"make -s stress STRESS_DESIGNS={design} "
                        f'STRESS_NETWORKS={network} STRESS_DIR="$(mktemp -d "$OUT/report-XXXX")"',
-                       Load.ONE_CORE, RELEASE, release_only=design in DESIGNS_IN_MIXED)
+                       Load.ONE_CORE, RELEASE, tier=tier_of(design))
 
 
 def overload() -> Iterator[Step]:
@@ -193,7 +244,7 @@ def platforms() -> Iterator[Step]:
 
 def all_steps() -> list[Step]:
     """A fix restarts the run, so the steps that are most likely to need one come first."""
-    return [*long_sweeps(), *release_only(release_searches()),
+    return [*ci(), *long_sweeps(), *release_only(release_searches()),
             *analysis(), *mutants(("simulator",), 40, Load.BACKGROUND), *simulator(),
             *mutants(("chaos", "explore"), 13, Load.BACKGROUND),
             *stress_mutants(), *mutants(("process",), 20, Load.HALF_CORE), *mutants(("unit",), 60, Load.HALF_CORE),

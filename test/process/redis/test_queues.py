@@ -105,8 +105,8 @@ class Queues:
         self.done, self.processes = os.path.join(self.directory, "done"), []
         open(self.done, "w").close()
         self.log = self.enterContext(open(os.path.join(self.directory, "log"), "a"))
-        self.environment = {**os.environ, "QUEUE_DONE": self.done, "PYTHONPATH": SUPPORT, "PYTHONDONTWRITEBYTECODE": "1",
-                            "NODE_PATH": NODE_PATH}
+        self.environment = {**os.environ, "QUEUE_DONE": self.done, "PYTHONPATH": SUPPORT,
+                            "PYTHONDONTWRITEBYTECODE": "1", "NODE_PATH": NODE_PATH}
         self.addCleanup(lambda: print(self.output().replace("completed\n", "")[-3000:]))
         self.addCleanup(self.end_processes)
         command = self.start_workers(cluster)

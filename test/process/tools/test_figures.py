@@ -11,8 +11,8 @@ from unittest import mock
 import pytest
 from cluster import BUILD, CALM, TOP, Case, run
 
-from mailraft.bench import blocks, clusters, data_types, disks, faults, figures, host, publish, recovery, snapshots, spread
-from mailraft.bench import turns
+from mailraft.bench import blocks, clusters, data_types, disks, faults, figures, host, publish, recovery, snapshots
+from mailraft.bench import spread, turns
 from mailraft.stress import checks
 
 PUBLISH = Path(TOP, "tools/mailraft/bench/publish.py")

@@ -1,4 +1,4 @@
-"""test/run-nightly, with fake steps in a temporary repository."""
+""".ci/run and test/run-nightly, with fake steps in a temporary repository."""
 import json
 import subprocess
 import sys
@@ -19,6 +19,7 @@ pytestmark = pytest.mark.extended
 class Repository:
     def __init__(self, top: Path) -> None:
         self.top = top
+        self.runner = ["command", "--results", "build/results"]
         self.git("init", "-q")
         (top / "build").mkdir()
         self.commit(".gitignore", "/build/\n")
@@ -35,8 +36,8 @@ class Repository:
 
     def start(self, steps: str, *words: str) -> subprocess.Popen[str]:
         program = (f"import sys; sys.path.append({str(Path(TOP, 'test'))!r}); from nightly.step import *\n"
-                   f"from nightly.command import main; ONE = Load.ONE_CORE; sys.exit(main([{steps}]))")
-        return subprocess.Popen([sys.executable, "-Bc", program, "--results", "build/results", *words], cwd=self.top,
+                   f"from nightly.{self.runner[0]} import main; ONE = Load.ONE_CORE; sys.exit(main([{steps}]))")
+        return subprocess.Popen([sys.executable, "-Bc", program, *self.runner[1:], *words], cwd=self.top,
                                 stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def expect(self, status: int, ending: str, steps: str, *words: str) -> str:
@@ -87,7 +88,7 @@ def test_a_new_commit_does_not_resume_from_the_old_files(repository: Repository)
 
 
 def test_a_release_needs_its_additional_steps(repository: Repository) -> None:
-    steps = 'Step("a", "true", ONE), Step("b", "true", ONE, release_only=True)'
+    steps = 'Step("a", "true", ONE), Step("b", "true", ONE, tier=Tier.RELEASE), Step("c", "false", ONE, tier=Tier.CI)'
     repository.expect(0, ": 1 passed", steps)
     assert "- missing: b\n" in repository.expect(1, ": 1 passed, 1 missing", steps, "--release", "--status")
     repository.expect(0, ": 1 passed", steps, "b")
@@ -132,6 +133,27 @@ def test_a_search_gets_its_cpu_time_or_fails(repository: Repository) -> None:
     assert "- failed: idle" in repository.expect(1, ": 1 passed, 1 failed", steps)
     lines = (repository.top / "build/results/results.jsonl").read_text().strip().splitlines()
     assert {result["step"]: result for result in map(json.loads, lines)}["busy"]["cpu_seconds"] >= 0.3
+
+
+def test_ci_stops_at_a_failure_unless_it_must_keep_going(repository: Repository) -> None:
+    repository.runner = ["ci"]
+    steps = """Step("a/build", "sleep 0.2; false; true", Load.BACKGROUND, tier=Tier.CI),
+        Step("a/tests", "echo a >>build/ran", ONE, tier=Tier.CI), Step("n", "false", ONE),
+        Step("b", "true", ONE, (Preparation("bad", "false"),), tier=Tier.CI),
+        Step("c", "echo c >>build/ran", Load.BACKGROUND, tier=Tier.CI_IF_NAMED)"""
+    repository.expect(1, "not finished: a/tests b\nfailed in step: a/build", steps)
+    repository.expect(1, " s)\nfailed in step: a/build b", steps, "--keep-going")
+    repository.expect(0, "(budget: 2400 s)", steps, "c")
+    repository.expect(64, "runs the others", steps, "n")
+    assert repository.read("ran") == ["a", "c"]
+
+
+def test_a_failure_in_ci_ends_the_background_steps(repository: Repository) -> None:
+    repository.runner = ["ci"]
+    steps = """Step("a", "flock build/lock -c 'touch build/began; sleep 3600'", Load.BACKGROUND, tier=Tier.CI),
+        Step("b", "until test -e build/began; do sleep 0.1; done; false", ONE, tier=Tier.CI)"""
+    repository.expect(1, "not finished: a\nfailed in step: b", steps)
+    subprocess.run(["flock", "-w", "60", repository.top / "build/lock", "true"], check=True)
 
 
 def test_the_real_steps_parse_and_name_every_mutant_once(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -108,7 +108,8 @@ class OnServers(Case):
             return not left
 
         # A watcher on the wrong store waits for changes that never come.
-        with mock.patch("mailraft.stress.workload.SWITCH_ONE_IN", 1), mock.patch("mailraft.stress.watches.CATCH_UP_SECONDS", 0.1):
+        with (mock.patch("mailraft.stress.workload.SWITCH_ONE_IN", 1),
+              mock.patch("mailraft.stress.watches.CATCH_UP_SECONDS", 0.1)):
             wait_until("every workload has failed", all_have_failed, 5 * PATIENCE)
 
     def test_a_missing_command_is_skipped_and_named(self):

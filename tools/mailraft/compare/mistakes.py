@@ -1,7 +1,7 @@
 """The same control-flow mistakes in each design: how many lines each takes, and which test catches it.
 
-A mistake is the mutant test/planted/designs/flow-NAME-DESIGN.edit. `make mistakes` runs them all, and writes the table in
-docs/designs.md, from which the report takes it."""
+A mistake is the mutant test/planted/designs/flow-NAME-DESIGN.edit. `make mistakes` runs them all, and writes the table
+in docs/designs.md, from which the report takes it."""
 import re
 import subprocess
 import sys
