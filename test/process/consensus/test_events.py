@@ -5,7 +5,11 @@ import re
 import signal
 import subprocess
 
+import pytest
+
 from cluster import BUILD, CALM, PATIENCE, Case, die_with_parent, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 RAFTCTL = os.path.join(BUILD, "raftctl")
 RAFTDUMP = os.path.join(BUILD, "raftdump")

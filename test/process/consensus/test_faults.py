@@ -2,7 +2,11 @@
 import time
 import unittest
 
+import pytest
+
 from cluster import CALM, RAFTCTL, Case, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 class Faults(Case):

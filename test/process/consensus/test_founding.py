@@ -7,7 +7,11 @@ import shutil
 import signal
 import time
 
+import pytest
+
 from cluster import RAFTCTL, RAFTD, RAFTDUMP, Case, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 class Founding(Case):

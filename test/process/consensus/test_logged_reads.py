@@ -1,10 +1,14 @@
 """A read that follows a write in flight on its connection goes through the log."""
 import signal
 
+import pytest
+
 from cluster import CALM, Case, wait_until
 from observing import wait_until_it_serves
 from client_cache import Cache
 from wire import Wire, alternate, logged_reads
+
+pytestmark = pytest.mark.extended
 
 PATIENT = "leader-wait 60s\nforward-timeout 60s\n"  # an election then causes no error
 SMALL_LOG = ("snapshot-log-bytes 64KiB\nsnapshot-ratio 0\ntrailing-entries 20\nsegment-bytes 1MiB\n"

@@ -9,6 +9,8 @@ import redis
 
 from cluster import CALM, SLOW, Case, wait_until
 
+pytestmark = pytest.mark.extended
+
 MIB = 1 << 20
 FOREVER = "while true do end"
 

@@ -8,7 +8,11 @@ import subprocess
 import time
 from pathlib import Path
 
+import pytest
+
 from cluster import (CALM, RAFTCTL, RAFTDUMP, SLOW, Case, Load, die_with_parent, run, wait_until)
+
+pytestmark = pytest.mark.extended
 
 WRITES = 200
 

@@ -3,9 +3,12 @@ import os
 import shutil
 import signal
 
+import pytest
 import redis
 
 from cluster import CALM, PATIENCE, RAFTCTL, RAFTD, Case, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 CHECK = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../tools/package/check-lua")
 SCRIPT = "return redis.call('incr', 'runs')"

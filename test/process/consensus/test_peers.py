@@ -3,10 +3,13 @@ import contextlib
 import re
 import signal
 
+import pytest
 import redis
 
 from cluster import CALM, HEAVY, WAITS, Case, free_ports, wait_until
 from flipping_proxy import FlippingProxy
+
+pytestmark = pytest.mark.extended
 
 MIB = 1024 * 1024
 

@@ -5,9 +5,13 @@ import shutil
 import subprocess
 import unittest
 
+import pytest
+
 from cluster import PATIENCE, RAFTCTL, RAFTD, Case, die_with_parent, run, wait_until
 from conftest import can_unshare
 from flipping_proxy import FlippingProxy
+
+pytestmark = pytest.mark.extended
 
 SMALL = ("--segment-bytes=2MiB", "--client-input-bytes=1MiB", "--max-value-bytes=512KiB")
 FIRST = "--server=1 127.0.0.1:7001 client=127.0.0.1:6001"

@@ -3,9 +3,12 @@ import os
 import shutil
 import signal
 
+import pytest
 import redis
 
 from cluster import CALM, RAFTCTL, SLOW, Case, Load, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 class Unrecognised(Case):

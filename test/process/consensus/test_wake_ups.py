@@ -4,7 +4,11 @@ import re
 import time
 import unittest
 
+import pytest
+
 from cluster import CALM, DESIGN, INLINE, Case, wait_until
+
+pytestmark = pytest.mark.extended
 
 WRITES = 400
 

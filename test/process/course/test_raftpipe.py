@@ -10,7 +10,11 @@ import subprocess
 import time
 import unittest
 
+import pytest
+
 from cluster import BUILD, DESIGN, DESIGNS, SLOW
+
+pytestmark = pytest.mark.extended
 
 RAFTPIPE = os.path.join(BUILD, "raftpipe")
 TIMERS = ["--heartbeat", "%dms" % (40 * SLOW),

@@ -90,6 +90,7 @@ class Lessons(Session):
 
 
 class Page(Visit, Session):
+    @pytest.mark.nightly
     def test_a_visit(self):
         self.start()
         self.page = Chromium(self)

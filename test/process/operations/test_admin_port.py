@@ -5,9 +5,12 @@ import subprocess
 import unittest
 from pathlib import Path
 
+import pytest
 import redis
 
 from cluster import BUILD, RAFTCTL, SLOW, TOP, Case, die_with_parent, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 @unittest.skipIf(SLOW > 1, "programs do not bring a sanitizer")

@@ -8,6 +8,8 @@ import yaml
 from cluster import run, wait_until
 from sandbox import PACKAGE, PASSWORD, Sandboxes, image, pod_container
 
+pytestmark = pytest.mark.extended
+
 
 def compose_containers():
     base = image()
@@ -65,7 +67,6 @@ class Containers(Sandboxes):
             self.expect(container, *step)
             self.stop(container)
 
-    @pytest.mark.extended
     def test_published_ports_are_announced(self):
         containers = compose_containers()
         for container in containers:
@@ -78,10 +79,8 @@ class Containers(Sandboxes):
         code, text = run(*self.inside(containers[0], "raftctl", "status", "--wait=60s", "--with=2", "--with=3"))
         self.assertEqual(code, 0, text)
 
-    @pytest.mark.extended
     def test_compose(self):
         self.check_life_cycle(compose_containers())
 
-    @pytest.mark.extended
     def test_kubernetes(self):
         self.check_life_cycle(kubernetes_containers())

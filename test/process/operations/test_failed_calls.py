@@ -4,7 +4,11 @@ import pathlib
 import subprocess
 import urllib.request
 
+import pytest
+
 from cluster import RAFTCTL, TOP, Case, free_http_base, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 class FailedCalls(Case):

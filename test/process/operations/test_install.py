@@ -9,6 +9,8 @@ import pytest
 from cluster import SLOW, TOP, Case, run
 from conftest import is_privileged
 
+pytestmark = pytest.mark.extended
+
 # Private mounts, ports and process IDs: the checkout is covered, and no server outlives the script.
 ISOLATED = ["unshare", "--mount-proc", "--net", "--pid", "--kill-child", "sh", "-ec",
             'mount -t tmpfs tmpfs "$0"; ip link set lo up; setpriv --reuid=65534 --regid=65534 --clear-groups "$@"',
@@ -33,7 +35,6 @@ JOBS = {
 
 
 class Install(Case):
-    @pytest.mark.extended
     @unittest.skipIf(SLOW > 1, "uses the release build")
     def test_every_program_works_without_the_checkout(self):
         if not is_privileged():

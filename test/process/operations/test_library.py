@@ -12,6 +12,8 @@ import pytest
 
 from cluster import BUILD, SLOW, TOP, Case, die_with_parent, free_ports, run, wait_until
 
+pytestmark = pytest.mark.extended
+
 EXAMPLES = os.path.join(TOP, "tools", "examples", "library")
 
 

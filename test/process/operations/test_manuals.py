@@ -15,6 +15,8 @@ import pytest
 
 from cluster import BUILD, PATIENCE, RAFTCLUSTER, TOP, run
 
+pytestmark = pytest.mark.extended
+
 PROGRAMS = ["raftd", "raftctl", "raftdump", "raftcheck", "raftpipe", "raftsim"]
 
 
@@ -54,7 +56,6 @@ class Manuals(unittest.TestCase):
         self.assertIn(".SH EXIT STATUS", self.page(1, "raftctl-member"))
 
     @unittest.skipUnless(shutil.which("groff"), "nobody reads manual pages here")
-    @pytest.mark.extended
     def test_pages_are_well_formed(self):
         for path in glob.glob(os.path.join(self.out, "man*", "*")):
             self.assertEqual(run("groff", "-man", "-ww", "-z", path), (0, ""))
@@ -107,7 +108,6 @@ class Manuals(unittest.TestCase):
             os.close(master)
 
     @unittest.skipUnless(shutil.which("zsh"), "there is no zsh here")
-    @pytest.mark.extended
     def test_zsh(self):
         wanted = {"raftctl sta": "raftctl status", "raftctl member prom": "raftctl member promote",
                   "raftd --design=di": "raftd --design=dispatch", "raftd --boot": "raftd --bootstrap",

@@ -8,8 +8,12 @@ import subprocess
 import time
 import unittest
 
+import pytest
+
 from cluster import CALM, Case, die_with_parent, wait_until
 from conftest import can_unshare
+
+pytestmark = pytest.mark.extended
 
 # In the namespace the files of the test stand in the places of the system's.
 SCRIPT = 'mount --bind "$1" /etc/hosts && mount --bind "$2" /etc/resolv.conf && ' \

@@ -5,9 +5,13 @@ import unittest
 from types import SimpleNamespace
 from unittest import mock
 
+import pytest
+
 from cluster import CALM, PATIENCE, RAFTCTL, Case, free_ports, run, wait_until
 from mailraft.harness.patience import Stuck
 from mailraft.stress.rolling import Rolling
+
+pytestmark = pytest.mark.extended
 
 
 class Gates(Case):

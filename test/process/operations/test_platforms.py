@@ -8,6 +8,8 @@ import pytest
 
 from cluster import TOP, Case, run
 
+pytestmark = pytest.mark.extended
+
 
 class Platforms(Case):
     def test_nanopb_headers_in_a_subdirectory(self) -> None:

@@ -9,9 +9,12 @@ import signal
 import socket
 import struct
 
+import pytest
 import redis
 
 from cluster import CALM, PATIENCE, RAFTD, Case, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 class Refusals(Case):

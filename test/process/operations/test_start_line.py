@@ -5,11 +5,14 @@ import signal
 import subprocess
 import unittest
 
+import pytest
 import redis
 
 from cluster import CALM, RAFTCTL, RAFTD, Case, die_with_parent, free_ports, run, wait_until
 from conftest import can_unshare
 from observing import get
+
+pytestmark = pytest.mark.extended
 
 
 def write(path, text):

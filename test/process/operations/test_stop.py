@@ -5,10 +5,14 @@ import socket
 import threading
 import time
 
+import pytest
+
 import cluster
 from cluster import CALM, PATIENCE, Case, Load, roaming, wait_until
 from tls_clusters import Tls
 from talkers import CLIENTS, Talker, command
+
+pytestmark = pytest.mark.extended
 
 LONG_GRACE = "stop-timeout 2m\nstop-grace 15s\n"
 

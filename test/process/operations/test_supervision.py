@@ -11,6 +11,8 @@ import redis
 from cluster import PATIENCE, RAFTD, TOP, Case, run, wait_until
 from service_manager import Ear, environment
 
+pytestmark = pytest.mark.extended
+
 UNIT = os.path.join(TOP, "tools", "package", "mailraft@.service")
 
 
@@ -107,7 +109,6 @@ class Supervision(Case):
         self.assertRegex(log, "max-clients-per-address 10; it stays 0 until restart")
 
     @unittest.skipUnless(shutil.which("systemd-analyze"), "there is no systemd here")
-    @pytest.mark.extended
     def test_the_unit_is_one_and_leaves_little_open(self):
         """As systemd reads it; only the program stands elsewhere here, and there is no manual."""
         with open(UNIT) as unit:

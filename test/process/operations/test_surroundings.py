@@ -10,11 +10,14 @@ import stat
 import subprocess
 import unittest
 
+import pytest
 import redis
 
 from cluster import (BUILD, CALM, PATIENCE, RAFTCLUSTER, RAFTCTL, RAFTD, RAFTDUMP, SLOW, TOP, Case,
                      die_with_parent, run, wait_until)
 from conftest import can_unshare
+
+pytestmark = pytest.mark.extended
 
 
 def closing(*descriptors):

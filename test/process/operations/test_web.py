@@ -18,6 +18,8 @@ from garbage import samples, throw
 from tls_clusters import first_bytes
 from observing import get
 
+pytestmark = pytest.mark.extended
+
 PROMTOOL = shutil.which("promtool")
 
 
@@ -92,7 +94,6 @@ class Web(Case):
         self.assertGreaterEqual(found["mailraft_commands_total"], 400)
 
     @unittest.skipUnless(PROMTOOL, "promtool is not installed: tools/setup metrics")
-    @pytest.mark.extended
     def test_metrics_are_as_prometheus_wants_them(self):
         servers = self.start()
         for server in servers.servers:

@@ -5,10 +5,13 @@ import shutil
 import signal
 import unittest
 
+import pytest
 import redis
 
 import small_disks
 from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 class Why(Case):

@@ -2,7 +2,11 @@
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from cluster import PATIENCE, Case, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 class Applications(Case):

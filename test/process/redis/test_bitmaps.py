@@ -3,10 +3,14 @@
 test_redis_strings.py compares the replies with Redis."""
 import os
 
+import pytest
+
 from cluster import CALM, RAFTCTL, Case, run, wait_until
 from blocked_clients import PATIENT, SHORT_LOG
 from client_cache import Cache
 from wire import Wire
+
+pytestmark = pytest.mark.extended
 
 LAST_BIT = 8 * 2 ** 23 - 1  # of a string of max-value-bytes
 

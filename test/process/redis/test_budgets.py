@@ -2,9 +2,12 @@
 import resource
 import unittest
 
+import pytest
 import redis
 
 from cluster import CALM, HEAVY, SLOW, WAITS, Case, limited, wait_until
+
+pytestmark = pytest.mark.extended
 
 MIB = 1 << 20
 SETTINGS = ("command-max-steps", "command-max-memory", "script-max-steps", "script-max-memory", "max-answer-bytes")

@@ -1,6 +1,10 @@
 """max-clients, the reserve for operators, and the idle timeout."""
+import pytest
+
 from cluster import RAFTCTL, Case, run, wait_until
 from wire import Wire
+
+pytestmark = pytest.mark.extended
 
 FULL = "-ERR max number of clients reached"
 

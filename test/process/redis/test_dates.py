@@ -2,7 +2,11 @@
 import os
 import time
 
+import pytest
+
 from cluster import CALM, RAFTCTL, Case, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 class Dates(Case):

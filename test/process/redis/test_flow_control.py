@@ -10,6 +10,8 @@ from cluster import BUILD, CALM, HEAVY, SLOW, Case, wait_until
 from mailraft.stress import network
 from wire import Wire
 
+pytestmark = pytest.mark.extended
+
 SMALL = "client-input-bytes 2MiB\nmax-value-bytes 1MiB\nsegment-bytes 17MiB\n" \
         "client-output-bytes 1MiB\nclients-memory-bytes 16MiB\n"
 VALUE = "v" * 1000000
@@ -123,7 +125,6 @@ class Deadlines(Case):
         self.assertEqual({reply.split()[0] for reply in replies}, {"-CLUSTERDOWN"})
         self.assertLess(sum("no leader is known" in reply for reply in replies), 20)  # these waited one by one
 
-    @pytest.mark.extended
     def test_short_commands_outlast_the_timeout_at_a_follower(self):
         cluster = self.cluster(settings=HEAVY + "forward-timeout %dms\n" % (1000 * SLOW)).start()
         heavy, light = (Wire(self, server) for server in cluster.followers())
@@ -134,7 +135,6 @@ class Deadlines(Case):
         self.assertEqual(light.pipeline("SCARD copy", "INCR n"), [2500, 5001])
         self.assertEqual({heavy.read() for _ in range(999)}, {2500})
 
-    @pytest.mark.extended
     def test_a_value_outlasts_the_timeouts_on_slow_links(self):
         cluster = self.cluster(settings=CALM + "forward-timeout %dms\n" % (1500 * SLOW))
         proxy = network.Proxy([], BUILD)

@@ -3,10 +3,14 @@
 test_redis_groups.py compares the replies with Redis."""
 import os
 
+import pytest
+
 from cluster import CALM, RAFTCTL, run, wait_until
 from blocked_clients import PATIENT, SHORT_LOG, Blocking
 from small_disks import MIB, SmallDisks, resize
 from wire import Wire
+
+pytestmark = pytest.mark.extended
 
 READ = "XREADGROUP GROUP {} COUNT 1 BLOCK 0 STREAMS s >"
 ADD_MANY = "for i = 1, ARGV[1] do redis.call('XADD', 's', i .. '-1', 'f', string.rep('v', ARGV[2])) end"

@@ -11,6 +11,8 @@ from small_disks import MIB, SmallDisks
 from diverging import compact_past
 from wire import Wire
 
+pytestmark = pytest.mark.extended
+
 DEFAULT_SEGMENTS = "segment-bytes 64MiB\n"  # the harness lowers them otherwise
 SMALL = "segment-bytes 2MiB\nclient-input-bytes 1MiB\nmax-value-bytes 512KiB\n"
 NO_TRAIL = "trailing-entries 0\nsnapshot-log-bytes 1MiB\nsnapshot-ratio 0\n"
@@ -121,7 +123,6 @@ class DefaultSizes(SmallDisks):
         cluster = self.cluster_on_small_disks(256 * MIB, settings=CALM + DEFAULT_SEGMENTS + "snapshot-log-bytes %s\n")
         self.assertEqual(sizes_in_mib(cluster.start()[1]), (8, 16))
 
-    @pytest.mark.extended
     def test_the_largest_value_at_a_follower_in_a_snapshot_and_in_a_backup(self):
         waits = "leader-wait 60s\nforward-timeout 60s\n"
         cluster = self.cluster(3, HEAVY + DEFAULT_SEGMENTS + NO_TRAIL + waits).start()

@@ -4,9 +4,13 @@ import os
 import random
 import types
 
+import pytest
+
 from beside_redis import BesideRedis
 from cluster import CALM, wait_until
 from wire import Wire
+
+pytestmark = pytest.mark.extended
 
 # Runs the commands in ARGV, each preceded by its length, and ignores their errors.
 SCRIPT = """local replies, at = {}, 1

@@ -8,8 +8,12 @@ import os
 import random
 import re
 
+import pytest
+
 from logins import Logins
 from wire import Wire
+
+pytestmark = pytest.mark.extended
 
 SEED = int(os.environ.get("MATCHING_SEED", 1))
 NAMES = ["".join(name) for size in range(4) for name in itertools.product("aAb\0", repeat=size)] + ["*", "a*", "\xff"]

@@ -2,11 +2,14 @@
 import signal
 from types import SimpleNamespace
 
+import pytest
 from redis.sentinel import Sentinel
 
 from beside_redis import BesideRedis
 from cluster import PATIENCE, RAFTCTL, RAFTD, Case, claim_free, free_ports, run, wait_until
 from wire import Wire
+
+pytestmark = pytest.mark.extended
 
 STANDALONE = "redis-mode standalone\n"
 

@@ -14,6 +14,8 @@ from mailraft.harness import launcher
 from wire import Wire
 from observing import lines_until_end, monitor
 
+pytestmark = pytest.mark.extended
+
 
 def info(wire, section="all"):
     return dict(line.split(":", 1) for line in wire("INFO", section).split("\r\n") if ":" in line)
@@ -127,7 +129,6 @@ class OneServer(Case):
         self.assertEqual(info(self.client)["latency_percentiles_usec_set"], "p50=%d,p99=%d,p99.9=%d" % ((bucket,) * 3))
 
 
-@pytest.mark.extended
 class Exporter(Case):
     """Debian's prometheus-redis-exporter, unmodified."""
 

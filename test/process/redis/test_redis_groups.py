@@ -6,6 +6,8 @@ import group_commands
 import redis_comparison
 from collection_commands import CALL, CALL_RESP3, KEYS
 
+pytestmark = pytest.mark.extended
+
 
 def without_clock(reply, name=None):
     """Rounds idle times and dates, and removes the fields that describe Redis' radix tree."""

@@ -14,6 +14,8 @@ from cluster import CALM, TOP
 from collection_commands import CALL, CALL_RESP3
 from wire import Wire
 
+pytestmark = pytest.mark.extended
+
 REFERENCES = os.path.join(TOP, "build", "references")
 
 

@@ -6,9 +6,12 @@ import signal
 import threading
 import time
 
+import pytest
 import redis
 
 from cluster import CALM, PATIENCE, Case, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 class Revisions(Case):

@@ -12,6 +12,8 @@ from redis.sentinel import Sentinel
 from cluster import CALM, PATIENCE, RAFTCTL, SLOW, TOP, Case, die_with_parent, run, wait_until
 from mailraft.harness.authority import Authority
 
+pytestmark = pytest.mark.extended
+
 HOST = "127.0.0.1"
 SHORT_WAITS = f"leader-wait {500 * SLOW}ms\nforward-timeout {SLOW}s\n"
 
@@ -204,11 +206,9 @@ class NodeFailover(Failover):
         return write
 
 
-@pytest.mark.extended
 class Ioredis(NodeFailover, Case):
     library = "ioredis"
 
 
-@pytest.mark.extended
 class NodeRedis(NodeFailover, Case):
     library = "node-redis"

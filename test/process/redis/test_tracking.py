@@ -16,6 +16,8 @@ from diverging import NO_TRAIL, begin_dispute, compact_past, is_disputed
 from wire import Wire
 from client_cache import Cache
 
+pytestmark = pytest.mark.extended
+
 
 def fault(cluster, words):
     code, text = run(RAFTCTL, "fault", "-c", cluster.config, *words.split())
@@ -254,7 +256,6 @@ class ThreeServers(Case):
             self.assertEqual(cache.next_push(), ["k"])  # nothing can be cached in the meantime
             fault(cluster, "heal")
 
-    @pytest.mark.extended
     def test_a_snapshot_install_invalidates_everything(self):
         cluster, leader, follower = self.start("election-timeout 3s..4s\nleader-wait 60s\n" + NO_TRAIL)
         cache = Cache(self, follower)
@@ -278,7 +279,6 @@ class ThreeServers(Case):
         self.assertIn(None, cache.sync())
 
 
-@pytest.mark.extended
 class UnderFaults(Case):
     """Writers and caches race under a fault. Then the writers stop, and every cached value must be the store's.
     ROUNDS and SEED in the environment lengthen and vary the run."""
@@ -353,7 +353,6 @@ class UnderFaults(Case):
         self.assertGreater(checked, 0)
 
 
-@pytest.mark.extended
 class Libraries(Case):
     """Each script caches at a follower, writes itself and through the leader, and checks its hits."""
 

@@ -3,10 +3,13 @@ import signal
 import threading
 import time
 
+import pytest
 import redis
 
 from beside_redis import BesideRedis, pack, read_value
 from cluster import CALM, PATIENCE, Case, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 def listen(server, *channels, patterns=()):

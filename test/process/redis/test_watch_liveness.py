@@ -1,9 +1,12 @@
 """A watch either follows the cluster or ends with an error, and can be resumed on another server."""
 import signal
 
+import pytest
 import redis
 
 from cluster import RAFTCTL, Case, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 class WatchLiveness(Case):

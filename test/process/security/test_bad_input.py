@@ -7,8 +7,12 @@ import resource
 import signal
 import struct
 
+import pytest
+
 from cluster import CALM, Case, limited, wait_until
 from garbage import ROUNDS, samples, throw
+
+pytestmark = pytest.mark.extended
 
 SECRET = "a-value-that-nobody-else-may-read"
 

@@ -4,10 +4,13 @@ import urllib.request
 from pathlib import Path
 from unittest import mock
 
+import pytest
 import redis
 
 from cluster import PATIENCE, RAFTCTL, Case, Server, free_http_base, run, wait_until
 from mailraft.harness import resp
+
+pytestmark = pytest.mark.extended
 
 
 def accepts(server: Server, password: str) -> bool:

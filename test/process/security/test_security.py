@@ -7,6 +7,7 @@ import time
 from pathlib import Path
 from unittest import mock
 
+import pytest
 import redis
 
 from cluster import BUILD, PATIENCE, RAFTCTL, RAFTD, Case, die_with_parent, run, wait_until
@@ -15,6 +16,8 @@ from mailraft.harness.authority import Authority
 from mailraft.stress import attach
 from tls_clusters import SETTINGS, Tls
 from observing import wait_for_log
+
+pytestmark = pytest.mark.extended
 
 
 def edit(path, old, new):

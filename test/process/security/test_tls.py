@@ -11,12 +11,15 @@ import socket
 import ssl
 import subprocess
 
+import pytest
 import redis
 
 from cluster import (BUILD, CALM, PATIENCE, RAFTCLUSTER, RAFTCTL, RAFTD, TOP, Case, Load, free_ports, run,
                      wait_until)
 from mailraft.harness.authority import Authority
 from tls_clusters import Tls, first_bytes
+
+pytestmark = pytest.mark.extended
 
 
 class Clients(Tls):

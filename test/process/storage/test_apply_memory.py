@@ -1,7 +1,11 @@
 """A server under a memory cap survives entries that allocate much and add no data, and replays them."""
+import pytest
+
 from cluster import Case
 from small_disks import MIB
 from memory_cap import STACKS, start_capped
+
+pytestmark = pytest.mark.extended
 
 CAP = STACKS + 128 * MIB
 

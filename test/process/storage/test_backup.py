@@ -8,7 +8,11 @@ import subprocess
 import threading
 import time
 
+import pytest
+
 from cluster import CALM, PATIENCE, RAFTCTL, SLOW, Case, Cluster, die_with_parent, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 # Small segments and few entries kept, so that snapshots and compaction happen within a test.
 SMALL = ("segment-bytes 1MiB\nmax-value-bytes 64KiB\nmax-key-bytes 1KiB\n"

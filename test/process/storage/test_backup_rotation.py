@@ -3,7 +3,11 @@ import pathlib
 import re
 import subprocess
 
+import pytest
+
 from cluster import CALM, RAFTCTL, Case, die_with_parent, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 class Rotation(Case):

@@ -13,6 +13,8 @@ from cluster import CALM, HEAVY, RAFTCTL, SLOW, WAITS, Case, run, wait_until
 from wire import Wire, logged_reads
 from small_disks import MIB, SETTINGS, SmallDisks, resize, see_mounts_alone
 
+pytestmark = pytest.mark.extended
+
 SETTINGS_LARGE = "segment-bytes 16MiB\nclient-input-bytes 8MiB\nmax-value-bytes 6MiB\nsnapshot-log-bytes %s\n"
 
 

@@ -4,10 +4,13 @@ import subprocess
 import unittest
 from pathlib import Path
 
+import pytest
 import redis
 
 from cluster import CALM, RAFTCTL, Case, run, wait_until
 from diverging import NO_TRAIL, compact_past
+
+pytestmark = pytest.mark.extended
 
 VALUE = b"balance-of-account=100"
 FLIPPED = b"balance-of-account=101"

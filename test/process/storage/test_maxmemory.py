@@ -4,10 +4,13 @@ import resource
 import shutil
 import unittest
 
+import pytest
 import redis
 
 from cluster import RAFTCTL, SLOW, Case, limited, run, wait_until
 from store_limits import OOM, SMALL
+
+pytestmark = pytest.mark.extended
 
 MIB = 1 << 20
 

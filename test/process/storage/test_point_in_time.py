@@ -18,6 +18,8 @@ from fixtures import FIXTURES, fixture_cluster
 from small_disks import MIB, SmallDisks, see_mounts_alone
 from archives import SMALL_LOG, Archives, fill, sample
 
+pytestmark = pytest.mark.extended
+
 
 def now():
     return datetime.datetime.now(datetime.timezone.utc)
@@ -256,7 +258,6 @@ class Damage(Archives):
         self.assert_recovers(early, source=server.data)
 
 
-@pytest.mark.extended
 class OtherClusters(Archives):
     def test_a_restored_cluster_ends_the_archiver_and_adds_nothing(self):
         cluster = self.cluster(1).start()

@@ -2,9 +2,12 @@
 import os
 import shutil
 
+import pytest
 import redis
 
 from cluster import RAFTCTL, Case, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 SMALL = "segment-bytes 2MiB\nclient-input-bytes 1MiB\nmax-value-bytes 512KiB\n"
 

@@ -3,10 +3,14 @@ import json
 import time
 import unittest
 
+import pytest
+
 import cluster
 from cluster import CALM, INLINE, RAFTCTL, SLOW, Case, run, wait_until
 from talkers import command
 from service_manager import Ear, STALLED, environment, hear
+
+pytestmark = pytest.mark.extended
 
 
 @unittest.skipIf(SLOW > 1, "a sanitizer wants to be loaded first")

@@ -1,7 +1,11 @@
 """Freed memory goes back to the system."""
 import resource
 
+import pytest
+
 from cluster import SLOW, Case, limited, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 class Trimmer(Case):

@@ -3,7 +3,11 @@ import shutil
 import signal
 from pathlib import Path
 
+import pytest
+
 from cluster import CALM, RAFTCTL, RAFTD, Case, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 RUNBOOK = '"Volume snapshots" in backup-recovery.md'
 

@@ -15,6 +15,8 @@ from mailraft.bench import blocks, clusters, data_types, disks, faults, figures,
 from mailraft.bench import spread, turns
 from mailraft.stress import checks
 
+pytestmark = pytest.mark.extended
+
 PUBLISH = Path(TOP, "tools/mailraft/bench/publish.py")
 RATES = {"bound": (400, 800, 4000), "Redis": (100, 200, 1000), "per-state": (80, 190, 500), "etcd": (10, 10, 10),
          "dispatch": (40, 95, 250), "step": (80, 190, 500), "mailraft": (80, 190, 500)}

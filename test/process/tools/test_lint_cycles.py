@@ -3,7 +3,11 @@ import os
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from cluster import TOP, Case, run
+
+pytestmark = pytest.mark.extended
 
 
 class LintCycles(Case):

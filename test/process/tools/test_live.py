@@ -9,6 +9,8 @@ from cluster import CALM, RAFTCTL, Case, wait_until
 from mailraft.harness import browser
 from sites import Sites
 
+pytestmark = pytest.mark.extended
+
 
 class Live(Sites, Case):
     def serve(self, cluster, *more):
@@ -41,7 +43,6 @@ class Live(Sites, Case):
         self.assertEqual(status, 409, text)
 
     @unittest.skipUnless(browser.BROWSER, "chromium is missing: tools/setup look installs it")
-    @pytest.mark.extended
     def test_a_browser_sees_a_kill_and_makes_a_partition(self):
         cluster = self.start()
         leader = cluster.wait_for_leader()

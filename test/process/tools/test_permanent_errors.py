@@ -5,7 +5,11 @@ import shutil
 import subprocess
 import time
 
+import pytest
+
 from cluster import CALM, PATIENCE, RAFTCTL, Case, die_with_parent, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 
 class PermanentErrors(Case):

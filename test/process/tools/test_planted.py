@@ -5,7 +5,11 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
+import pytest
+
 from mailraft.harness import compile_check, edits
+
+pytestmark = pytest.mark.extended
 
 CODE = """/* first() is not here. */
 static int first(int a);

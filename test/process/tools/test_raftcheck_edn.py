@@ -2,7 +2,11 @@
 import random
 from pathlib import Path
 
+import pytest
+
 from cluster import BUILD, Case, run
+
+pytestmark = pytest.mark.extended
 
 RAFTCHECK = str(Path(BUILD, "raftcheck"))
 

@@ -3,7 +3,11 @@ import os
 import re
 from pathlib import Path
 
+import pytest
+
 from cluster import CALM, RAFTCLUSTER, RAFTCTL, Case, run, wait_until
+
+pytestmark = pytest.mark.extended
 
 COMMANDS = (["status"], ["transfer"], ["snapshot"], ["member", "list"], ["ok-to-stop", "1"], ["log"], ["upgrade"],
             ["fault", "isolate", "leader"])

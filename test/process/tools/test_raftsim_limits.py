@@ -5,7 +5,11 @@ import subprocess
 import tempfile
 import unittest
 
+import pytest
+
 from cluster import BUILD
+
+pytestmark = pytest.mark.extended
 
 CAP_BYTES = 128 << 20
 

@@ -192,6 +192,7 @@ expect value k "two words"
         self.needs_hosts()
         self.check_each_nemesis("netns")
 
+    @pytest.mark.nightly
     def test_hosts_are_gone_after_an_interrupt_and_after_a_kill(self):
         self.needs_hosts()
         for number in (signal.SIGINT, signal.SIGKILL):
@@ -270,6 +271,7 @@ expect value k "two words"
                 if path.startswith(self.directory + "/"):
                     yield path
 
+    @pytest.mark.nightly
     def test_pauses_beside_others(self):
         words = [sys.executable, RAFTSTRESS, "pauses", "--build", BUILD, "--times", "1"]
         process = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,

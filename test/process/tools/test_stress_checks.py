@@ -22,6 +22,8 @@ from mailraft.stress import attach, checks, directories, leases, nemesis, pictur
 from mailraft.stress.run import Fault, Run
 from mailraft.stress.steps import Steps
 
+pytestmark = pytest.mark.extended
+
 RAFTSTRESS = [sys.executable, os.path.join(TOP, "tools", "raftstress"), "run", "--build", BUILD, "--servers", "3"]
 SECOND = 10**9
 
@@ -344,7 +346,7 @@ class Verdicts(WithServers):
         self.assertIn("| the cluster started | unclear |", text)
         self.assertNotIn("Traceback", text)
 
-    @pytest.mark.extended
+    @pytest.mark.nightly
     def test_the_next_fault_does_not_hide_an_outage(self):
         code, text = run(*RAFTSTRESS, "--nemesis", "kill:all", "--rounds", "2", "--seed", "1", "--least",
                          "1", "--set", "election-timeout 2s..2500ms", "--progress", "1s", cwd=self.directory,

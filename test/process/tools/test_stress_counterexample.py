@@ -3,10 +3,14 @@ import os
 import xml.etree.ElementTree
 from types import SimpleNamespace
 
+import pytest
+
 from cluster import BUILD, Case
 
 from mailraft.harness import history, resp
 from mailraft.stress import checks, counterexample, locks, picture, queues, workload
+
+pytestmark = pytest.mark.extended
 
 SECOND = 10**9
 BEGAN = 86400 * SECOND

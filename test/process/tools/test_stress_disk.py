@@ -4,8 +4,12 @@ import sys
 import unittest
 from pathlib import Path
 
+import pytest
+
 from cluster import BUILD, Case, run
 from mailraft.harness import disk
+
+pytestmark = pytest.mark.extended
 
 LARGE = 16 << 20
 

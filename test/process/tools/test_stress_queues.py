@@ -3,11 +3,15 @@ import os
 from types import SimpleNamespace
 from unittest import mock
 
+import pytest
+
 from cluster import PATIENCE, Case, free_ports, wait_until
 
 from mailraft.harness import launcher
 from mailraft.stress import groups, queues
 from mailraft.stress.workload import Reply
+
+pytestmark = pytest.mark.extended
 
 KINDS = (queues.Queues, queues.ListAppend, groups.Groups)
 

@@ -14,6 +14,8 @@ from conftest import is_privileged
 from mailraft.harness import browser, inputs
 from mailraft.stress import compare, description, systems, target_run
 
+pytestmark = pytest.mark.extended
+
 RAFTSTRESS = [sys.executable, os.path.join(TOP, "tools", "raftstress")]
 LENIENT = ["--build", BUILD, "--least", "1", "--progress", f"{PATIENCE}s"]
 # Servers that never talk to each other. The shell stays as their parent.
@@ -193,7 +195,7 @@ class Clusters(WithFiles):
         process.kill()
         wait_until("no server is left", lambda: not self.writers())
 
-    @pytest.mark.extended
+    @pytest.mark.nightly
     def test_described_systems_on_one_page(self):
         good = Path(self.file(REPLICATED)).rename(Path(self.directory, "good.target"))
         code, text = self.raftstress("compare", "--target", str(good), "--target", self.file(UNREPLICATED), "--nemesis",

@@ -4,11 +4,15 @@ import random
 from types import SimpleNamespace
 from unittest import mock
 
+import pytest
+
 from cluster import BUILD, PATIENCE, Case, wait_until
 
 from mailraft.harness import resp
 from mailraft.stress import locks, optimistic, scripts, servers, stalls, watches, workloads
 from mailraft.stress.network import HELD
+
+pytestmark = pytest.mark.extended
 
 MS = 10**6
 

@@ -7,9 +7,13 @@ import struct
 import subprocess
 import unittest
 
+import pytest
+
 from cluster import BUILD, PATIENCE
 
 from mailraft.stress import hosts
+
+pytestmark = pytest.mark.extended
 
 FIN, SYN, RST, ACK = 1, 2, 4, 16
 MILLION = 1000000

@@ -4,7 +4,11 @@ import pathlib
 import resource
 import sys
 
+import pytest
+
 from cluster import BUILD, RAFTCTL, SLOW, TOP, Case, limited, run
+
+pytestmark = pytest.mark.extended
 
 MIB = 1 << 20
 OPERATION = '{"c":1,"op":"put","k":"x","v":"%s","t0":0,"t1":1,"st":"ok"}'
