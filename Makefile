@@ -21,7 +21,9 @@ WERROR   := -Werror
 # From version 0.4.8, nanopb's headers are in a subdirectory, but still include each other without it.
 NANOPB   := $(filter %/nanopb/pb.h,$(shell $(CC) $(CPPFLAGS) -M -include nanopb/pb.h -xc /dev/null 2>/dev/null))
 INCLUDES := $(strip -I. -I$(B)/proto $(patsubst %/pb.h,-isystem %,$(firstword $(NANOPB))))
-DEBUG    := -g
+# Backtraces need only line tables. CFLAGS=-O0, -Og or -g gives a debugger the variables too.
+UNOPTIMISED := $(filter -O0 -Og,$(lastword $(filter -O%,$(CFLAGS))))
+DEBUG    := $(if $(UNOPTIMISED),-g,-g1)
 # The programs and the shared library are linked from the same objects.
 PIC      := -fPIC -fno-semantic-interposition
 OPTIMISE_release := -O2
@@ -41,6 +43,9 @@ QUIET_tsan := -Wno-null-dereference
 QUIET_coverage := -Wno-null-dereference -Wno-format-nonliteral
 # clang does not know all of these warnings, and some it means otherwise; `make lint` has its say.
 QUIET_clang := -Wno-unknown-warning-option -Wno-conversion -Wno-sign-conversion -Wno-format-nonliteral
+# Without optimisation, gcc cannot rule out these warnings, and at -Og it cannot inline all of xxHash.
+FOR_UNOPTIMISED := -Wno-maybe-uninitialized -Wno-null-dereference -Wno-format-truncation -Wno-format-nonliteral \
+	-DXXH_NO_INLINE_HINTS=1
 # Forked workers write their counters.
 DEFINES_coverage := -DCOVERAGE
 # Instruments only the modules that `make sim-coverage` reports, so that a sweep stays fast.
@@ -52,7 +57,8 @@ OPTIMISE_table := -O0
 
 # CPPFLAGS, CFLAGS and LDFLAGS are the builder's, and go last; `make WERROR=` for another compiler.
 COMPILE := $(STANDARD) $(DEBUG) $(PIC) $(OPTIMISE_$(VARIANT)) $(SANITIZE_$(VARIANT)) $(WARNINGS) $(WERROR) \
-	$(QUIET_$(VARIANT)) $(QUIET_$(CLANG)) $(DEFINES_$(VARIANT)) $(INCLUDES) $(CPPFLAGS) $(CFLAGS)
+	$(QUIET_$(VARIANT)) $(QUIET_$(CLANG)) $(if $(UNOPTIMISED),$(filter-out $(CFLAGS),$(FOR_UNOPTIMISED))) \
+	$(DEFINES_$(VARIANT)) $(INCLUDES) $(CPPFLAGS) $(CFLAGS)
 # Generated code and nanopb's headers are not ours to warn about.
 COMPILE_GENERATED := $(STANDARD) $(DEBUG) $(PIC) $(OPTIMISE_$(VARIANT)) $(SANITIZE_$(VARIANT)) $(INCLUDES) \
 	$(CPPFLAGS) $(CFLAGS)
@@ -121,6 +127,8 @@ $(B)/flags:
 
 # XXH3's loops over long values are unrolled only at -O3.
 $(B)/server/kv/snapshot/kv_verify.o: private COMPILE := $(COMPILE:-O2=-O3)
+# `make abi` reads the types of the public functions from their debug information.
+$(call object,$(wildcard server/library/*.c) $(HTTP_SOURCES)): private COMPILE := $(COMPILE:-g1=-g)
 
 $(B)/proto/raft.pb.c $(B)/proto/raft.pb.h &: proto/raft.proto proto/raft.options
 	@mkdir -p $(B)/proto
