@@ -13,7 +13,6 @@ from pathlib import Path
 
 from . import job
 from .step import Load, Preparation, Step, Tier
-from .steps import all_steps
 
 LOGS = Path("build/ci")
 BUDGET_SECONDS = 2400
@@ -110,5 +109,6 @@ def main(steps: list[Step]) -> None:
 
 
 if __name__ == "__main__":
+    from .steps import all_steps
     os.environ.pop("PYTHONPATH", None)  # set by .ci/run; the tools must work without it
     main(all_steps())
