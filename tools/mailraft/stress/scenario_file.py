@@ -28,7 +28,6 @@ NOT_EXPECTED = {"log": POSITION, "log-bytes": POSITION, "messages": MESSAGES, "b
 DISK = re.compile(r"sync=EIO|write=EIO|write=ENOSPC|slow=[\d.]+m?s|stall|heal")
 
 
-
 def why_not(words: list[str], can_reset: bool) -> str | None:
     """Why real processes cannot play this statement; None: they can."""
     verb = words[0]
