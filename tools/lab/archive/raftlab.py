@@ -1,6 +1,6 @@
 """Creates and grades the Raft labs. README.md is the handout."""
+import importlib
 import os
-import runpy
 import sys
 
 OLDEST_PYTHON = (3, 9)
@@ -11,4 +11,5 @@ if sys.version_info < OLDEST_PYTHON:
 if not os.path.isdir(TOOLS):
     sys.exit("raftlab: %s is missing; unpack the whole archive, and leave raftlab.py in it" % TOOLS)
 sys.path.insert(0, TOOLS)
-runpy.run_path(os.path.join(TOOLS, "raftlab"), run_name="__main__")
+sys.dont_write_bytecode = True
+importlib.import_module("mailraft.lab.cli").launch()
