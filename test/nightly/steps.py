@@ -73,6 +73,7 @@ def ci() -> Iterator[Step]:
                   "test/run-scenarios build/release dispatch step",
                   *(f"{RAFTSIM} differ --seeds 1..50 --pile {pile}" for pile in (1, 8)),
                   *(f"{RAFTSIM} {chaos} --servers {servers} --seeds 1..100" for servers in (1, 3, 5)),
+                  f"{RAFTSIM} partitions --design mixed",
                   f'{RAFTSIM} explore --cpu --time 40s -j "$(nproc)"')
     yield ci_step("model", Load.BACKGROUND, setup("model"), "make -s model")
     yield ci_step("test", Load.ALL_CORES, (),
@@ -202,6 +203,9 @@ def stress_mutants() -> Iterator[Step]:
 
 
 def stress() -> Iterator[Step]:
+    for network in ("inside", "netns"):
+        yield Step(f"stress/partitions-{network}", f'tools/raftstress partitions --network {network} --out "$OUT"',
+                   Load.ALL_CORES, RELEASE)
     for network in ("inside", "proxy", "netns"):
         for design in ("mixed", *DESIGNS_IN_MIXED):
             yield Step(f"stress/{design}-{network}", f"make -s stress STRESS_DESIGNS={design} "

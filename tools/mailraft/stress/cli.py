@@ -5,6 +5,7 @@ examples:
   raftstress run --nemesis partition,kill:leader --out report
   raftstress run --cluster cluster.conf --allow-kill
   raftstress run --target etcd
+  raftstress partitions --out partitions
   raftstress overload --seed 7
   raftstress compare --out comparison"""
 import argparse
@@ -16,11 +17,13 @@ import shutil
 import signal
 import sys
 import traceback
+from pathlib import Path
 
 from mailraft.harness import BUILD, inputs, open_standard_streams, release
 from mailraft.stress import (attach, compare, description, hosts, nemeses, network, pauses, play, report, run,
                              servers, summary, systems, target_run, workloads)
 from mailraft.stress.overload import command as overload, plan as overload_plan
+from mailraft.stress.partitions import patterns, sweep, trial
 
 EXIT = {run.KEPT: 0, run.BROKEN: 1, run.UNCLEAR: 2}
 EXIT_USAGE, EXIT_FORMAT, EXIT_MISSING, EXIT_INTERNAL, EXIT_NOT_SAVED = 64, 65, 66, 70, 73
@@ -183,6 +186,34 @@ def add_compare(commands):
     add("--progress", type=seconds, default=30, metavar="TIME", help="as in raftstress run (default: 30s)")
     add("--out", type=output_directory, default="raftstress-compare", metavar="DIR",
         help="directory for compare.html and each system's report (default: %(default)s)")
+    add("--partitions", nargs="*", metavar="PATTERN",
+        help="instead of --nemesis, run these patterns of raftstress partitions (default: all for --servers) on "
+             "mailraft, etcd and redis-sentinel, with --election-timeout 1s; the report is " + sweep.PAGE)
+    add_jobs(one)
+    add_build(one)
+    return one
+
+
+def add_jobs(command: argparse.ArgumentParser) -> None:
+    command.add_argument("-j", "--jobs", type=count, default=os.cpu_count(), metavar="N",
+                         help="patterns to run at a time (default: the number of CPUs)")
+
+
+def add_partitions(commands: argparse._SubParsersAction) -> None:
+    one = commands.add_parser("partitions", description=sweep.__doc__,
+                              formatter_class=argparse.RawDescriptionHelpFormatter,
+                              help="break links in every pattern, and check which servers serve")
+    add = one.add_argument
+    add("partitions", nargs="*", metavar="PATTERN", help="a name or a shape from --list")
+    add("--list", action="store_true", help="print the patterns, and run none")
+    add("--servers", type=int, choices=(3, 5), help="only the patterns of this many servers")
+    add("--network", choices=("inside", "netns"), help="as in raftstress run (default: netns if it is permitted)")
+    add("--design", choices=overload_plan.ALL_DESIGNS, default="mixed", help="design of the servers (default: mixed)")
+    add("--interval", type=seconds, default=4, metavar="TIME", help="duration of each partition (default: 4s)")
+    add("--set", type=setting, action="append", default=[], metavar="\"KEY VALUE\"", help="server setting; repeatable")
+    add("--out", type=output_directory, default="raftstress-partitions", metavar="DIR",
+        help="directory for the report and the logs (default: %(default)s)")
+    add_jobs(one)
     add_build(one)
 
 
@@ -293,12 +324,15 @@ def parse():
         add_build(kind)
     add_summary(commands)
     add_pauses(commands)
-    add_compare(commands)
+    compare_parser = add_compare(commands)
+    add_partitions(commands)
     overload_parser = add_overload(commands)
     options = parser.parse_args()
     if options.command == "overload" and options.control:
         forbid(overload_parser, options, "--control", "design", "set")
-    if options.command in ("summary", "pauses", "compare", "overload"):
+    if options.command == "compare" and options.partitions is not None:
+        forbid(compare_parser, options, "--partitions", "nemesis", "rounds", "seed", "least", "progress")
+    if options.command in ("summary", "pauses", "compare", "overload", "partitions"):
         return options
     options.build = os.path.realpath(options.build)
     if options.other_build:
@@ -363,9 +397,10 @@ def publish(options, directory, one):
     status, note = EXIT[one.state()], ""
     try:
         out = keep(options, directory, {**told.files(), "run.scn": one.what_was_done()},
-                   is_broken or one.clients is None and bool(options.out))
+                   is_broken or bool(options.out and (one.clients is None or one.outages)))
         if out:
-            note = "\n\nIn %s: the report, the history%s" % (out, ", the servers' logs and data" if is_broken else "")
+            note = "\n\nIn %s: the report, the history%s" % (
+                out, ", the servers' logs and data" if is_broken or one.outages else "")
     except OSError as problem:
         print("raftstress: cannot save all results: %s" % problem, file=sys.stderr)
         status = status if is_broken else EXIT_NOT_SAVED
@@ -410,6 +445,42 @@ def compare_systems(options):
                        shlex.join([sys.argv[0], "compare", *chosen, *words]))
 
 
+def chosen_patterns(options: argparse.Namespace) -> list[patterns.Pattern]:
+    options.build = os.path.realpath(options.build)
+    for name in ("raftd", "raftctl", "raftsim", "switch", "tools/page/" + sweep.PAGE):
+        if not os.path.exists(os.path.join(options.build, name)):
+            raise attach.Refused(EXIT_MISSING, "there is no %s in %s: run make first" % (name, options.build))
+    if options.servers not in (None, 3, 5) or options.interval < 2 * trial.SERVED_SECONDS:
+        raise attach.Refused(EXIT_USAGE, "patterns need --servers 3 or 5, and an --interval of at least 2s")
+    try:
+        return patterns.select(options.build, options.partitions, options.servers)
+    except ValueError as problem:
+        raise attach.Refused(EXIT_USAGE, str(problem)) from None
+
+
+def sweep_partitions(options: argparse.Namespace) -> int:
+    chosen = chosen_patterns(options)
+    if options.list:
+        print("\n".join(f"{one.name} {one.shape}".rstrip() for one in chosen))
+        return 0
+    network_name = options.network or sweep.choose_network()
+    if network_name != "netns" and any(one.mtu for one in chosen):
+        if options.partitions:
+            raise attach.Refused(EXIT_MISSING, "the wrong-mtu patterns need --network netns")
+        print("raftstress: omitting the wrong-mtu patterns, which need --network netns", file=sys.stderr)
+        chosen = [one for one in chosen if not one.mtu]
+    setup = trial.Setup(systems.Mailraft(options.build, options.set), network_name, options.design, options.interval)
+    return sweep.run(chosen, [setup], Path(options.out), options.jobs)
+
+
+def compare_partitions(options: argparse.Namespace) -> int:
+    chosen = chosen_patterns(options)
+    targets = [load_target(name, options.build, [], options.election_timeout or (1000 if name in systems.ALL else None))
+               for name in options.target or ("mailraft", "etcd", "redis-sentinel")]
+    setups = [trial.Setup(target, "netns", "per-state", options.interval) for target in targets]
+    return sweep.run(chosen, setups, Path(options.out), options.jobs)
+
+
 def interrupt(*_):
     raise KeyboardInterrupt
 
@@ -421,7 +492,9 @@ def main():
     if options.command == "pauses":
         return compare_pauses(options)
     if options.command == "compare":
-        return compare_systems(options)
+        return compare_systems(options) if options.partitions is None else compare_partitions(options)
+    if options.command == "partitions":
+        return sweep_partitions(options)
     if options.command == "overload":
         signal.signal(signal.SIGTERM, interrupt)
         return overload.main(options)
