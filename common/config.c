@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/memory.h"
+#include "common/permissions.h"
 #include "common/text_file.h"
 
 enum { NAME_SIZE = 64 }; /* of a key, with the NUL */
@@ -484,8 +485,7 @@ enum error_code config_read(const char *path, struct buffer *text, struct error 
         fd = open(path, O_RDONLY | O_CLOEXEC);
     while (fd < 0 && errno == EINTR);
     if (fd < 0)
-        return error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno, "open %s",
-                               path);
+        return permissions_fail(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, "open", path);
     enum error_code code = read_file(fd, path, text, error);
     (void)close(fd);
     return code;

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/permissions.h"
 #include "common/rng.h"
 #include "common/text_file.h"
 
@@ -84,8 +85,7 @@ enum error_code rescue_make(const char *directory, char password[RESCUE_PASSWORD
     (void)unlink(path);
     int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (file < 0)
-        return error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno, "make %s",
-                               path);
+        return permissions_fail(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, "make", path);
     bool is_written = give_to_owner(file, directory) &&
                       dprintf(file, "%s\n", text) == SHA256_TEXT_SIZE && fsync(file) == 0;
     int why = errno;

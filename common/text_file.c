@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/permissions.h"
+
 enum { FIRST_LINE_SIZE = 8192 };
 
 size_t text_file_bom_size(const char *text, size_t size)
@@ -48,8 +50,7 @@ enum error_code text_file_first_line(const char *path, char *line, size_t line_s
     char text[FIRST_LINE_SIZE] = "";
     FILE *file = fopen(path, "re");
     if (file == NULL)
-        return error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno, "open %s",
-                               path);
+        return permissions_fail(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, "open", path);
     int failure = fgets(text, sizeof(text), file) == NULL && ferror(file) ? errno : 0;
     (void)fclose(file);
     if (failure != 0)

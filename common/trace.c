@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "common/permissions.h"
 #include "common/text.h"
 
 void trace_line_init(struct trace_line *line)
@@ -152,7 +153,7 @@ enum error_code trace_file_open(struct trace_file *file, const char *path, struc
     if (fd < 0 && errno == ENXIO)
         return error_set(error, ERROR_IO, "open trace %s: the pipe has no reader", path);
     if (fd < 0)
-        return error_set_errno(error, ERROR_IO, errno, "open trace %s", path);
+        return permissions_fail(error, ERROR_IO, "open trace", path);
     const struct outlet_options options = {
         .fd = fd,
         .owns_fd = true,

@@ -9,6 +9,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
 #include <stdio.h>
@@ -21,6 +22,7 @@
 #include <unistd.h>
 
 #include "common/memory.h"
+#include "common/permissions.h"
 #include "common/sync.h"
 
 enum {
@@ -57,13 +59,21 @@ static struct posix_file *posix_file_of(struct vfs_file *file)
     return CONTAINER_OF(file, struct posix_file, file);
 }
 
+static enum error_code explain_denial(struct vfs *vfs, int number, const char *path,
+                                      struct error *error)
+{
+    char full[PATH_MAX];
+    (void)snprintf(full, sizeof(full), "%s/%s", vfs->root, path);
+    return permissions_explain(error, number, full);
+}
+
 /* Sets "verb root/path: reason" from errno. */
 static enum error_code fail_path(struct vfs *vfs, const char *verb, const char *path,
                                  struct error *error)
 {
     int number = errno;
-    return error_set_errno(error, vfs_error_code(number), number, "%s %s/%s", verb, vfs->root,
-                           path);
+    (void)error_set_errno(error, vfs_error_code(number), number, "%s %s/%s", verb, vfs->root, path);
+    return explain_denial(vfs, number, path, error);
 }
 
 /* The same for an open file; what it means that the file cannot be read or synced is always IO,
@@ -303,8 +313,9 @@ static enum error_code posix_rename(struct vfs *vfs, const char *from, const cha
     int root_fd = posix_vfs_of(vfs)->root_fd;
     if (renameat(root_fd, from, root_fd, to) != 0) {
         int number = errno;
-        return error_set_errno(error, vfs_error_code(number), number, "rename %s/%s to %s",
-                               vfs->root, from, to);
+        (void)error_set_errno(error, vfs_error_code(number), number, "rename %s/%s to %s",
+                              vfs->root, from, to);
+        return explain_denial(vfs, number, to, error);
     }
     return ERROR_NONE;
 }
@@ -439,10 +450,8 @@ enum error_code vfs_posix_create(const char *root, struct vfs **vfs, struct erro
     do
         fd = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     while (fd < 0 && errno == EINTR);
-    if (fd < 0) {
-        int number = errno;
-        return error_set_errno(error, vfs_error_code(number), number, "open directory %s", root);
-    }
+    if (fd < 0)
+        return permissions_fail(error, vfs_error_code(errno), "open directory", root);
     struct posix_vfs *posix = memory_alloc_zero(1, sizeof(*posix));
     posix->root = memory_copy_string(root);
     posix->root_fd = fd;

@@ -13,6 +13,7 @@
 
 #include "common/clock.h"
 #include "common/crc32c.h"
+#include "common/permissions.h"
 #include "common/rng.h"
 #include "server/clients/written_users.h"
 #include "server/kv/lua/script.h"
@@ -40,7 +41,7 @@ enum error_code making_check_empty(const char *data, struct error *error)
     if (directory == NULL && errno == ENOENT)
         return ERROR_NONE;
     if (directory == NULL)
-        return error_set_errno(error, ERROR_IO, errno, "read directory %s", data);
+        return permissions_fail(error, ERROR_IO, "read directory", data);
     const struct dirent *entry;
     bool empty = true;
     errno = 0; /* only errno tells a failure from the end */
@@ -65,7 +66,7 @@ static enum error_code make_directories(char *path, struct error *error)
         int failed = mkdir(path, 0700) != 0 && errno != EEXIST;
         *slash = kept;
         if (failed)
-            return error_set_errno(error, ERROR_IO, errno, "create directory %s", path);
+            return permissions_fail(error, ERROR_IO, "create directory", path);
         if (kept == '\0')
             return ERROR_NONE;
     }

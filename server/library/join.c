@@ -15,6 +15,7 @@
 #include "common/address.h"
 #include "common/caller.h"
 #include "common/clock.h"
+#include "common/permissions.h"
 #include "server/peers/socket.h"
 
 #define CONNECT_NS  (5 * NS_PER_S)
@@ -340,8 +341,7 @@ enum error_code join_write_config(const struct joining *joining, const char *pat
 {
     int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (file < 0)
-        return error_set_errno(error, errno == EEXIST ? ERROR_EXISTS : ERROR_IO, errno, "make %s",
-                               path);
+        return permissions_fail(error, errno == EEXIST ? ERROR_EXISTS : ERROR_IO, "make", path);
     const struct configuration *members = &joining->configuration;
     bool written = dprintf(file, "cluster-id %s\n", joining->cluster_id) > 0;
     for (u32 i = 0; i < members->count && written; i++)
@@ -354,7 +354,7 @@ enum error_code join_add_line(const struct joining *joining, const char *path, s
     const struct member *own = configuration_member(&joining->configuration, joining->id);
     int file = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
     if (file < 0)
-        return error_set_errno(error, ERROR_IO, errno, "open %s", path);
+        return permissions_fail(error, ERROR_IO, "open", path);
     /* What stands before it may have no end of its own. */
     bool written = write(file, "\n", 1) == 1 && write_line(file, own);
     return end_file(file, written, path, error);

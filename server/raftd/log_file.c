@@ -5,6 +5,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "common/permissions.h"
+
 enum error_code log_file_open(const char *path, struct error *error)
 {
     int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOCTTY | O_CLOEXEC, 0640);
@@ -12,6 +14,8 @@ enum error_code log_file_open(const char *path, struct error *error)
     if (fd >= 0)
         (void)close(fd);
     error_clear(error);
-    return failed == 0 ? ERROR_NONE
-                       : error_set_errno(error, ERROR_IO, failed, "open log file %s", path);
+    if (failed == 0)
+        return ERROR_NONE;
+    (void)error_set_errno(error, ERROR_IO, failed, "open log file %s", path);
+    return permissions_explain(error, failed, path);
 }

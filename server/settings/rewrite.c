@@ -13,6 +13,7 @@
 
 #include "common/config_edit.h"
 #include "common/memory.h"
+#include "common/permissions.h"
 
 /* ---- what changes ---- */
 
@@ -50,8 +51,7 @@ static int open_alone(const char *path, struct stat *status, struct error *error
             (void)close(fd); /* somebody has replaced it meanwhile */
             continue;
         }
-        (void)error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno, "open %s",
-                              path);
+        (void)permissions_fail(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, "open", path);
         if (fd >= 0)
             (void)close(fd);
         return -1;
@@ -157,8 +157,7 @@ enum error_code rewrite(struct settings *settings, const char *path, const char 
     struct stat status;
     char *real = realpath(path, NULL); /* a link stays one */
     if (real == NULL)
-        return error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno, "open %s",
-                               path);
+        return permissions_fail(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, "open", path);
     buffer_init(&rewriting.text);
     buffer_init(&rewriting.names);
     int fd = open_alone(real, &status, error);
