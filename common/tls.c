@@ -13,6 +13,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "common/permissions.h"
 #include "common/sync.h"
 #include "common/tls_inside.h"
 
@@ -81,6 +82,13 @@ static const char *last_failure(void)
     return reason != NULL ? reason : "failed";
 }
 
+static enum error_code fail_to_load(const char *what, const char *path, struct error *error)
+{
+    unsigned long first = ERR_peek_error();
+    (void)error_set(error, ERROR_CONFIG, "%s %s: %s", what, path, last_failure());
+    return permissions_explain(error, ERR_SYSTEM_ERROR(first) ? ERR_GET_REASON(first) : 0, path);
+}
+
 /* OpenSSL's default would prompt for it, and block. */
 static int refuse_passphrase(char *buffer, int size, int writing, void *asked)
 {
@@ -99,10 +107,11 @@ static enum error_code load_key(SSL_CTX *context, const char *path, struct error
         SSL_CTX_set_default_passwd_cb_userdata(context, &encrypted);
     int loaded = SSL_CTX_use_PrivateKey_file(context, path, SSL_FILETYPE_PEM);
     SSL_CTX_set_default_passwd_cb_userdata(context, NULL);
+    if (loaded != 1 && encrypted)
+        return error_set(error, ERROR_CONFIG,
+                         "key %s: it is encrypted; remove the passphrase with openssl pkey", path);
     if (loaded != 1)
-        return error_set(error, ERROR_CONFIG, "key %s: %s", path,
-                         encrypted ? "it is encrypted; remove the passphrase with openssl pkey"
-                                   : last_failure());
+        return fail_to_load("key", path, error);
     /* Loading compares only keys of the certificate's own type. */
     if (SSL_CTX_check_private_key(context) != 1)
         return error_set(error, ERROR_CONFIG, "key %s does not match the certificate", path);
@@ -118,56 +127,34 @@ static enum error_code load_client_cas(const char *path, X509_STORE **store, str
     ASSERT(*store != NULL);
     if (X509_STORE_load_file(*store, path) == 1)
         return ERROR_NONE;
-    return error_set(error, ERROR_CONFIG, "client CA file %s: %s", path, last_failure());
+    return fail_to_load("client CA file", path, error);
 }
 
 static enum error_code load_files(SSL_CTX *context, char *const paths[FILES], struct error *error)
 {
     ERR_clear_error();
     if (paths[0][0] != '\0' && SSL_CTX_use_certificate_chain_file(context, paths[0]) != 1)
-        return error_set(error, ERROR_CONFIG, "certificate %s: %s", paths[0], last_failure());
+        return fail_to_load("certificate", paths[0], error);
     if (paths[1][0] != '\0' && load_key(context, paths[1], error) != ERROR_NONE)
         return error->code;
     if (paths[2][0] == '\0')
         (void)SSL_CTX_set_default_verify_paths(context);
     else if (SSL_CTX_load_verify_locations(context, paths[2], NULL) != 1)
-        return error_set(error, ERROR_CONFIG, "authorities %s: %s", paths[2], last_failure());
+        return fail_to_load("authorities", paths[2], error);
     return ERROR_NONE;
 }
 
-/* Seconds since 1970 at which the certificate ends. */
-static u64 end_of(const X509 *certificate)
-{
-    struct tm end;
-    return ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1 ? (u64)timegm(&end) : 0;
-}
-
-/* The first end in the chain from the own certificate to an authority. Whether it has ended already
- * does not matter here: then this server is of no use to others, and says so. */
-static enum error_code check_chain(SSL_CTX *context, const char *authorities, u64 *expires_s,
+/* A server's CA file must cover its own certificate, because peers and tools verify it with that
+ * file. A client's covers the servers, and its own certificate may come from any CA. */
+static enum error_code check_chain(const struct tls *tls, SSL_CTX *context, u64 *expires_s,
                                    struct error *error)
 {
-    X509 *own = SSL_CTX_get0_certificate(context);
-    STACK_OF(X509) *between = NULL;
-    *expires_s = own != NULL ? end_of(own) : 0;
-    if (own == NULL || authorities[0] == '\0')
+    const char *failure = tls_chain_expiry(context, expires_s);
+    if (failure == NULL || tls->paths[2][0] == '\0' || tls->own_name[0] == '\0')
         return ERROR_NONE;
-    SSL_CTX_get0_chain_certs(context, &between);
-    X509_STORE_CTX *check = X509_STORE_CTX_new();
-    ASSERT(check != NULL);
-    enum error_code code = ERROR_NONE;
-    if (X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context), own, between) != 1)
-        code = error_set(error, ERROR_SYSTEM, "%s", last_failure());
-    X509_STORE_CTX_set_flags(check, X509_V_FLAG_NO_CHECK_TIME);
-    if (code == ERROR_NONE && X509_verify_cert(check) != 1)
-        code =
-            error_set(error, ERROR_CONFIG, "no CA in %s signed the local certificate: %s",
-                      authorities, X509_verify_cert_error_string(X509_STORE_CTX_get_error(check)));
-    STACK_OF(X509) *chain = code == ERROR_NONE ? X509_STORE_CTX_get0_chain(check) : NULL;
-    for (int i = 0; chain != NULL && i < sk_X509_num(chain); i++)
-        *expires_s = u64_min(*expires_s, end_of(sk_X509_value(chain, i)));
-    X509_STORE_CTX_free(check);
-    return code;
+    return error_set(error, ERROR_CONFIG,
+                     "no CA in %s signed the local certificate: %s; add its issuer to that file",
+                     tls->paths[2], failure);
 }
 
 static enum error_code load(const struct tls *tls, SSL_CTX **result, u64 *expires_s,
@@ -182,11 +169,14 @@ static enum error_code load(const struct tls *tls, SSL_CTX **result, u64 *expire
     (void)SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     (void)SSL_CTX_set_num_tickets(context, 0);
     (void)SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
+    /* Every CA in a CA file is trusted, with or without its root. On the store, this flag would
+     * also shorten the chain that is sent. */
+    (void)X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context), X509_V_FLAG_PARTIAL_CHAIN);
     if (tls->report != NULL) /* a tool may prompt at its terminal */
         SSL_CTX_set_default_passwd_cb(context, refuse_passphrase);
     enum error_code code = load_files(context, tls->paths, error);
     if (code == ERROR_NONE)
-        code = check_chain(context, tls->paths[2], expires_s, error);
+        code = check_chain(tls, context, expires_s, error);
     if (code == ERROR_NONE)
         *result = context;
     else

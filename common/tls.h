@@ -40,7 +40,7 @@ struct tls_files {
     const char *authorities; /* any number: while one takes another's place, both; none: the
                                 system's */
     /* As "server-1.mailraft": a certificate that has this name with other numbers alone is another
-     * server's. NULL: it may have any. */
+     * server's. NULL: this is a client, whose certificate may have any name and issuer. */
     const char *own_name;
     const char *client_authorities; /* CAs of client certificates; none: `authorities` */
     /* What a renewed certificate is checked against: this server's "host:port"s and roles. */

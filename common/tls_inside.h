@@ -15,6 +15,11 @@ void tls_free_ssl(SSL *ssl);
 WARN_UNUSED enum error_code tls_verify_handshake(SSL_CTX *context, bool has_ca, bool mutual,
                                                  struct error *error);
 
+/* When the context's certificate stops being verifiable with its CAs, in seconds since 1970; that
+ * may be in the past. 0: it has no certificate. Returns NULL, or why no CA has signed it;
+ * `expires_s` is then the certificate's own expiry. */
+const char *tls_chain_expiry(SSL_CTX *context, u64 *expires_s);
+
 bool tls_certificate_covers(X509 *certificate, const char *address);
 bool tls_certificate_has_name(X509 *certificate, const char *name);
 

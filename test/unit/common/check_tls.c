@@ -222,6 +222,7 @@ START_TEST(tls_create__files)
     const struct tls_files files[] = {
         {.certificate = paths[0],
          .key = paths[1],
+         .own_name = "server-1.test",
          .authorities = paths[3]}, /* the authority is another's */
         {.certificate = paths[0], .key = paths[2], .authorities = paths[2]}, /* no key */
         {.certificate = paths[1], .key = paths[1], .authorities = paths[2]}, /* no certificate */
