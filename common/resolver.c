@@ -75,7 +75,8 @@ static enum error_code judge(const char *address, int result, int number, struct
     case EAI_MEMORY:
         return error_set(error, ERROR_UNAVAILABLE, "resolve %s: %s", address, gai_strerror(result));
     default:
-        return error_set(error, ERROR_CONFIG, "resolve %s: %s", address, gai_strerror(result));
+        return error_set(error, ERROR_CONFIG, "resolve %s: %s" RESOLVER_UNKNOWN_NAME, address,
+                         gai_strerror(result));
     }
 }
 

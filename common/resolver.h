@@ -20,6 +20,9 @@ struct resolver {
     struct resolver_question *question; /* that goes on; NULL: none */
 };
 
+/* Ends the error text for a name that the name service does not know. */
+#define RESOLVER_UNKNOWN_NAME " (check the name and DNS)"
+
 enum { RESOLVER_HOST_SIZE = 128 };
 
 /* Resolves "host:port" or "[v6]:port"; `passive`: to listen there. Waits until `deadline_ns`, or

@@ -8,7 +8,7 @@
 
 #define ANSWER_NS_MAX  NS_PER_S /* then it may be left off */
 #define PAUSE_NS       (200 * NS_PER_MS)
-#define UNKNOWN_NS_MAX (5 * NS_PER_S) /* how long a name may be unknown */
+#define UNKNOWN_NS_MAX (30 * NS_PER_S) /* how long a name may be unknown */
 #define SAY_NS         (10 * NS_PER_S)
 
 struct waiting {

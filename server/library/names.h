@@ -10,7 +10,7 @@
 
 /* Waits until both addresses of `self` can be resolved ("": there is none), and says what it waits
  * for. A name service that does not answer is waited for as long as it takes; a name that it does
- * not know, for some seconds. `leave_off` waits for so long, and returns whether to leave off: then
+ * not know, for 30 seconds. `leave_off` waits for so long, and returns whether to leave off: then
  * it is ERROR_BUSY. Other errors: ERROR_CONFIG, ERROR_SYSTEM. Thread: any. Blocks. */
 WARN_UNUSED enum error_code names_await(const struct member *self,
                                         bool (*leave_off)(void *context, u64 wait_ns),

@@ -13,6 +13,7 @@
 #include "common/process.h"
 #include "common/progress_bar.h"
 #include "common/report.h"
+#include "common/resolver.h"
 #include "common/sync.h"
 #include "server/include/mailraft.h"
 #include "server/raftd/arguments.h"
@@ -32,6 +33,7 @@ struct raftd {
     char data[DATA_PATH_SIZE];
     struct signals signals;
     struct supervisor supervisor;
+    bool is_supervised;
     struct trimmer trimmer;
     struct mailraft *server;
     struct web *web;              /* NULL: nothing is answered by HTTP */
@@ -85,6 +87,11 @@ static int fail(const struct raftd *raftd)
         int size = snprintf(text, sizeof(text), "raftd: %s\n", raftd->error.text);
         check_last_words(text, (size_t)size);
     }
+    /* systemd does not restart after EX_CONFIG, but the name may be registered later in the boot.
+     */
+    if (raftd->is_supervised && raftd->error.result == MAILRAFT_WRONG &&
+        strstr(raftd->error.text, RESOLVER_UNKNOWN_NAME) != NULL)
+        return EX_UNAVAILABLE;
     return exit_code(raftd->error.result);
 }
 
@@ -343,6 +350,7 @@ static int serve(struct raftd *raftd)
     struct error error;
     choose_data(raftd);
     supervisor_begin(&raftd->supervisor);
+    raftd->is_supervised = raftd->supervisor.socket >= 0;
     if (!open_log(raftd))
         return fail(raftd);
     raftd->signals.has_log_file = raftd->arguments.log_file != NULL;

@@ -86,7 +86,10 @@ class Names(Case):
         self.write_hosts("127.0.0.1 raft1\n")
         wait_until("it leads", lambda: cluster[1].info().get("raft_state") == "leader")
         self.assertEqual(cluster[1].end(signal.SIGTERM), 0)
-        self.write_hosts("127.0.0.1 elsewhere\n")
+
+    @pytest.mark.nightly
+    def test_an_own_name_that_stays_unknown(self):
+        cluster = self.prepare("127.0.0.1 elsewhere\n", 1)
         self.start(cluster[1])
         self.assertEqual(cluster[1].process.wait(60), 78)
         cluster[1].process = None
