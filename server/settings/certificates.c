@@ -8,8 +8,7 @@
 
 enum { PATHS = 4 };
 
-/* Replaces "{id}", with which one file serves all servers. The result is borrowed from `path`. */
-static const char *expand(struct buffer *path, const char *pattern, server_id id)
+const char *settings_expand_id(struct buffer *path, const char *pattern, server_id id)
 {
     static const char mark[] = "{id}";
     buffer_init(path);
@@ -25,11 +24,11 @@ static const char *expand(struct buffer *path, const char *pattern, server_id id
 static struct tls_files files_of(const struct settings_values *values, server_id id,
                                  struct buffer paths[PATHS])
 {
-    return (struct tls_files){.certificate = expand(&paths[0], values->tls_cert_file, id),
-                              .key = expand(&paths[1], values->tls_key_file, id),
-                              .authorities = expand(&paths[2], values->tls_ca_cert_file, id),
-                              .client_authorities =
-                                  expand(&paths[3], values->tls_client_ca_cert_file, id)};
+    return (struct tls_files){
+        .certificate = settings_expand_id(&paths[0], values->tls_cert_file, id),
+        .key = settings_expand_id(&paths[1], values->tls_key_file, id),
+        .authorities = settings_expand_id(&paths[2], values->tls_ca_cert_file, id),
+        .client_authorities = settings_expand_id(&paths[3], values->tls_client_ca_cert_file, id)};
 }
 
 static void release(struct buffer paths[PATHS])

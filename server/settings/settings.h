@@ -173,6 +173,9 @@ WARN_UNUSED enum error_code settings_check_restart(struct settings *settings, co
 void settings_warn_of_secrets(const struct settings_values *values, const char *path,
                               struct report *report);
 
+/* Replaces "{id}", with which one file serves all servers. The result is borrowed from `path`. */
+const char *settings_expand_id(struct buffer *path, const char *pattern, server_id id);
+
 /* How a tool connects to client ports. */
 struct tool_tls {
     struct tls *tls; /* the caller's; NULL: it cannot use TLS */

@@ -12,6 +12,7 @@
 #include "common/text.h"
 #include "server/settings/overrides.h"
 #include "server/settings/rewrite.h"
+#include "tools/raftctl/locate.h"
 #include "tools/raftctl/subcommand.h"
 
 static struct {
@@ -21,15 +22,34 @@ static struct {
 
 static const char default_path[] = "cluster.conf";
 
+/* Whether neither the working directory nor the environment lists servers. */
+static bool is_unconfigured(void)
+{
+    struct buffer given;
+    struct error ignored;
+    if (access(default_path, F_OK) == 0 || errno != ENOENT)
+        return false;
+    buffer_init(&given);
+    bool unconfigured = overrides_add_environment(&given, &ignored) == ERROR_NONE &&
+                        !config_has_key(overrides_text(&given), "server");
+    buffer_deinit(&given);
+    return unconfigured;
+}
+
 static const char *path_of(const struct raftctl *raftctl)
 {
+    static const char *found; /* searched for once */
     const char *variable = getenv("MAILRAFT_CONFIG");
     if (raftctl->config != NULL)
         return raftctl->config;
-    return variable != NULL && variable[0] != '\0' ? variable : default_path;
+    if (variable != NULL && variable[0] != '\0')
+        return variable;
+    if (found == NULL)
+        found = is_unconfigured() && locate_packaged_config() ? PACKAGED_CONFIG : default_path;
+    return found;
 }
 
-enum error_code conf_load(struct raftctl *raftctl, struct error *error)
+static enum error_code load_as_written(struct raftctl *raftctl, struct error *error)
 {
     struct buffer given;
     const char *path = path_of(raftctl);
@@ -46,6 +66,14 @@ enum error_code conf_load(struct raftctl *raftctl, struct error *error)
     if (raftctl->standalone) /* as with -s, the server says who the members are */
         raftctl->settings.values.configuration = (struct configuration){0};
     buffer_deinit(&given);
+    return code;
+}
+
+enum error_code conf_load(struct raftctl *raftctl, struct error *error)
+{
+    enum error_code code = load_as_written(raftctl, error);
+    if (code == ERROR_NONE)
+        locate_named_files(&raftctl->settings.values, path_of(raftctl));
     return code;
 }
 
@@ -120,7 +148,7 @@ static enum error_code edit(struct raftctl *raftctl, rewrite_editor *editor, str
 static enum error_code print_value(struct raftctl *raftctl, struct error *error)
 {
     char value[CONFIG_LINE_SIZE];
-    enum error_code code = conf_load(raftctl, error);
+    enum error_code code = load_as_written(raftctl, error);
     if (code == ERROR_NONE)
         code = settings_get(&raftctl->settings, options.words[1], value, sizeof(value), error);
     if (code == ERROR_NONE)

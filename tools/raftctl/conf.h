@@ -5,7 +5,7 @@
 
 #include "tools/raftctl/ask.h"
 
-/* Loads raftctl->settings from the file and the environment, as raftd does. If there is no file and
+/* Loads raftctl->settings from the file and the environment; see locate.h. If there is no file and
  * no server is configured, sets raftctl->standalone. Errors: settings_load's. */
 WARN_UNUSED enum error_code conf_load(struct raftctl *raftctl, struct error *error);
 

@@ -7,6 +7,7 @@
 #include "common/process.h"
 #include "server/include/mailraft.h"
 #include "server/settings/overrides.h"
+#include "tools/raftctl/locate.h"
 #include "tools/raftctl/subcommand.h"
 
 const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
@@ -166,6 +167,9 @@ int main(int argc, char **argv)
         code = error_set(&error, ERROR_MISSING,
                          "no configuration (specify -c FILE, or a server with -s): there is no "
                          "cluster.conf here, and no server at " STANDALONE_CLIENT_ADDRESS);
+    if (code != ERROR_NONE && error.text[0] != '\0' && raftctl.standalone &&
+        !target_is_valid(&raftctl.targets[0]))
+        locate_explain_failure(&error);
     (void)fflush(stdout);
     if (code != ERROR_NONE && error.text[0] != '\0')
         error_print("raftctl", &error);

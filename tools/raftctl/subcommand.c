@@ -12,7 +12,8 @@ bool always_offline(void)
 }
 
 static const struct argp_option option_table[] = {
-    {"config", 'c', "FILE", 0, "configuration file (default: cluster.conf)", 0},
+    {"config", 'c', "FILE", 0,
+     "configuration file (default: cluster.conf, here or in /etc/mailraft)", 0},
     {"server", 's', "HOST:PORT", 0,
      "client address to use instead of the configuration file; repeatable", 0},
     {"timeout", 't', "TIME", 0, "reply timeout (default: 1s)", 0},
