@@ -11,7 +11,13 @@ deb: ## build Debian packages from the tracked files, in build/package (tools/se
 	@tools/package/dist build/package $(VERSION) deb
 
 .PHONY: package-test trial reproducible
-package-test: deb ## install, upgrade under load and remove the packages in containers (root)
+# The packages of 0.3.0, the last in which cluster.conf was a conffile.
+build/package/released:
+	rm -rf $@.new && mkdir -p $@.new/source
+	git archive 1cdac18 | tar -x -C $@.new/source
+	env -u CFLAGS -u MAKEFLAGS DEB_BUILD_OPTIONS=noopt $@.new/source/tools/package/dist $(CURDIR)/$@.new 0.3.0 deb
+	rm -r $@.new/source && mv $@.new $@
+package-test: deb build/package/released ## install, upgrade under load and remove the packages in containers (root)
 	lintian --fail-on error,warning build/package/*.changes
 	@PACKAGES=$(CURDIR)/build/package test/run-process -j 1 $(B) test_package
 trial: deb ## test the packages through an upgrade, full disk, lost host, restore and CA rotation (root)

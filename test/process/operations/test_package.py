@@ -13,6 +13,8 @@ import machine
 from cluster import PATIENCE, TOP, run, wait_until
 from debs import PACKAGES, RESTART_FAILED, later_package, package
 
+CONFIG = "/etc/mailraft/cluster.conf"
+
 # Writes one key after the other until /run/enough is there, at whichever server takes it, and says what became
 # of that: how many were written, what was answered besides OK, and the longest pause.
 CLIENT = r"""
@@ -128,6 +130,32 @@ class Package(machine.Case):
         self.machine.must("raftctl", "status", "--config=/etc/mailraft/cluster.conf", "--wait=60s")
         self.assertEqual(wait_until("a key is read", lambda: self.machine.run("redis-cli", "-p", "6002", "get",
                                                                               "key:7")[1].strip()), "7")
+
+    def test_an_upgrade_from_0_3_keeps_an_edited_file_and_the_way_back(self):
+        self.install(package("released/mailraft"))
+        self.machine.must("sh", "-c", "printf 'hold-feature-level yes\nelection-timeout 1s..2s\n' >>" + CONFIG)
+        before = self.machine.must("cat", CONFIG)
+        self.start_cluster()
+        self.assertEqual(self.machine.must("redis-cli", "-p", "6001", "set", "key", "kept"), "OK\n")
+        later = later_package(self.directory)
+        for path in (later, package("released/mailraft"), later):
+            self.assertNotRegex(self.install(path), RESTART_FAILED)  # a prompt would fail: there is no input
+            self.assertEqual(self.machine.must("cat", CONFIG), before)
+        self.assertIn("raised from 9", self.machine.must("raftctl", "upgrade"))
+        self.assertEqual(self.machine.must("redis-cli", "-p", "6002", "get", "key"), "kept\n")
+
+    def test_only_a_first_installation_gets_the_new_example(self):
+        self.install(package("released/mailraft"))
+        before = self.machine.must("cat", CONFIG)
+        later = later_package(self.directory)
+        for ending in ("--remove", "--purge"):
+            self.install(later)
+            self.assertEqual(self.machine.must("cat", CONFIG), before)
+            self.machine.must("dpkg", ending, "mailraft")
+        self.machine.must("test", "!", "-e", "/etc/mailraft")
+        self.install(later)
+        self.assertNotEqual(self.machine.must("cat", CONFIG), before)
+        self.assertEqual(self.machine.must("stat", "-c", "%U:%G %a", CONFIG), "root:mailraft 640\n")
 
     def test_a_server_that_hangs_is_started_anew(self):
         """systemd kills who feeds the watchdog no more, and does not start who has no data."""

@@ -5,7 +5,7 @@ import os
 import pytest
 
 import machine
-from cluster import RAFTCTL, RAFTD, TOP, wait_until
+from cluster import PATIENCE, RAFTCTL, RAFTD, TOP, wait_until
 
 PACKAGE = os.path.join(TOP, "tools", "package")
 CONFIG = "/etc/mailraft/cluster.conf"
@@ -37,7 +37,7 @@ class Unit(machine.Case):
 
     def test_the_configuration_file_is_optional(self) -> None:
         self.host.must("mkdir", "/etc/mailraft")
-        self.host.must("sh", "/root/postinst", "configure")
+        self.host.must("sh", "/root/postinst", "configure", "0.1.0")
         self.host.must("rmdir", "/etc/mailraft")
         self.host.must("sh", "/root/postinst", "configure", "0.1.0")
         self.assertEqual(self.host.must("stat", "-c", "%U", "/var/lib/mailraft"), "mailraft\n")
@@ -55,6 +55,16 @@ class Unit(machine.Case):
         self.install("RestrictAddressFamilies=\nRestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX\nRestart=no\n")
         self.assertNotEqual(self.host.run("systemctl", "start", "mailraft@1")[0], 0)
         wait_until("the cause is logged", lambda: "cannot list the network interfaces" in self.journal())
+
+    def test_a_name_that_resolves_late(self) -> None:
+        self.install("Environment=MAILRAFT_PEER_BIND=peers.test MAILRAFT_HTTP_BIND=probes.test:8001\n")
+        self.host.put("/etc/nsswitch.conf", "passwd: files\ngroup: files\nhosts: files\n")
+        self.host.put("/etc/hosts", "")
+        self.host.must("systemctl", "start", "--no-block", "mailraft@1")
+        for name, last_words in (("probes.test", "raftd: http-bind: resolve"), ("peers.test", "raftd: resolve")):
+            wait_until("it exits for " + name, lambda words=last_words: words in self.journal(), 2 * PATIENCE)
+            self.host.must("sh", "-c", f"echo 127.0.0.1 {name} >>/etc/hosts")
+        self.host.must("raftctl", "status", "--wait=60s")
 
     def test_it_never_gives_up(self) -> None:
         self.install("RestartSec=10ms\nExecStartPre=/usr/bin/test -e /run/mended\n")
