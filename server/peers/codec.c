@@ -22,10 +22,12 @@ _Static_assert((int)mailraft_Kind_KIND_PRE_VOTE == (int)MESSAGE_PRE_VOTE &&
 enum { HELLO_SLACK = 4 * 4 + 6, HELLO_LIMITS_SIZE = 4 * 12 };
 /* A hello with a voter ID has no joined_through. */
 enum { HELLO_VOTER_ID_SIZE = 10 };
+/* A hello with to_retired has no to_directory_id. */
+enum { HELLO_RETIRED_SIZE = 3 };
 /* nanopb allows a tag for each address, but writes them packed. */
 enum {
-    HELLO_BYTES =
-        mailraft_Hello_size - HELLO_SLACK - HELLO_VOTER_ID_SIZE - (2 * ADDRESS_LIST_MAX - 3)
+    HELLO_BYTES = mailraft_Hello_size - HELLO_SLACK - HELLO_VOTER_ID_SIZE - HELLO_RETIRED_SIZE -
+                  (2 * ADDRESS_LIST_MAX - 3)
 };
 _Static_assert(mailraft_Message_size + PAYLOAD_MARK_MAX <= FRAME_HEADER_MAX &&
                    HELLO_BYTES - (int)HELLO_REFUSAL_SIZE - 2 <= FRAME_HEADER_MAX &&
@@ -123,6 +125,7 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .repairing = reply->repairing,
         .has_last_acked = reply->last_acked.index != 0,
         .last_acked = id_to_wire(reply->last_acked),
+        .allows_upgrade = reply->allows_upgrade,
         .full = reply->full,
         .shortage = reply->shortage,
         .room_bytes = reply->room_bytes,
@@ -368,6 +371,7 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
         .sync_ns = wire->sync_ns,
         .unapplied_ns = wire->unapplied_ns,
         .busy_ns = wire->busy_ns,
+        .allows_upgrade = wire->allows_upgrade,
         .full = wire->full,
         .shortage = wire->shortage <= SHORTAGE_DESCRIPTORS ? (enum log_shortage)wire->shortage
                                                            : SHORTAGE_SPACE,

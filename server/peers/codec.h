@@ -141,6 +141,7 @@ struct hello {
     u64 provisional_index;
     struct address_list addresses;
     u64 to_directory_id;        /* what the sender's log names for `to`; 0: nothing */
+    bool to_retired;            /* the sender's cluster can no longer add a server with that ID */
     char address[ADDRESS_SIZE]; /* where it listens for its peers; "": it does not say,
                                    as in every refusal */
     u32 version_min;            /* range of protocol versions that it speaks */

@@ -75,6 +75,7 @@ struct hello handshake_hello(struct peers *peers, server_id to)
     struct hello hello = peers->identity;
     const struct address_book book = peers_address_book(peers);
     hello.addresses = addresses_show(&book, &peers->origin, hello.address, to);
+    hello.to_retired = configuration_has_removed(book.logged, to);
     bool is_member = false;
     for (u32 p = 0; p < peers->kin.count && !is_member; p++) {
         is_member = peers->kin.members[p].id == to;
@@ -165,6 +166,13 @@ static enum error_code compare_clusters(struct peers *peers, const struct hello 
     const struct identity shown = hello_identity(&own);
     const struct introduction from = introduction_of(peers, hello, dialled);
     enum kinship kinship = kinship_of(peers, hello);
+    *joining = false;
+    if ((kinship == KIN_WE_JOIN && hello->to_retired) ||
+        (kinship == KIN_IT_JOINS && own.to_retired))
+        return error_set(error, ERROR_MISMATCH,
+                         "retired ID: the cluster cannot use server ID %" PRIu32
+                         " again; give that server a never-used ID and an empty data directory",
+                         own.blank ? own.from : hello->from);
     *joining = kinship == KIN_WE_JOIN || kinship == KIN_IT_JOINS || kinship == KIN_BOTH_BLANK;
     if (kinship == KIN_WE_JOIN || kinship == KIN_BOTH_BLANK || kinship == KIN_OTHER_CLUSTER)
         introduce(peers, &from);

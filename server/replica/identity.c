@@ -255,6 +255,11 @@ static void say(const struct server *server, server_id peer, enum distrust distr
     if (distrust == DISTRUST_NONE)
         REPORT(report, REPORT_INFO, "server", "server %" PRIu32 " has a verified identity again",
                peer);
+    else if (configuration_has_removed(&server->raft.configuration, peer))
+        REPORT(report, REPORT_WARN, "server",
+               "server %" PRIu32 " was removed from the cluster: to add it again, give it a "
+               "never-used ID and an empty data directory",
+               peer);
     else if (distrust == DISTRUST_READMITTED)
         REPORT(report, REPORT_WARN, "server",
                "server %" PRIu32 " is being readmitted: its vote counts once it has caught up",

@@ -183,6 +183,8 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
             reserve_room(raft, room_bytes - u64_min(room_bytes, message_payload_size(request)));
     answer->repairing = raft->acked_through.index != 0;
     answer->last_acked = answer->repairing ? raft_last_acked(raft) : (struct entry_id){0, 0};
+    answer->allows_upgrade =
+        !raft->holds_feature_level && raft->configuration.feature < raft->trust.own.feature;
     answer->capacity = raft->capacity;
     answer->date_ms = raft->date_ms;
     answer->sync_ns = slow_disk_report(raft, now_ns);

@@ -102,6 +102,7 @@ struct append_reply {
     bool non_voter; /* it knows that it is unrecognised (trust.h): this is to count nowhere */
     u64 readmitted; /* as in struct identity */
 
+    bool allows_upgrade;        /* the sender knows a higher feature level, and has no hold */
     struct entry_id last_acked; /* if repairing: raft_last_acked; {0, 0}: not reported */
 
     struct capacity capacity; /* the sender's (quota.h) */

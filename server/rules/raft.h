@@ -148,7 +148,7 @@ struct raft {
     u64 sync_ns;           /* how long its batches take (slow_disk.h); 0: unknown */
     u64 writing_ns;        /* when the log writer was given its batch; 0: none is in flight */
 
-    /* As leader it does not raise the feature level, so a downgrade stays possible. */
+    /* No leader may raise the feature level, so a downgrade stays possible. */
     bool holds_feature_level;
 
     /* For teaching: elections follow Figure 2 alone, without pre-vote, leader stickiness, fast

@@ -569,6 +569,7 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     progress->shortage = answer->shortage;
     progress->room_bytes = answer->room_bytes;
     progress->repairing = answer->repairing;
+    progress->allows_upgrade = answer->allows_upgrade;
     progress->capacity = answer->capacity;
     progress->capacity_known = true;
     progress->sync_ns = answer->sync_ns;

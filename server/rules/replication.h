@@ -106,6 +106,7 @@ struct progress {
     u64 parting_call; /* messages from this one on tell it that; 0: none has gone out yet */
     bool stranger;    /* it had left before, and has asked for votes since */
     bool parted;      /* it has answered one of them: it knows, and is forgotten when it is gone */
+    bool allows_upgrade; /* as it last reported since its handshake */
     bool capacity_known; /* it has reported to this leader */
     struct capacity capacity;
     struct peer_clock clock;

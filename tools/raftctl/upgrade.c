@@ -1,6 +1,6 @@
 /* upgrade.c - raftctl upgrade: raises a feature level that hold-feature-level holds.
  *
- * The leader's setting decides, so the command lifts the hold there until the level has risen. */
+ * Any member can hold the level, so the command lifts every hold until the level has risen. */
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
@@ -37,34 +37,61 @@ static enum error_code get_hold(const struct raftctl *raftctl, const struct targ
     return code;
 }
 
-static enum error_code set_hold(const struct raftctl *raftctl, const struct target *leader,
+static enum error_code set_hold(const struct raftctl *raftctl, const struct target *server,
                                 const char *value, struct error *error)
 {
     const char *words[] = {"CONFIG", "SET", setting, value};
     struct answer *reply;
-    enum error_code code = ask_one(leader, raftctl->timeout_ns, 4, words, &reply, error);
+    enum error_code code = ask_one(server, raftctl->timeout_ns, 4, words, &reply, error);
     answer_free(reply);
     return code == ERROR_NONE ? code
                               : error_add(error, "CONFIG SET %s %s on server %u", setting, value,
-                                          leader->answered_id);
+                                          server->answered_id);
 }
 
-/* A member that is down could return with the older release, and would be rejected. */
+/* A member that is down could return with the older release, and would be rejected. Sets
+ * holds[i] for each target that holds the level. */
 static enum error_code check_members(const struct raftctl *raftctl, const struct target *leader,
-                                     struct error *error)
+                                     bool *holds, struct error *error)
 {
     enum error_code code = ERROR_NONE;
     for (u32 i = 0; code == ERROR_NONE && i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
-        bool holds;
         if (!is_member(leader, target_known_id(target)))
             continue;
-        code = target_is_valid(target) ? get_hold(raftctl, target, &holds, error)
+        code = target_is_valid(target) ? get_hold(raftctl, target, &holds[i], error)
                                        : error_set(error, ERROR_UNAVAILABLE,
                                                    "server %u: %s; start it or remove it first",
                                                    target_known_id(target), target->trouble);
     }
     return code;
+}
+
+/* Tries every server, even after a failure. Returns the first error. */
+static enum error_code restore_holds(const struct raftctl *raftctl, const bool *holds,
+                                     struct error *error)
+{
+    enum error_code code = ERROR_NONE;
+    for (u32 i = 0; i < raftctl->target_count; i++) {
+        struct error failure;
+        if (holds[i] && set_hold(raftctl, &raftctl->targets[i], "yes", &failure) != ERROR_NONE &&
+            code == ERROR_NONE)
+            code = error_set(error, failure.code, "%s", failure.text);
+    }
+    return code;
+}
+
+static enum error_code lift_holds(const struct raftctl *raftctl, const bool *holds,
+                                  struct error *error)
+{
+    for (u32 i = 0; i < raftctl->target_count; i++) {
+        if (holds[i] && set_hold(raftctl, &raftctl->targets[i], "no", error) != ERROR_NONE) {
+            struct error ignored;
+            (void)restore_holds(raftctl, holds, &ignored);
+            return error->code;
+        }
+    }
+    return ERROR_NONE;
 }
 
 static bool await_newest_level(struct raftctl *raftctl, const struct target *leader)
@@ -95,19 +122,16 @@ static enum error_code upgrade_run(struct raftctl *raftctl, struct error *error)
         printf("the cluster is already at feature level %" PRIu64 "\n", before);
         return ERROR_NONE;
     }
-    bool holds = false;
-    enum error_code code = check_members(raftctl, leader, error);
+    bool holds[ARRAY_LENGTH(raftctl->targets)] = {false};
+    enum error_code code = check_members(raftctl, leader, holds, error);
     if (code == ERROR_NONE)
-        code = get_hold(raftctl, leader, &holds, error);
-    if (code == ERROR_NONE)
-        code = set_hold(raftctl, leader, "no", error);
+        code = lift_holds(raftctl, holds, error);
     if (code != ERROR_NONE)
         return code;
     bool risen = await_newest_level(raftctl, leader);
     if (risen)
         printf("feature level raised from %" PRIu64 " to %" PRIu64 "\n", before, level_of(leader));
-    if (holds)
-        code = set_hold(raftctl, leader, "yes", error);
+    code = restore_holds(raftctl, holds, error);
     return risen || code != ERROR_NONE
                ? code
                : error_set(error, ERROR_UNAVAILABLE,

@@ -22,6 +22,20 @@ static u32 level_of_all(const struct raft *raft)
     return level;
 }
 
+/* Whether any member may be holding the feature level. Silence counts as a hold, because a rise
+ * cannot be undone. Builds below level 10 do not report theirs. */
+static bool is_level_held(const struct raft *raft, const struct leadership *leadership)
+{
+    for (u32 p = 0; p < raft->configuration.count; p++) {
+        const struct progress *peer = &leadership->peers[p];
+        const struct peer_trust *met = trust_peer(raft, peer->id);
+        bool reports = met != NULL && met->shown.feature >= FEATURE_VOLUME;
+        if (reports && (peer->gone || !peer->allows_upgrade))
+            return true;
+    }
+    return raft->holds_feature_level;
+}
+
 /* The directory that a member shows, if it counts; 0: not known. */
 static u64 directory_of(const struct raft *raft, server_id id)
 {
@@ -75,7 +89,8 @@ u64 identities_settle(struct raft *raft, struct leadership *leadership)
 {
     if (raft->configuration_complete || !reconfigure_may(raft, leadership))
         return 0;
-    bool may_rise = raft->configuration.feature < FEATURE_NEWEST && !raft->holds_feature_level;
+    bool may_rise =
+        raft->configuration.feature < FEATURE_NEWEST && !is_level_held(raft, leadership);
     u32 level = may_rise ? level_of_all(raft) : 0;
     if (level > raft->configuration.feature)
         return reconfigure_feature(raft, leadership, level);

@@ -15,6 +15,9 @@ struct meeting identity_take_hello(struct raft *raft, struct leadership *leaders
 {
     struct meeting meeting = trust_meet(raft, met->peer, &met->identity);
     forget_its_log(raft, leadership, met->peer, &meeting);
+    struct progress *progress = leadership != NULL ? leadership_peer(leadership, met->peer) : NULL;
+    if (progress != NULL) /* it may have restarted with hold-feature-level */
+        progress->allows_upgrade = false;
     if (meeting.new_streams)
         streams_forget(&raft->streams, met->peer);
     return meeting;

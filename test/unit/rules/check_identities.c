@@ -3,6 +3,7 @@
 #include "server/rules/identity/identities.h"
 
 #include "server/rules/identity/kinship.h"
+#include "server/rules/identity/peer_identity.h"
 #include "server/rules/identity/readmission.h"
 #include "server/rules/identity/trust.h"
 #include "server/rules/membership/lineage.h"
@@ -16,6 +17,9 @@ static void meet(server_id id, u64 directory_id, u64 start_count, u32 feature)
     for (u64 i = 0; i < IDENTITY_STARTS && i < start_count; i++)
         shown.starts[i] = directory_id * 1000 + start_count - i;
     (void)trust_meet(&raft, id, &shown);
+    struct progress *progress = leadership_peer(&leadership, id);
+    if (progress != NULL)
+        progress->allows_upgrade = feature >= FEATURE_VOLUME;
 }
 
 /* A leader of three, in term 2, all of whose log is committed. */
@@ -149,6 +153,28 @@ START_TEST(identities_settle__goes_up_as_far_as_all_know)
     ck_assert_uint_ne(raft.configuration.incarnation, 0);
     ck_assert_uint_eq(identities_settle(&raft, &leadership), 0);
     meet(3, 103, 2, FEATURE_NEWEST);
+    ck_assert_uint_ne(identities_settle(&raft, &leadership), 0);
+    ck_assert_uint_eq(raft.configuration.feature, FEATURE_NEWEST);
+    release();
+}
+END_TEST
+
+START_TEST(identities_settle__any_member_may_hold_the_level)
+{
+    lead_three();
+    meet(2, 102, 1, FEATURE_NEWEST);
+    meet(3, 103, 1, FEATURE_NEWEST);
+    struct progress *third = leadership_peer(&leadership, 3);
+    third->gone = true;
+    ck_assert_uint_eq(identities_settle(&raft, &leadership), 0);
+    third->gone = false;
+    const struct met hello = {3, trust_peer(&raft, 3)->shown};
+    (void)identity_take_hello(&raft, &leadership, &hello);
+    ck_assert_uint_eq(identities_settle(&raft, &leadership), 0);
+    third->allows_upgrade = true;
+    raft.holds_feature_level = true;
+    ck_assert_uint_eq(identities_settle(&raft, &leadership), 0);
+    raft.holds_feature_level = false;
     ck_assert_uint_ne(identities_settle(&raft, &leadership), 0);
     ck_assert_uint_eq(raft.configuration.feature, FEATURE_NEWEST);
     release();
