@@ -234,6 +234,20 @@ class BadChanges(Manual):
         self.answers("mailraft-1", "second", "GET", "key")
 
 
+class DeadNodes(Manual):
+    def test_a_majority_is_lost_with_its_nodes(self):
+        self.install()
+        for ordinal in range(3):
+            self.set_node_ready(f"mailraft-{ordinal}", ordinal == 0)
+        self.wait_for_pods(False, False, False)
+        self.shell(documented("Stop the cluster for a recovery") + documented("A lost majority", 0))
+        self.assertEqual(self.stopped, ["mailraft-0", "recovery"])
+        self.edit_members(1, 4, 5)
+        self.shell(documented("A lost majority", 1))
+        self.expect_voters(1, 4, 5)
+        self.answers("mailraft-2", "first", "GET", "key")
+
+
 class Recovery(Manual):
     ipv6_only = True
 

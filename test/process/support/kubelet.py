@@ -53,6 +53,7 @@ class Kubernetes(Sandboxes):
         self.on_bridge = ThreadPoolExecutor(1, initializer=self.enter_bridge)
         self.pods, self.statuses, self.secret = {}, {}, {}  # the first two by UID
         self.stopped, self.paused = [], set()  # names: of pods that were deleted; whose status is not updated
+        self.dead_nodes = set()
         self.restarts = {}  # the time of each, by the process that exited
         self.ending = threading.Event()
         self.kubelet = ThreadPoolExecutor(1)
@@ -128,7 +129,13 @@ class Kubernetes(Sandboxes):
     def reconcile(self, pod):
         name, uid = pod["metadata"]["name"], pod["metadata"]["uid"]
         container = self.pods.get(uid)
-        if "deletionTimestamp" in pod["metadata"]:
+        if pod["spec"].get("nodeName") in self.dead_nodes:  # nothing completes its deletion
+            if container:
+                del self.pods[uid]
+                container.process.kill()
+                container.sandbox.kill()
+                self.set_status(pod, "Running", False, {"running": {}})
+        elif "deletionTimestamp" in pod["metadata"]:
             if container:
                 self.stopped.append(name)
                 del self.pods[uid]
@@ -148,7 +155,7 @@ class Kubernetes(Sandboxes):
         if not (volume := self.api(f"{CORE}/persistentvolumeclaims/{claim}")):
             return
         if "nodeName" not in spec and not self.api(f"{CORE}/pods/{name}/binding", "POST", {
-                "metadata": {"name": name}, "target": {"name": "node"}}):
+                "metadata": {"name": name}, "target": {"name": "node-" + pod["metadata"]["uid"]}}):
             return
         container = pod_container({"hostname": name, **spec}, NAMESPACE, self.secret)
         if pod["metadata"].get("labels", {}).get("app") != "mailraft":  # no Service selects it
@@ -184,6 +191,14 @@ class Kubernetes(Sandboxes):
         if self.statuses.get(pod["metadata"]["uid"]) != status and self.api(
                 f"{CORE}/pods/{pod['metadata']['name']}/status", "PATCH", {"status": status}):
             self.statuses[pod["metadata"]["uid"]] = status
+
+    def set_node_ready(self, name, ready):
+        """Registers the node of that pod. One that is not ready is dead."""
+        node = self.get(f"{CORE}/pods/{name}")["spec"]["nodeName"]
+        self.assertTrue(self.api("/api/v1/nodes", "POST", {"metadata": {"name": node}, "status": {
+            "conditions": [{"type": "Ready", "status": "True" if ready else "Unknown"}]}}))
+        if not ready:
+            self.dead_nodes.add(node)
 
     def pod(self, name):
         return wait_until(name + " runs", lambda: next(
