@@ -26,6 +26,9 @@ static u32 level_of_all(const struct raft *raft)
  * cannot be undone. Builds below level 10 do not report theirs. */
 static bool is_level_held(const struct raft *raft, const struct leadership *leadership)
 {
+    /* Without membership changes, a member that has died would hold the level permanently. */
+    if (raft->configuration.feature < FEATURE_MEMBERSHIP)
+        return raft->holds_feature_level;
     for (u32 p = 0; p < raft->configuration.count; p++) {
         const struct progress *peer = &leadership->peers[p];
         const struct peer_trust *met = trust_peer(raft, peer->id);

@@ -162,6 +162,10 @@ END_TEST
 START_TEST(identities_settle__any_member_may_hold_the_level)
 {
     lead_three();
+    meet(2, 102, 1, FEATURE_REFUSALS);
+    meet(3, 103, 1, FEATURE_REFUSALS);
+    while (identities_settle(&raft, &leadership) != 0)
+        commit_all();
     meet(2, 102, 1, FEATURE_NEWEST);
     meet(3, 103, 1, FEATURE_NEWEST);
     struct progress *third = leadership_peer(&leadership, 3);
