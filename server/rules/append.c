@@ -157,6 +157,19 @@ static void note_clock(struct raft *raft, u64 now_ns)
         clock_rate_note(&raft->clock_rate, last.term, log_time_at(&raft->log, last.index), now_ns);
 }
 
+/* What every reply reports about this server, whatever the request. */
+static void describe_self(const struct raft *raft, u64 now_ns, struct append_reply *answer)
+{
+    answer->allows_upgrade =
+        !raft->holds_feature_level && raft->configuration.feature < raft->trust.own.feature;
+    answer->capacity = raft->capacity;
+    answer->date_ms = raft->date_ms;
+    answer->sync_ns = slow_disk_report(raft, now_ns);
+    answer->unapplied_ns = backlog_report(raft);
+    answer->non_voter = raft->trust.own.non_voter;
+    answer->readmitted = raft->trust.own.readmitted;
+}
+
 bool append_entries(struct raft *raft, const struct message *request, u64 room_bytes, u64 now_ns,
                     struct message *reply, const char **why)
 {
@@ -183,14 +196,7 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
             reserve_room(raft, room_bytes - u64_min(room_bytes, message_payload_size(request)));
     answer->repairing = raft->acked_through.index != 0;
     answer->last_acked = answer->repairing ? raft_last_acked(raft) : (struct entry_id){0, 0};
-    answer->allows_upgrade =
-        !raft->holds_feature_level && raft->configuration.feature < raft->trust.own.feature;
-    answer->capacity = raft->capacity;
-    answer->date_ms = raft->date_ms;
-    answer->sync_ns = slow_disk_report(raft, now_ns);
-    answer->unapplied_ns = backlog_report(raft);
-    answer->non_voter = raft->trust.own.non_voter;
-    answer->readmitted = raft->trust.own.readmitted;
+    describe_self(raft, now_ns, answer);
     divergence_answer(raft, request, &answer->digest);
     answer->committed = lost_commit_last(raft);
     const char *lost = find_lost_commit(raft, request);
