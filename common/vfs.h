@@ -75,6 +75,8 @@ struct vfs_ops {
     enum error_code (*lock)(struct vfs *vfs, const char *path, struct error *error);
     /* Bytes that new data can still take, VFS_NO_SIZE or VFS_FREE_FAILED. May be NULL. */
     u64 (*free_bytes)(struct vfs *vfs);
+    /* True only if the name is known not to exist. Needs no descriptor. May be NULL. */
+    bool (*is_missing)(struct vfs *vfs, const char *path);
 };
 
 struct vfs {

@@ -413,6 +413,11 @@ static enum error_code posix_lock(struct vfs *vfs, const char *path, struct erro
     return ERROR_NONE;
 }
 
+static bool posix_is_missing(struct vfs *vfs, const char *path)
+{
+    return faccessat(posix_vfs_of(vfs)->root_fd, path, F_OK, 0) != 0 && errno == ENOENT;
+}
+
 static u64 posix_free_bytes(struct vfs *vfs)
 {
     struct statvfs space;
@@ -441,6 +446,7 @@ static const struct vfs_ops posix_ops = {
     .list = posix_list,
     .lock = posix_lock,
     .free_bytes = posix_free_bytes,
+    .is_missing = posix_is_missing,
 };
 
 enum error_code vfs_posix_create(const char *root, struct vfs **vfs, struct error *error)

@@ -90,7 +90,9 @@ struct clients_options {
     void (*judge)(void *context, const struct server_status *status, struct health *health);
     /* Whether the connections to and from that peer are established. NULL: assume so. */
     bool (*is_connected)(void *context, server_id peer);
-    void *judge_context;               /* for both */
+    bool (*is_unreachable)(void *context, server_id peer); /* for long; may be NULL */
+
+    void *judge_context;               /* for the functions above */
     struct publications *publications; /* what comes from them; borrowed; NULL: nothing does */
     struct kv_history *history;        /* of the machine's changes; borrowed; NULL: none is kept */
     u32 keyspace_classes;              /* of notifications (keyspace.h), of changes of */

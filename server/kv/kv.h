@@ -20,6 +20,7 @@
 #ifndef MAILRAFT_MACHINE_KV_H
 #define MAILRAFT_MACHINE_KV_H
 
+#include "common/report.h"
 #include "server/kv/kv_command_table.h"
 #include "server/kv/kv_level.h"
 #include "server/machine/machine.h"
@@ -208,6 +209,8 @@ struct kv_view {
     void (*ready)(void *context, u8 database, const struct kv_argument *key, enum kv_type type);
     void *context;
     u64 replayed_index;
+    struct report *report; /* gets flushes after replayed_index; may be NULL */
+    struct report_limit flushes;
 };
 void kv_show(struct machine *machine, struct kv_view *view);
 

@@ -214,6 +214,7 @@ static void end_events(struct kv *kv, bool commits)
 static void commit(struct kv *kv, const struct undo *undo)
 {
     if (undo->kind == UNDO_FLUSHED) {
+        kv_log_flush(kv, undo->number, undo->database->count);
         kv_retire_tables(kv, undo->number, undo->database->tables);
         memory_free(undo->database);
     } else if (undo->kind != UNDO_UNBOUND && undo->kind != UNDO_RENEWED) {

@@ -647,18 +647,32 @@ static void replace_database(struct kv *kv, u8 number, const struct kv_database 
     *database = *with;
 }
 
+void kv_log_flush(const struct kv *kv, u8 number, u64 keys)
+{
+    struct kv_view *view = kv->view;
+    if (view != NULL && view->report != NULL && kv->now.id.index > view->replayed_index)
+        REPORT_LIMITED(view->report, &view->flushes, REPORT_INFO, "store",
+                       "%s emptied database %u event=flush keys=%llu index=%llu origin=%u",
+                       kv->databases[number].flushed == 0 ? "FLUSHALL" : "FLUSHDB", number,
+                       (unsigned long long)keys, (unsigned long long)kv->now.id.index,
+                       kv->now.taker);
+}
+
 static void clear_database(struct kv *kv, u8 number, u64 flushed)
 {
     const struct kv_change change = {.revision = kv->now.id.index,
                                      .kind = KV_CHANGE_CLEARED,
                                      .command = kv->executing,
                                      .database = number};
+    u64 keys = kv->databases[number].count;
     if (kv->journal.active)
         kv_journal_flushed(kv, number);
     else
         kv_retire_tables(kv, number, kv->databases[number].tables);
     replace_database(kv, number,
                      &(struct kv_database){.tables = &kv_no_tables, .flushed = flushed});
+    if (!kv->journal.active)
+        kv_log_flush(kv, number, keys);
     kv_note_work(kv, sizeof(struct kv_tables));
     wake_waiters(kv, number, NULL, KV_TYPE_STREAM);
     if (kv->history != NULL)

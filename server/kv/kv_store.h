@@ -405,6 +405,8 @@ void kv_revert_database(struct kv *kv, u8 number, const struct kv_database *save
 void kv_retire_item(struct kv *kv, struct kv_item *item);
 /* Consumes the tables of a flushed database. */
 void kv_retire_tables(struct kv *kv, u8 number, struct kv_tables *tables);
+/* Logs a flush of a database that held so many keys, once it cannot be undone. */
+void kv_log_flush(const struct kv *kv, u8 number, u64 keys);
 /* The item's element of kv->removals.groups. */
 u64 *kv_removal_of(struct kv *kv, const struct kv_item *item);
 

@@ -35,6 +35,21 @@ bool server_is_connected(void *context, server_id peer)
     return false;
 }
 
+bool server_is_unreachable(void *context, server_id peer)
+{
+    struct mailraft *server = context;
+    return peers_is_unreachable(server->peers, peer);
+}
+
+static void take_unreachable(struct mailraft *server, const struct server_status *status,
+                             struct health_world *world)
+{
+    for (u32 i = 0; (status->head.parts & STATUS_SERVER) != 0 && i < status->raft_members; i++) {
+        if (server_is_unreachable(server, status->member[i].head.server))
+            world->unreachable[world->unreachable_count++] = status->member[i].head.server;
+    }
+}
+
 /* A disk that has stalled is not asked: it might not answer that either. */
 static void take_room(const struct mailraft *server, const struct server_status *status,
                       struct health_world *world)
@@ -52,6 +67,7 @@ void server_judge(void *context, const struct server_status *status, struct heal
     struct settings *settings = &server->settings;
     struct health_world world = {.resident_bytes = memory_resident_bytes()};
     take_connected(server, &world);
+    take_unreachable(server, status, &world);
     take_room(server, status, &world);
     if (server->tls != NULL)
         (void)tls_has_trouble(server->tls, world.certificate, sizeof(world.certificate));
@@ -86,8 +102,9 @@ static void give(const struct health *from, struct mailraft_health *to)
 {
     to->alive = from->alive;
     to->ready = from->ready;
-    to->check_count = HEALTH_KINDS;
-    for (u32 kind = 0; kind < HEALTH_KINDS; kind++) {
+    /* The released struct has no space for "links". mailraft_status reports connections. */
+    to->check_count = MAILRAFT_CHECKS_MAX;
+    for (u32 kind = 0; kind < MAILRAFT_CHECKS_MAX; kind++) {
         struct mailraft_check *check = &to->checks[kind];
         check->name = health_word((enum health_kind)kind);
         check->verdict = verdict_of(from->checks[kind].verdict);

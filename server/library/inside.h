@@ -91,6 +91,7 @@ void server_look(struct mailraft *server, struct server_status *status);
 /* What that means, for struct clients_options. Thread: any. Never blocks. */
 void server_judge(void *context, const struct server_status *status, struct health *health);
 bool server_is_connected(void *context, server_id peer);
+bool server_is_unreachable(void *context, server_id peer);
 
 /* Posts a command, consuming `body`, and waits for its result. Blocks. */
 enum mailraft_result server_request(struct mailraft *server, enum command_class class,

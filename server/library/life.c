@@ -307,6 +307,7 @@ static enum error_code open_clients(struct mailraft *server, struct error *error
     options.users = server->users;
     options.quota = &server->quota;
     options.store = &server->store;
+    server->store.report = &server->report;
     options.rescue.is_set =
         server->data != NULL && rescue_take(server->data, &options.rescue.digest);
     if (options.rescue.is_set)
@@ -320,6 +321,7 @@ static enum error_code open_clients(struct mailraft *server, struct error *error
     options.liveness = &server->server->liveness;
     options.judge = server_judge;
     options.is_connected = server_is_connected;
+    options.is_unreachable = server_is_unreachable;
     options.judge_context = server;
     options.tls = server->tls;
     if (server->options.config_file != NULL) {
@@ -372,8 +374,8 @@ static enum error_code open_all(struct mailraft *server, struct error *error)
     settings_follow(&server->settings, server->peers, server->clients);
     /* Said before the server runs: from then on the settings are its own. */
     REPORT(&server->report, REPORT_INFO, "raftd",
-           "server %" PRIu32
-           " of cluster %s is up: peers at %s, clients at %s, data in %s event=started",
+           "server %" PRIu32 " of cluster %s is up: peers at %s, clients at %s, data in %s "
+           "event=started release=" MAILRAFT_VERSION,
            server->self->id, server->settings.values.cluster_id, server->self->peer_address,
            server->clients != NULL ? server->self->client_address : "no port",
            server->data != NULL ? server->data : "memory only");

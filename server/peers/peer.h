@@ -113,6 +113,7 @@ struct peer {
     u64 outgoing_start_id;        /* the random ID of that start */
     u64 outgoing_directory;       /* and the directory */
     u64 outgoing_since_ns;        /* when it was: that process lived then */
+    u64 outgoing_lost_ns;         /* when the last one closed; 0: none has */
     u32 outgoing_version;         /* the protocol version agreed on it */
     u64 outgoing_frame_bytes_max; /* what the other side takes */
     bool outgoing_broken;         /* nothing more can be sent on it; the writer will close it */

@@ -125,4 +125,8 @@ struct peer_status {
 /* Thread: any. Returns the number of peers written, at most `capacity`. */
 u32 peers_status(struct peers *peers, struct peer_status *status, u32 capacity);
 
+/* Whether nothing can be sent to this peer: the connection has been down for longer than a
+ * reconnection takes, or an injected fault has the same effect. Thread: any. */
+bool peers_is_unreachable(struct peers *peers, server_id id);
+
 #endif

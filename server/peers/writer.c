@@ -235,6 +235,7 @@ static void retract(struct peer *peer, const char *fate, int *retired)
         fate = "renewed to announce changed limits";
     }
     hang_up(peer, &peer->outgoing);
+    peer->outgoing_lost_ns = clock_monotonic_ns();
     bool room = peer_has_room_again_locked(peer);
     mutex_unlock(&peer->lock);
     if (room && !peers_stopping(peers))

@@ -302,7 +302,8 @@ static void note_usage(struct server *server)
     *usage = server->machine->ops->usage(server->machine);
     lua_build_follow(server, &lua_before);
     if (usage->memory_bytes + usage->deducted_bytes != before)
-        REPORT(server->world.report, REPORT_INFO, "server", "maxmemory is %llu bytes (source: %s)",
+        REPORT(server->world.report, REPORT_INFO, "server",
+               "maxmemory is %llu bytes (source: %s) event=setting",
                (unsigned long long)usage->memory_bytes, usage->memory_source);
 }
 

@@ -24,6 +24,7 @@
 #include "server/replica/reporting/events.h"
 #include "server/replica/reporting/latency.h"
 #include "server/replica/reporting/loop_time.h"
+#include "server/replica/reporting/observed.h"
 #include "server/replica/reporting/recent.h"
 #include "server/replica/snapshots/fetch_thread.h"
 #include "server/replica/snapshots/pace.h"
@@ -296,6 +297,7 @@ struct server {
     struct outbox outbox;
     struct rng rng;
     struct events events;
+    struct observed observed;
     struct server_news news;
     struct ways_back ways_back;   /* confirmed reads of other servers, whose answers need room */
     struct command_list parked;   /* commands that wait for a leader to be known */

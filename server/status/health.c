@@ -87,6 +87,15 @@ static void judge_disk(const struct server_status *status, struct health *health
             of_ms(slowest_ms, lasts));
 }
 
+static void judge_directory(const struct server_status *status, struct health *health)
+{
+    if (status->raft_log_deleted)
+        COMPLAIN(health, HEALTH_DIRECTORY, "%s", HEALTH_DELETED);
+    else if (status->raft_snapshot_deleted)
+        say(health, HEALTH_DIRECTORY, HEALTH_IS_WARN, HEALTH_NO_SNAPSHOT,
+            (server_id)status->raft_id);
+}
+
 /* ---- the others ---- */
 
 static bool is_connected(const struct health_world *world, server_id id)
@@ -127,6 +136,27 @@ static void judge_leader(const struct server_status *status, const struct health
         COMPLAIN(health, HEALTH_LEADER,
                  "no leader is known in term %" PRIu64 ": an election is in progress",
                  status->raft_current_term);
+}
+
+static void judge_links(const struct server_status *status, const struct health_world *world,
+                        struct health *health)
+{
+    char lasts[24];
+    for (u32 i = 0; i < status->peer_count; i++) {
+        const struct status_peer *peer = &status->peers[i];
+        if (peer->stuck_ms >= HEALTH_STUCK_MS && !peer->no_space && !peer->gone)
+            COMPLAIN(health, HEALTH_LINKS,
+                     "server %" PRIu32 " has acknowledged no new entries for %s", peer->head.server,
+                     of_ms(peer->stuck_ms, lasts));
+    }
+    if (world->unreachable_count > 0)
+        COMPLAIN(health, HEALTH_LINKS, "it cannot reach server %" PRIu32 "%s",
+                 world->unreachable[0], world->unreachable_count > 1 ? " and others" : "");
+    for (u32 i = 0; i < world->unreachable_count; i++) {
+        if (world->unreachable[i] == status->raft_leader_id)
+            COMPLAIN(health, HEALTH_LEADER, "it cannot send to the leader, server %" PRIu32,
+                     world->unreachable[i]);
+    }
 }
 
 static void judge_applied(const struct server_status *status, struct health *health)
@@ -183,6 +213,15 @@ static void judge_memory(const struct server_status *status, struct health *heal
     COMPLAIN(health, HEALTH_MEMORY,
              "the data uses %" PRIu64 "%% of the memory quota of %" PRIu64 " bytes: %s",
              used * 100 / quota, quota, advice);
+}
+
+static void judge_quota_size(const struct server_status *status, const struct health_world *world,
+                             struct health *health)
+{
+    u64 most = health_quota_max(world->memory_bytes);
+    if (status->raft_memory_quota_bytes > most && !status->raft_quota_exceeded)
+        COMPLAIN(health, HEALTH_MEMORY, HEALTH_OVERSIZED, status->raft_memory_quota_bytes,
+                 world->memory_bytes, most);
 }
 
 static void judge_clients(const struct health_world *world, struct health *health)
@@ -314,9 +353,12 @@ void health_judge(const struct server_status *status, const struct health_world 
         COMPLAIN(health, HEALTH_CERTIFICATE, "%s", world->certificate);
     if ((status->head.parts & STATUS_SERVER) != 0) {
         judge_leader(status, world, health);
+        judge_links(status, world, health);
+        judge_directory(status, health);
         judge_applied(status, health);
         judge_room(status, world, health);
         judge_memory(status, health);
+        judge_quota_size(status, world, health);
         judge_resident(world, health);
         judge_clock_offset(status, health);
         judge_clock(status, health);

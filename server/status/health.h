@@ -27,7 +27,9 @@
     X(DIGEST, "digest", true)            \
     X(HISTORY, "history", true)          \
     X(CLIENTS, "clients", false)         \
-    X(PASSWORD, "password", false)
+    X(PASSWORD, "password", false)       \
+    X(DIRECTORY, "directory", true)      \
+    X(LINKS, "links", false)
 
 enum health_kind {
 #define X(name, word, serves) HEALTH_##name,
@@ -54,6 +56,8 @@ enum {
     HEALTH_ALIVE_MS = 10 * 1000,
     /* So long may it take until what is committed is applied here. */
     HEALTH_APPLY_MS = 5 * 1000,
+    /* A follower that lacks entries must acknowledge one within this time. */
+    HEALTH_STUCK_MS = 5 * 1000,
     /* A wait for the disk that took so long, lately, is worth a look. */
     HEALTH_SLOW_MS = 1000,
     /* So far may the clock's rate be from the leader's, in millionths. */
@@ -78,6 +82,17 @@ enum {
     "its snapshots fail verification, see \"Memory is corrupt\" in backup-recovery.md"
 #define HEALTH_DISPUTED "replicas have diverged: state digests differ and no majority agrees"
 
+#define HEALTH_DELETED \
+    "its log or metadata has been deleted: a restart would lose this server's data"
+#define HEALTH_NO_SNAPSHOT "its newest snapshot is missing: run raftctl snapshot %" PRIu32
+#define HEALTH_STUCK \
+    "has acknowledged no new entries for %s: the link is slow or drops large packets (MTU)"
+#define HEALTH_MEMORY_QUOTA "the data exceeds maxmemory: writes that add data get -OOM"
+#define HEALTH_DISK_QUOTA   "the data exceeds the disk quota: writes that add data get -NOSPACE"
+#define HEALTH_OVERSIZED                                        \
+    "maxmemory of %" PRIu64 " bytes does not fit into %" PRIu64 \
+    " bytes of memory: add memory, or lower it to %" PRIu64
+
 struct health_check {
     enum health_verdict verdict;
     char why[HEALTH_WHY_SIZE]; /* "": it is ok */
@@ -94,6 +109,8 @@ struct health {
 struct health_world {
     u32 connected[SERVERS_MAX]; /* members that this server is connected with */
     u32 connected_count;
+    u32 unreachable[SERVERS_MAX]; /* members that it cannot send to, beyond a reconnection */
+    u32 unreachable_count;
     const struct configuration *written; /* the members by cluster.conf; NULL: it names none */
     char certificate[HEALTH_WHY_SIZE];   /* what is wrong with it; "": nothing, or there is none */
     u32 clients;                         /* connections */
@@ -107,6 +124,14 @@ struct health_world {
 
 void health_judge(const struct server_status *status, const struct health_world *world,
                   struct health *health);
+
+/* The largest memory quota that a server with this much memory (0: unknown) can hold. It is above
+ * the derived quota, which also leaves space for fragmentation. */
+static inline u64 health_quota_max(u64 memory_bytes)
+{
+    u64 reserve = u64_min(256 * MIB, memory_bytes / 4);
+    return memory_bytes != 0 ? (memory_bytes - reserve) * 2 / 3 : UINT64_MAX;
+}
 
 const char *health_word(enum health_kind kind);
 const char *health_verdict_word(enum health_verdict verdict);

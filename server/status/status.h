@@ -74,7 +74,8 @@ enum status_part {
     X(FLAG, set_back, STATUS_PLAIN, STATUS_ALWAYS)           \
     X(FLAG, recognised, STATUS_PLAIN, STATUS_ALWAYS)         \
     X(GAUGE, snapshot_offset, STATUS_BYTES, STATUS_SNAPSHOT) \
-    X(GAUGE, snapshot_bytes, STATUS_BYTES, STATUS_SNAPSHOT)
+    X(GAUGE, snapshot_bytes, STATUS_BYTES, STATUS_SNAPSHOT)  \
+    X(GAUGE, stuck_ms, STATUS_MS, STATUS_ALWAYS)
 
 /* raft_unrecognised_N: why a server is not recognised. */
 #define STATUS_STRANGER_FIELDS(X) X(WORD, why, STATUS_PLAIN, STATUS_ALWAYS)

@@ -393,7 +393,14 @@ static void write_keyspace(struct clients *clients, const struct server_status *
 static void write_raft(struct clients *clients, const struct server_status *status,
                        struct buffer *to)
 {
+    const struct clients_options *options = &clients->options;
     status_write(status, to);
+    for (u32 i = 0; options->is_unreachable != NULL && is_known(status) && i < status->raft_members;
+         i++) {
+        server_id id = status->member[i].head.server;
+        if (options->is_unreachable(options->judge_context, id))
+            buffer_append_format(to, "raft_unreachable_%u:1\r\n", id);
+    }
     char why[ERROR_TEXT_SIZE];
     if (clients->options.tls == NULL)
         return;

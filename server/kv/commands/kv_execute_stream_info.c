@@ -11,7 +11,7 @@ enum {
     UPDATES_PER_ROW = 4
 };
 
-struct report {
+struct xinfo {
     const struct execution *execution;
     struct kv_handle stream;
     struct buffer *to; /* the draft */
@@ -19,14 +19,14 @@ struct report {
     u64 limit;         /* XINFO STREAM FULL: of the elements in a list of entries */
 };
 
-static struct report report_of(const struct execution *execution)
+static struct xinfo report_of(const struct execution *execution)
 {
     buffer_clear(&execution->kv->gathered);
-    return (struct report){.execution = execution, .to = &execution->kv->gathered};
+    return (struct xinfo){.execution = execution, .to = &execution->kv->gathered};
 }
 
 /* Pays for the row that was just written. */
-static bool pay(struct report *report)
+static bool pay(struct xinfo *report)
 {
     size_t bytes = report->to->size - report->paid;
     report->paid = report->to->size;
@@ -34,26 +34,26 @@ static bool pay(struct report *report)
            kv_afford_reply(report->execution, 1, bytes);
 }
 
-static void put_integer(struct report *report, const char *name, i64 number)
+static void put_integer(struct xinfo *report, const char *name, i64 number)
 {
     value_string(report->to, name);
     value_integer(report->to, number);
 }
 
-static void put_id(struct report *report, const char *name, struct kv_stream_id id)
+static void put_id(struct xinfo *report, const char *name, struct kv_stream_id id)
 {
     value_string(report->to, name);
     kv_stream_write_id(report->to, id);
 }
 
-static void put_name(struct report *report, u32 fields, const struct kv_argument *name)
+static void put_name(struct xinfo *report, u32 fields, const struct kv_argument *name)
 {
     value_map(report->to, fields);
     value_string(report->to, "name");
     value_bytes(report->to, name->data, name->size);
 }
 
-static void put_if_known(struct report *report, const char *name, bool is_known, i64 number)
+static void put_if_known(struct xinfo *report, const char *name, bool is_known, i64 number)
 {
     value_string(report->to, name);
     if (is_known)
@@ -62,7 +62,7 @@ static void put_if_known(struct report *report, const char *name, bool is_known,
         value_null(report->to);
 }
 
-static void put_position(struct report *report, const struct kv_group *group,
+static void put_position(struct xinfo *report, const struct kv_group *group,
                          const struct kv_stream_extent *extent)
 {
     i64 lag;
@@ -73,7 +73,7 @@ static void put_position(struct report *report, const struct kv_group *group,
     put_if_known(report, "lag", has_lag, lag);
 }
 
-static void write_owner(struct report *report, u64 group, const struct kv_pending *pending)
+static void write_owner(struct xinfo *report, u64 group, const struct kv_pending *pending)
 {
     const struct kv_argument name =
         kv_consumer_name(&report->stream.value, group, pending->consumer);
@@ -82,7 +82,7 @@ static void write_owner(struct report *report, u64 group, const struct kv_pendin
 
 /* ---- XINFO GROUPS and CONSUMERS ---- */
 
-static bool list_groups(struct report *report)
+static bool list_groups(struct xinfo *report)
 {
     const struct kv_collection *stream = &report->stream.value;
     const struct kv_stream_extent extent = kv_stream_extent_of(stream);
@@ -101,7 +101,7 @@ static bool list_groups(struct report *report)
     return true;
 }
 
-static bool list_consumers(struct report *report)
+static bool list_consumers(struct xinfo *report)
 {
     const struct kv_collection *stream = &report->stream.value;
     struct kv_records consumers;
@@ -126,14 +126,14 @@ static bool list_consumers(struct report *report)
 /* ---- XINFO STREAM ---- */
 
 /* A log time as a date, by the clock of the server that received the command. */
-static i64 date_of(const struct report *report, i64 time_ms)
+static i64 date_of(const struct xinfo *report, i64 time_ms)
 {
     const struct execution *execution = report->execution;
     return (i64)(kv_clock_now_us(execution->kv) / 1000 - (u64)kv_idle_ms(execution, time_ms));
 }
 
 /* `consumer` 0: the entries of the whole group, with their owners. */
-static bool put_pending(struct report *report, u64 group, u64 consumer)
+static bool put_pending(struct xinfo *report, u64 group, u64 consumer)
 {
     struct kv_records records;
     struct kv_pending pending;
@@ -155,7 +155,7 @@ static bool put_pending(struct report *report, u64 group, u64 consumer)
     return pay(report);
 }
 
-static bool write_full_group(struct report *report, const struct kv_group *group,
+static bool write_full_group(struct xinfo *report, const struct kv_group *group,
                              const struct kv_stream_extent *extent)
 {
     struct kv_records consumers;
@@ -175,7 +175,7 @@ static bool write_full_group(struct report *report, const struct kv_group *group
     return true;
 }
 
-static bool write_entry_at(struct report *report, u64 rank)
+static bool write_entry_at(struct xinfo *report, u64 rank)
 {
     const struct kv_collection *stream = &report->stream.value;
     if (rank >= kv_collection_count(stream)) {
@@ -187,7 +187,7 @@ static bool write_entry_at(struct report *report, u64 rank)
     return pay(report);
 }
 
-static bool put_contents(struct report *report, const struct kv_stream_extent *extent)
+static bool put_contents(struct xinfo *report, const struct kv_stream_extent *extent)
 {
     struct kv_records groups;
     struct kv_group group;
@@ -205,7 +205,7 @@ static bool put_contents(struct report *report, const struct kv_stream_extent *e
     return true;
 }
 
-static bool put_ends(struct report *report, const struct kv_stream_extent *extent)
+static bool put_ends(struct xinfo *report, const struct kv_stream_extent *extent)
 {
     struct kv_records groups;
     put_integer(report, "groups", (i64)kv_groups_open(&groups, &report->stream.value));
@@ -216,7 +216,7 @@ static bool put_ends(struct report *report, const struct kv_stream_extent *exten
     return write_entry_at(report, extent->length - 1);
 }
 
-static bool parse_full(struct report *report)
+static bool parse_full(struct xinfo *report)
 {
     const struct execution *execution = report->execution;
     const struct kv_argument *arguments = execution->arguments;
@@ -234,7 +234,7 @@ static bool parse_full(struct report *report)
 
 /* Clients expect the two radix tree fields. They are derived from the length, because the shape of
  * our tree differs between servers. */
-static bool describe_stream(struct report *report)
+static bool describe_stream(struct xinfo *report)
 {
     bool is_full = report->execution->count > 2;
     if (is_full && !parse_full(report))
@@ -254,7 +254,7 @@ static bool describe_stream(struct report *report)
 
 void kv_execute_xinfo(struct execution *execution)
 {
-    struct report report = report_of(execution);
+    struct xinfo report = report_of(execution);
     enum kv_stream_subcommand subcommand = kv_stream_subcommand_parse(
         KV_XINFO, execution->arguments, execution->count, execution->answer);
     if (subcommand == KV_SUBCOMMAND_HELP)
@@ -273,7 +273,7 @@ void kv_execute_xinfo(struct execution *execution)
 
 /* ---- XPENDING ---- */
 
-static bool write_owners(struct report *report, u64 group, u64 *count)
+static bool write_owners(struct xinfo *report, u64 group, u64 *count)
 {
     const struct kv_collection *stream = &report->stream.value;
     struct kv_records consumers;
@@ -294,7 +294,7 @@ static bool write_owners(struct report *report, u64 group, u64 *count)
     return true;
 }
 
-static void summarise_pending(struct report *report, u64 group)
+static void summarise_pending(struct xinfo *report, u64 group)
 {
     struct buffer *answer = report->execution->answer;
     struct kv_records records;
@@ -343,7 +343,7 @@ static bool parse_range(const struct execution *execution, struct pending_range 
            kv_passes(execution, kv_stream_parse_bound(&arguments[at + 1], true, &range->last));
 }
 
-static void list_pending(struct report *report, u64 group, const struct pending_range *range)
+static void list_pending(struct xinfo *report, u64 group, const struct pending_range *range)
 {
     const struct execution *execution = report->execution;
     const struct kv_collection *stream = &report->stream.value;
@@ -374,7 +374,7 @@ static void list_pending(struct report *report, u64 group, const struct pending_
 
 void kv_execute_xpending(struct execution *execution)
 {
-    struct report report = report_of(execution);
+    struct xinfo report = report_of(execution);
     struct pending_range range = {0};
     struct kv_group group;
     if ((execution->count > 2 && !parse_range(execution, &range)) ||

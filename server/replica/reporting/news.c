@@ -202,8 +202,8 @@ void news_look(struct server *server)
     told->state = server->state;
     if (before != server->state)
         tell(server, MAILRAFT_EVENT_STATE, SERVER_NONE, state_of(before), state_of(server->state));
-    compare(server, MAILRAFT_EVENT_LEADER, &leader, raft->leader);
-    told->leader = raft->leader;
+    compare(server, MAILRAFT_EVENT_LEADER, &leader, observed_leader(raft));
+    told->leader = observed_leader(raft);
     if (raft->leader != SERVER_NONE && raft->leader != told->last_leader) {
         told->leader_changes += told->last_leader != SERVER_NONE;
         told->last_leader = raft->leader;

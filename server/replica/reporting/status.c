@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "common/text.h"
 #include "server/replica/freshness.h"
+#include "server/replica/reporting/operator_log.h"
 #include "server/replica/reporting/tolerance.h"
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/identity/trust.h"
@@ -28,7 +29,7 @@ static void take_server(const struct server *server, struct server_status *statu
         server->state_why != NULL ? reason_text(server->state_why) : "it has just started";
     status->raft_current_term = raft->current_term;
     status->raft_voted_for = raft->voted_for;
-    status->raft_leader_id = raft->leader;
+    status->raft_leader_id = observed_leader(raft);
     status->leader_heard_ns = raft->leader_heard_ns;
     status->raft_elections_begun = raft->elections;
     status->raft_leader_changes = server->news.leader_changes;
@@ -45,6 +46,7 @@ static void take_server(const struct server *server, struct server_status *statu
     status->raft_memory_quota_bytes = usage->memory_bytes;
     status->raft_memory_quota_source = usage->supported ? usage->memory_source : "none";
     status->raft_disk_quota_bytes = usage->quota.disk_bytes;
+    status->raft_quota_exceeded = server->observed.refusal != NULL;
 }
 
 static void take_divergence(const struct server *server, struct server_status *status)
@@ -127,6 +129,8 @@ static void take_log(const struct server *server, struct server_status *status)
     status->raft_disk_bytes = storage.disk_bytes + raft->snapshot.size;
     status->raft_out_of_descriptors = raft->shortage == SHORTAGE_DESCRIPTORS;
     status->raft_full = server_disk_is_full(server);
+    status->raft_log_deleted = server->observed.log_deleted;
+    status->raft_snapshot_deleted = server->observed.snapshot_deleted;
     take_repair(raft, status);
 }
 
@@ -366,8 +370,26 @@ static u64 lag_of(const struct raft *raft, const struct progress *progress)
     return raft->log.last_index - progress->match_index;
 }
 
+/* A follower that has received a whole snapshot is loading it, which can take long. */
+static u64 stuck_ms_of(const struct raft *raft, const struct progress *progress,
+                       struct observed_progress *seen, u64 now_ns)
+{
+    bool snapshot = progress->mode == PROGRESS_SNAPSHOT;
+    u64 held = snapshot ? progress->snapshot_held : 0;
+    if (progress->match_index >= raft->log.last_index ||
+        (held != 0 && held >= progress->snapshot.size)) {
+        seen->id = SERVER_NONE;
+        return 0;
+    }
+    if (seen->id != progress->id || seen->term != raft->current_term ||
+        seen->match_index != progress->match_index || seen->snapshot_bytes != held)
+        *seen = (struct observed_progress){progress->id, raft->current_term, progress->match_index,
+                                           held, now_ns};
+    return (now_ns - seen->since_ns) / NS_PER_MS;
+}
+
 static struct status_peer peer_of(const struct raft *raft, const struct progress *progress,
-                                  u64 now_ns)
+                                  struct observed_progress *seen, u64 now_ns)
 {
     enum distrust distrust = trust_mismatch(raft, progress->id);
     bool snapshot = progress->mode == PROGRESS_SNAPSHOT;
@@ -380,6 +402,7 @@ static struct status_peer peer_of(const struct raft *raft, const struct progress
         .in_flight_bytes = progress->flight_bytes,
         .contact_ms = (now_ns - progress->contact_ns) / NS_PER_MS,
         .trip_us = progress->trip_ns / NS_PER_US,
+        .stuck_ms = stuck_ms_of(raft, progress, seen, now_ns),
         .gone = progress->gone,
         .no_space = progress->no_space,
         .full = progress->full,
@@ -390,7 +413,7 @@ static struct status_peer peer_of(const struct raft *raft, const struct progress
     };
 }
 
-static void take_leadership(const struct server *server, const struct leader_pending *lead,
+static void take_leadership(struct server *server, const struct leader_pending *lead,
                             struct server_status *status)
 {
     u64 now_ns = clock_monotonic_ns();
@@ -398,7 +421,8 @@ static void take_leadership(const struct server *server, const struct leader_pen
     for (u32 position = 0; position < lead->leadership.count; position++) {
         const struct progress *progress = &lead->leadership.peers[position];
         if (progress->id != server->raft.self)
-            status->peers[status->peer_count++] = peer_of(&server->raft, progress, now_ns);
+            status->peers[status->peer_count++] =
+                peer_of(&server->raft, progress, &server->observed.peers[position], now_ns);
         if (progress->ahead.index != 0)
             status->raft_follower_ahead = progress->id;
     }
@@ -423,6 +447,7 @@ void server_take_status(struct server *server, const struct leader_pending *lead
     /* Behind that are the members, which are written as they are counted. */
     memset(status, 0, offsetof(struct server_status, member));
     status->head = (struct status_head){server->raft.self, STATUS_SERVER};
+    operator_log_look(server, clock_monotonic_ns());
     take_server(server, status);
     take_divergence(server, status);
     take_log(server, status);
@@ -451,6 +476,7 @@ void server_note_status(struct server *server, const struct leader_pending *lead
     u64 now_ns = server->loop_time.began_ns; /* of the round: no clock is read for this */
     if (now_ns == 0)
         now_ns = clock_monotonic_ns();
+    operator_log_look(server, now_ns);
     freshness_note_round(server, lead != NULL, now_ns);
     if (now_ns >= server->recent.newer.time_ns + RECENT_COPY_NS)
         (void)advance_recent(server, now_ns);

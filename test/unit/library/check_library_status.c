@@ -129,7 +129,7 @@ START_TEST(mailraft_health__of_one_that_runs_or_does_not)
     cluster_do(0, "a");
     health = health_of(0, MAILRAFT_OK);
     ck_assert(health.alive);
-    ck_assert_uint_eq(health.check_count, 15);
+    ck_assert_uint_eq(health.check_count, 16);
     ck_assert_int_eq(check_of(&health, "leader")->verdict, MAILRAFT_CHECK_OK);
     ck_assert_int_eq(check_of(&health, "members")->verdict, MAILRAFT_CHECK_OK);
     cluster_end();

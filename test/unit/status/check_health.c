@@ -61,7 +61,7 @@ START_TEST(health_judge__all_is_well)
                      "alive:1\r\nready:1\r\nthread:ok\r\ndisk:ok\r\nleader:ok\r\napplied:ok\r\n"
                      "room:ok\r\nclock:ok\r\nvote:ok\r\nrecognised:ok\r\nmembers:ok\r\n"
                      "certificate:ok\r\nmemory:ok\r\ndigest:ok\r\nhistory:ok\r\nclients:ok\r\n"
-                     "password:ok\r\n");
+                     "password:ok\r\ndirectory:ok\r\nlinks:ok\r\n");
     buffer_deinit(&text);
 }
 END_TEST
@@ -230,6 +230,29 @@ START_TEST(health_judge__warns_of_resident_memory)
     ck_assert_int_eq(health.checks[HEALTH_MEMORY].verdict, HEALTH_IS_OK);
     world.resident_bytes = 900;
     ck_complains(HEALTH_MEMORY, HEALTH_IS_WARN, "resident memory is 90%");
+}
+END_TEST
+
+START_TEST(health_judge__only_the_link_to_the_leader_decides_readiness)
+{
+    be_well();
+    world.unreachable[world.unreachable_count++] = 3;
+    ck_complains(HEALTH_LINKS, HEALTH_IS_WARN, "cannot reach server 3");
+    world.unreachable[0] = 2;
+    health_judge(&status, &world, &health);
+    ck_assert(!health.ready);
+}
+END_TEST
+
+START_TEST(health_judge__half_of_the_memory_fits_and_four_fifths_do_not)
+{
+    be_well();
+    for (world.memory_bytes = 64 * MIB; world.memory_bytes < MIB * MIB; world.memory_bytes *= 2) {
+        status.raft_memory_quota_bytes = world.memory_bytes / 2;
+        ck_complains(HEALTH_MEMORY, HEALTH_IS_OK, "");
+        status.raft_memory_quota_bytes = world.memory_bytes / 5 * 4;
+        ck_complains(HEALTH_MEMORY, HEALTH_IS_WARN, "does not fit");
+    }
 }
 END_TEST
 
