@@ -79,14 +79,14 @@ enum error_code ask_begin(const struct raftctl *raftctl, const struct target *ta
 
 static void begin_question(const struct raftctl *raftctl, struct target *target)
 {
-    static const char *const words[] = {"INFO", "raft"};
+    static const char *const words[] = {"INFO", "raft", "server"};
     struct error error;
     memory_free(target->info);
     target->info = NULL;
     target->trouble[0] = '\0';
     target->refuses = false;
     if (ask_begin(raftctl, target, &target->connection, &error) == ERROR_NONE)
-        caller_put(target->connection, 2, words);
+        caller_put(target->connection, ARRAY_LENGTH(words), words);
     else
         give_up(target, error.text);
 }

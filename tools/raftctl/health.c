@@ -4,7 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "tools/lib/explain/judge.h"
+#include "common/memory.h"
+#include "tools/lib/explain/advice.h"
+#include "tools/raftctl/assessment.h"
 #include "tools/raftctl/subcommand.h"
 
 static struct {
@@ -22,11 +24,21 @@ static void print_check(const char *line, size_t size)
            (int)(size - (size_t)(verdict + 6 - line)), verdict + 6);
 }
 
-/* Whether the server is ready. */
-static bool print_health(const struct target *target, const char *text, bool lacks_vote)
+/* A server cannot tell that its replies are lost while its connections stay open. */
+static bool is_unheard(const struct target *target, const struct target *leader)
 {
-    bool ready = !lacks_vote && strstr(text, "\r\nready:1\r\n") != NULL;
+    return leader != NULL && target_is_valid(target) && target->leader == leader->answered_id &&
+           stalled_ms(target) == 0 && !answers_leader(target, leader);
+}
+
+/* Whether the server is ready. */
+static bool print_health(const struct target *target, const char *text, bool lacks_vote,
+                         bool unheard)
+{
+    bool ready = !lacks_vote && !unheard && strstr(text, "\r\nready:1\r\n") != NULL;
     printf("%s %s\n", target->address, ready ? "ready" : "NOT READY");
+    if (unheard)
+        printf("  replies     fail  the leader receives no replies from this server\n");
     if (lacks_vote)
         printf("  voter       fail  this server has no vote, or has not caught up\n");
     for (const char *at = text; *at != '\0';) {
@@ -46,7 +58,8 @@ static bool is_meant(const struct raftctl *raftctl, const struct target *target)
                                                    : strcmp(target->address, raftctl->where) == 0;
 }
 
-static bool ask_health(const struct raftctl *raftctl, const struct target *target)
+static bool ask_health(const struct raftctl *raftctl, struct target *target,
+                       const struct target *leader)
 {
     const char *words[] = {"RAFT.HEALTH"};
     struct error error = {0};
@@ -55,7 +68,9 @@ static bool ask_health(const struct raftctl *raftctl, const struct target *targe
         printf("%s NOT READY\n  unreachable: %s\n", target->address, error.text);
         return false;
     }
-    bool ready = print_health(target, reply->text, options.voter && !is_voting(target));
+    bool ready = print_health(target, reply->text, options.voter && !is_voting(target),
+                              is_unheard(target, leader));
+    target->health = memory_copy_string(reply->text);
     answer_free(reply);
     return ready;
 }
@@ -82,6 +97,7 @@ static const struct target *find_members(struct raftctl *raftctl)
 
 static enum error_code health_run(struct raftctl *raftctl, struct error *error)
 {
+    static struct reasons findings; /* large */
     u32 asked = 0;
     u32 ready = 0;
     const struct target *leader = NULL;
@@ -90,7 +106,7 @@ static enum error_code health_run(struct raftctl *raftctl, struct error *error)
     else if (options.voter)
         ask_all(raftctl);
     for (u32 i = 0; i < raftctl->target_count; i++) {
-        const struct target *target = &raftctl->targets[i];
+        struct target *target = &raftctl->targets[i];
         if (!is_meant(raftctl, target))
             continue;
         if (leader != NULL && target->id != SERVER_NONE && !is_member(leader, target->id)) {
@@ -98,8 +114,14 @@ static enum error_code health_run(struct raftctl *raftctl, struct error *error)
             continue;
         }
         asked++;
-        ready += ask_health(raftctl, target);
+        ready += ask_health(raftctl, target, leader);
+        if (target->info != NULL || target->trouble[0] != '\0') { /* it was asked for INFO */
+            struct verdict verdict = judge(raftctl);
+            explain_server(raftctl, &verdict, target, &findings);
+        }
+        explain_checks(target, &findings);
     }
+    advice_print(&findings);
     if (asked == 0)
         return error_set(error, ERROR_USAGE, "%s: there is no such server", raftctl->where);
     if (ready < asked)

@@ -4,7 +4,8 @@
 #include <stdio.h>
 
 #include "common/clock.h"
-#include "tools/lib/explain/judge.h"
+#include "tools/lib/explain/links.h"
+#include "tools/raftctl/assessment.h"
 #include "tools/raftctl/subcommand.h"
 
 static struct {
@@ -14,11 +15,10 @@ static struct {
 
 enum { RETRY_MS = 50 };
 
-static bool counts(const struct raftctl *raftctl, const struct target *leader, server_id id)
+static bool is_stopped(const struct target *target)
 {
-    for (u32 i = 0; i < raftctl->target_count; i++) {
-        const struct target *target = &raftctl->targets[i];
-        if (target->answered_id == id && is_healthy_voter(target, leader))
+    for (u32 i = 0; i < options.stopped.count; i++) {
+        if (options.stopped.ids[i] == target->answered_id)
             return true;
     }
     return false;
@@ -32,21 +32,33 @@ static enum error_code check(struct raftctl *raftctl, struct error *error)
         return verdict_complain(raftctl, &verdict, error);
     if (info_number(verdict.leader, "raft_change_joint") != 0)
         return error_set(error, ERROR_UNAVAILABLE, "a membership change is in progress");
-    u32 remaining = verdict.healthy;
     u32 quorum = verdict.voters / 2 + 1;
     for (u32 i = 0; i < options.stopped.count; i++) {
         if (!is_member(verdict.leader, options.stopped.ids[i]))
             return error_set(error, ERROR_USAGE, "server %u is not a member",
                              options.stopped.ids[i]);
-        remaining -= counts(raftctl, verdict.leader, options.stopped.ids[i]);
+    }
+    const struct target *voters[SERVERS_MAX];
+    u32 remaining = 0;
+    bool keeps_leader = false;
+    for (u32 i = 0; i < verdict.healthy; i++) {
+        if (is_stopped(verdict.healthy_voters[i]))
+            continue;
+        voters[remaining++] = verdict.healthy_voters[i];
+        keeps_leader |= verdict.healthy_voters[i] == verdict.leader;
     }
     if (remaining < quorum)
         return error_set(error, ERROR_UNAVAILABLE,
                          "%u of %u voters would remain healthy, and the quorum is %u; see raftctl "
                          "health --voter",
                          remaining, verdict.voters, quorum);
+    u32 meshed = links_largest_group(voters, remaining);
+    if (meshed < quorum && !keeps_leader)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "the remaining voters might elect no leader, because links between them "
+                         "are down");
     printf("ok to stop: %u of %u voters remain healthy; further failures tolerated: %u\n",
-           remaining, verdict.voters, remaining - quorum);
+           remaining, verdict.voters, meshed > quorum ? meshed - quorum : 0);
     return ERROR_NONE;
 }
 
@@ -55,8 +67,12 @@ static enum error_code ok_to_stop_run(struct raftctl *raftctl, struct error *err
     u64 deadline_ns = clock_monotonic_ns() + options.wait_ns;
     enum error_code code;
     while ((code = check(raftctl, error)) == ERROR_UNAVAILABLE) {
-        if (clock_monotonic_ns() >= deadline_ns)
+        if (clock_monotonic_ns() >= deadline_ns) {
+            assessment_ask(raftctl);
+            assessment_print(assessment_of(raftctl), NULL);
+            (void)fflush(stdout);
             return error_add(error, "not safe to stop");
+        }
         (void)poll(NULL, 0, RETRY_MS);
     }
     return code;
@@ -97,7 +113,8 @@ const struct subcommand ok_to_stop_command = {
                  "Check that the cluster keeps its quorum without these servers.\v"
                  "Run it before each step of a rolling restart, upgrade or replacement. Only "
                  "caught-up voters "
-                 "that follow the leader and have disk space count. The check reserves nothing.\n\n"
+                 "that follow the leader and have disk space count. If the leader stops, they must "
+                 "also reach each other. The check reserves nothing.\n\n"
                  "Exit status: 0 safe; 69 not safe; 64 usage error or no such member; 78 invalid "
                  "configuration.",
              .children = connection_options}};

@@ -1,4 +1,6 @@
 /* slow.c - `raftctl slowlog`: which commands took long, at all servers, by time. */
+#include "tools/raftctl/slow.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -108,6 +110,25 @@ static void print_all(const struct asked *asked, u32 asked_count)
     for (u32 i = count > SHOWN_MAX ? count - SHOWN_MAX : 0; i < count; i++)
         print_slow(&all[i]);
     free(all);
+}
+
+json_t *slow_json(const struct raftctl *raftctl, const struct target *target)
+{
+    static const char *const words[] = {"SLOWLOG", "GET", "8"};
+    json_t *list = json_array();
+    struct error ignored;
+    struct answer *reply;
+    if (ask_one(target, raftctl->timeout_ns, 3, words, &reply, &ignored) != ERROR_NONE)
+        return list;
+    const struct answer *at = reply->items;
+    for (u32 i = 0; reply->kind == VALUE_ARRAY && i < reply->count; i++, at += span_of_answer(at)) {
+        if (is_entry(at) && at[4].count > 0 && at[5].kind == VALUE_BYTES)
+            json_array_append_new(list, JSON_FIELDS({"time", json_u64((u64)at[2].integer)},
+                                                    {"us", json_u64((u64)at[3].integer)},
+                                                    {"name", json_text(at[5].text)}));
+    }
+    answer_free(reply);
+    return list;
 }
 
 static bool is_meant(const struct raftctl *raftctl, const struct target *target)

@@ -12,6 +12,7 @@
 #include "tools/lib/explain/clusters.h"
 #include "tools/lib/explain/explain.h"
 #include "tools/lib/explain/json.h"
+#include "tools/raftctl/assessment.h"
 #include "tools/raftctl/subcommand.h"
 
 static struct {
@@ -147,6 +148,46 @@ static void print_disk(const struct target *target, int digits)
     printf("\n");
 }
 
+/* ---- the store ---- */
+
+static const char store_format[] = "%3s  %10s  %5s  %12s  %10s  %12s  %10s\n";
+
+static const char *value_of(const struct target *target, const char *key, char text[WORD_SIZE])
+{
+    return info_value(target, key, text)[0] != '\0' ? text : "-";
+}
+
+static const char *quota_of(const struct target *target, const char *key, char text[24])
+{
+    return info_number(target, key) != 0 ? of_bytes(info_number(target, key), text) : "-";
+}
+
+static void print_store(const struct target *target)
+{
+    char cells[7][WORD_SIZE];
+    if (target_is_valid(target))
+        printf(store_format, value_of(target, "raft_id", cells[0]),
+               value_of(target, "mailraft_version", cells[1]),
+               value_of(target, "raft_feature_level", cells[2]),
+               value_of(target, "machine_keys", cells[3]),
+               of_bytes(info_number(target, "raft_state_bytes"), cells[4]),
+               quota_of(target, "raft_memory_quota_bytes", cells[5]),
+               quota_of(target, "raft_disk_quota_bytes", cells[6]));
+}
+
+/* ---- the verdict ---- */
+
+/* Whether the first table or the closing lines already have this finding. */
+static bool is_shown(const struct reason *reason)
+{
+    enum reason_kind kind = reason->kind;
+    if (reason->server != SERVER_NONE)
+        return kind != REASON_FAULTS &&
+               (reason->check[0] == '\0' || strcmp(reason->check, "leader") == 0);
+    return kind == REASON_NO_LEADER || kind == REASON_NO_QUORUM || kind == REASON_NOT_FOLLOWED ||
+           kind == REASON_NOT_WRITABLE || kind == REASON_CLUSTERS;
+}
+
 /* Why too few voters count for there to be a leader: a line for each that does not. */
 static void print_absent(const struct raftctl *raftctl, const struct verdict *verdict)
 {
@@ -174,6 +215,7 @@ static void print_verdict(const struct raftctl *raftctl, const struct verdict *v
     struct reasons reasons = {.count = 0};
     explain_cluster(verdict, &reasons);
     printf("\n");
+    assessment_print(assessment_of(raftctl), is_shown);
     if (verdict->agreed)
         printf("further failures tolerated: %u\n", verdict->tolerated);
     for (u32 i = 0; i < reasons.count; i++)
@@ -202,6 +244,10 @@ void status_print(const struct raftctl *raftctl, const struct verdict *verdict)
     printf("\n");
     for (u32 i = 0; i < raftctl->target_count; i++)
         print_disk(&raftctl->targets[i], digits);
+    printf("\n");
+    printf(store_format, "id", "release", "level", "keys", "data", "memory quota", "disk quota");
+    for (u32 i = 0; i < raftctl->target_count; i++)
+        print_store(&raftctl->targets[i]);
     if (verdict->clusters > 1)
         clusters_print(raftctl);
     print_verdict(raftctl, verdict);
@@ -261,9 +307,16 @@ static void add_json_server(json_t *to, const struct target *target)
         {"full", "raft_full"},
         {"diverged", "raft_diverged"},
         {"disputed", "raft_disputed"},
+        {"feature_level", "raft_feature_level"},
+        {"keys", "machine_keys"},
+        {"data_bytes", "raft_state_bytes"},
+        {"memory_quota_bytes", "raft_memory_quota_bytes"},
+        {"disk_quota_bytes", "raft_disk_quota_bytes"},
     };
+    char release[WORD_SIZE];
     for (size_t i = 0; i < ARRAY_LENGTH(keys); i++)
         status_add_json(to, target, keys[i][0], keys[i][1]);
+    json_object_set_new(to, "release", json_text(info_value(target, "mailraft_version", release)));
 }
 
 static json_t *target_json(const struct raftctl *raftctl, const struct verdict *verdict,
@@ -300,7 +353,8 @@ static void print_json(const struct raftctl *raftctl, const struct verdict *verd
         {"voters", json_u64(verdict->voters)}, {"counted", json_u64(verdict->counted)},
         {"following", json_u64(verdict->following)}, {"agreed", json_boolean(verdict->agreed)},
         {"writable", json_boolean(verdict->writable)}, {"clusters", json_u64(verdict->clusters)},
-        {"failures_tolerated", json_u64(verdict->tolerated)}, {"servers", servers}));
+        {"failures_tolerated", json_u64(verdict->tolerated)}, {"servers", servers},
+        {"assessment", reasons_json(assessment_of(raftctl))}));
 }
 
 /* ---- the command ---- */
@@ -318,12 +372,13 @@ static enum error_code status_run(struct raftctl *raftctl, struct error *error)
         if (settled_ns == UINT64_MAX && verdict_is_good(&verdict))
             settled_ns = clock_monotonic_ns() + SETTLE_S * NS_PER_S;
         bool content = verdict_is_good(&verdict) &&
-                       (verdict.healthy == verdict.counted || clock_monotonic_ns() >= settled_ns);
+                       (verdict.meshed == verdict.counted || clock_monotonic_ns() >= settled_ns);
         if (content || clock_monotonic_ns() >= deadline_ns)
             break;
         struct timespec pause = {.tv_nsec = (long)(AGAIN_MS * NS_PER_MS)};
         (void)nanosleep(&pause, NULL);
     }
+    assessment_ask(raftctl);
     if (options.json)
         print_json(raftctl, &verdict);
     else

@@ -1,11 +1,10 @@
-/* why.c - see why.h. */
-#include "tools/raftctl/why.h"
-
+/* why.c - `raftctl why`: diagnoses the cluster, or answers one question about it. */
 #include <stdio.h>
 #include <string.h>
 
-#include "common/memory.h"
+#include "tools/lib/explain/advice.h"
 #include "tools/lib/explain/past.h"
+#include "tools/raftctl/assessment.h"
 #include "tools/raftctl/subcommand.h"
 
 static struct {
@@ -57,40 +56,6 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     }
 }
 
-/* What the server answers to a command: text, owned by the caller; NULL: an error, or nothing. */
-static char *ask_text(const struct raftctl *raftctl, const struct target *target, u32 count,
-                      const char *const *words)
-{
-    struct error ignored;
-    struct answer *reply;
-    char *text = NULL;
-    if (ask_one(target, raftctl->timeout_ns, count, words, &reply, &ignored) != ERROR_NONE)
-        return NULL;
-    const struct answer *value =
-        reply->kind == VALUE_ARRAY && reply->count == 2 ? &reply->items[1] : reply;
-    if (value->kind == VALUE_BYTES && value->text[0] != '\0')
-        text = memory_copy_string(value->text);
-    answer_free(reply);
-    return text;
-}
-
-void why_ask(struct raftctl *raftctl)
-{
-    static const char *const health[] = {"RAFT.HEALTH"};
-    static const char *const faults[] = {"CONFIG", "GET", "fault"};
-    ask_members(raftctl);
-    for (u32 i = 0; i < raftctl->target_count; i++) {
-        struct target *target = &raftctl->targets[i];
-        memory_free(target->health);
-        memory_free(target->faults);
-        target->health = target->faults = NULL;
-        if (!target_is_valid(target))
-            continue;
-        target->health = ask_text(raftctl, target, 1, health);
-        target->faults = ask_text(raftctl, target, 3, faults);
-    }
-}
-
 static enum error_code why_run(struct raftctl *raftctl, struct error *error)
 {
     static struct reasons reasons; /* large */
@@ -101,7 +66,8 @@ static enum error_code why_run(struct raftctl *raftctl, struct error *error)
             return error->code;
     }
     if (options.question.term == 0) {
-        why_ask(raftctl);
+        ask_members(raftctl);
+        assessment_ask(raftctl);
         struct verdict verdict = judge(raftctl);
         explain(raftctl, &verdict, &options.question, &reasons);
     } else if (options.trace_count == 0) {
@@ -117,6 +83,8 @@ static enum error_code why_run(struct raftctl *raftctl, struct error *error)
         reasons_write(&reasons, &text);
     (void)fwrite(text.data, 1, text.size, stdout);
     buffer_deinit(&text);
+    if (!options.json && options.question.term == 0)
+        advice_print(&reasons);
     if (!reasons_complain(&reasons))
         return ERROR_NONE;
     error_clear(error);
@@ -146,7 +114,8 @@ const struct subcommand why_command = {
                  "  $ raftctl why is index 17 not committed\n"
                  "  $ raftctl why does server 3 lag\n"
                  "  $ raftctl why refused CLUSTERDOWN\n\n"
-                 "Exit status: 0 no problem found; 69 a problem was reported; 64 usage error; 78 "
+                 "Exit status: 0 no problem, or only warnings; 69 a problem was reported; 64 usage "
+                 "error; 78 "
                  "invalid "
                  "configuration.",
              .children = connection_options}};

@@ -1,11 +1,12 @@
 """raftctl web: a browser shows a running cluster, sees who is killed, and orders faults where it may."""
 import os
 import re
+import shutil
 import unittest
 
 import pytest
 
-from cluster import CALM, RAFTCTL, Case, wait_until
+from cluster import CALM, RAFTCTL, Case, run, wait_until
 from mailraft.harness import browser
 from sites import Sites
 
@@ -83,6 +84,38 @@ class Live(Sites, Case):
             shoot("isolated")
             page.run("document.querySelector('[data-order=heal]').click()")
             wait_until("all is well", lambda: "the cluster is healthy" in text("#says"))
+            self.assertEqual(page.errors(), [])
+
+    @unittest.skipUnless(browser.BROWSER, "chromium is missing: tools/setup look installs it")
+    @pytest.mark.nightly
+    def test_the_store_is_shown_and_readable_after_a_restore(self):
+        cluster = self.cluster(settings=CALM + "slowlog-log-slower-than 0\n").start()
+        cluster.wait_for_leader().client().set("private", "x" * 20000)
+        backup = os.path.join(self.directory, "backup")
+        wait_until("there is a backup", lambda: run(RAFTCTL, "backup", "-c", cluster.config, backup)[0] == 0)
+        url = self.serve(cluster).group(1)
+        with browser.Page(url) as page:
+            def shows(selector, pattern):
+                return re.search(pattern, page.run("document.querySelector('%s').innerText" % selector), re.S)
+
+            wait_until("the store is shown", lambda: shows("#servers", r"data\s+19.6 KiB.*memory.*clients.*release"))
+            for server in cluster.servers:
+                server.kill()
+            for server in cluster.servers:
+                shutil.rmtree(server.data)
+                server.make("--restore=" + backup if server.number == 1 else "--init")
+            for server in cluster.servers:
+                server.start()
+            client = cluster.wait_for_leader().client()
+            client.config_set("maxmemory", 10000)
+            wait_until("commands are shown", lambda: client.strlen("private") and shows("#commands", r"strlen\s+[1-9]")
+                       and shows("#slow", " ms") and shows("#says", "-OOM.*next: .*sizing.md"))
+            self.assertNotIn("private", self.ask(url + "state")[1])
+            self.assertTrue(shows("#peak", r"at most \d{1,3}$"))
+            for width in 1200, 390:
+                page.picture(os.path.join(os.environ.get("PICTURES", self.directory), "restored-%d.png" % width), width)
+                self.assertFalse(page.run("[...document.querySelectorAll('html, article')]"
+                                          ".some(box => box.scrollWidth > box.clientWidth)"))
             self.assertEqual(page.errors(), [])
 
 

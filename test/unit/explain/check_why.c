@@ -9,6 +9,7 @@
 #include "server/rules/reason_text.h"
 #include "test/unit/support/unit.h"
 #include "tools/lib/explain/explain.h"
+#include "tools/lib/explain/links.h"
 #include "tools/raftsim/audit.h"
 
 static struct raftctl raftctl;
@@ -139,6 +140,52 @@ START_TEST(explain__all_is_well)
 }
 END_TEST
 
+START_TEST(explain__a_follower_that_replies_but_makes_no_progress)
+{
+    begin();
+    status[1].peers[1].stuck_ms = 4999;
+    ck_assert(!why("123", ""));
+    status[1].peers[1].stuck_ms = 5000;
+    ck_assert(why("123", ""));
+    CK_SAYS("server 3: it has acknowledged no new entries for 5.0s");
+}
+END_TEST
+
+/* Five voters without a leader, linked only through server 1. Server 4 has the newest log. */
+static void explain_star(u32 hub_index)
+{
+    memset(&raftctl, 0, sizeof(raftctl));
+    for (u32 id = 1; id <= 5; id++) {
+        buffer_clear(&said);
+        buffer_append_format(&said, "raft_id:%u\nraft_last_index:%u\n", id,
+                             id == 1 ? hub_index : 8U + (id == 4));
+        for (u32 peer = 1; peer <= 5; peer++)
+            buffer_append_format(&said, "raft_member_%u:peer=,voter=1\nraft_unreachable_%u:%d\n",
+                                 peer, peer, id != 1 && peer != 1 && peer != id);
+        buffer_append(&said, "", 1);
+        target_take_info(&raftctl.targets[raftctl.target_count++], (const char *)said.data);
+    }
+    struct verdict verdict = judge(&raftctl);
+    ck_assert_uint_eq(links_largest_group(verdict.counted_voters, 5), 2);
+    reasons.count = 0;
+    explain(&raftctl, &verdict, &(struct question){.kind = WHY_ANYTHING}, &reasons);
+    targets_forget(&raftctl);
+    buffer_clear(&said);
+    reasons_write(&reasons, &said);
+    buffer_append(&said, "", 1);
+}
+
+START_TEST(explain__only_an_old_log_reaches_a_quorum)
+{
+    explain_star(7);
+    CK_SAYS("repair the link between servers 2 and 3 [§5.4.1");
+    CK_SAYS_NOT("repair the link between servers 2 and 5");
+    explain_star(8);
+    CK_SAYS("the link between servers 2 and 3 is down");
+    CK_SAYS_NOT("old logs");
+}
+END_TEST
+
 START_TEST(explain__no_quorum)
 {
     begin();
@@ -266,7 +313,9 @@ START_TEST(reasons_json__one_object)
 {
     static const char wanted[] =
         "{\"wrong\":true,\"reasons\":[{\"reason\":\"full\",\"wrong\":true,"
-        "\"server\":2,\"text\":\"a \\\"b\\\"\",\"rule\":\"\",\"check\":\"\"}]}\n";
+        "\"server\":2,\"text\":\"a \\\"b\\\"\",\"rule\":\"\",\"check\":\"\","
+        "\"next\":\"free or add disk space, or raise the limit that is named\","
+        "\"runbook\":\"backup-recovery.md#a-disk-is-full\"}],\"healthy\":false}\n";
     memset(&reasons, 0, sizeof(reasons));
     reasons_add(&reasons, REASON_FULL, 2, "a \"%s\"", "b")->rule = "";
     buffer_clear(&said);

@@ -9,6 +9,7 @@
 #include "common/quantity.h"
 #include "server/rules/reason_text.h"
 #include "server/status/health.h"
+#include "tools/lib/explain/links.h"
 #include "tools/lib/explain/refusals.h"
 #include "tools/lib/explain/slowness.h"
 
@@ -98,6 +99,12 @@ void explain_server(const struct raftctl *raftctl, const struct verdict *verdict
         (void)reasons_add(reasons, REASON_FULL, id, "%s", HEALTH_FULL);
     if (verdict->leader != NULL && !answers_leader(target, verdict->leader))
         (void)reasons_add(reasons, REASON_UNHEARD, id, "it is not replying to the leader");
+    else if (verdict->leader != NULL && stuck_ms(target, verdict->leader) != 0 &&
+             stalled_ms(target) == 0 && !is_full(target))
+        (void)reasons_add(reasons, REASON_STUCK, id, "it " HEALTH_STUCK,
+                          reason_ms(stuck_ms(target, verdict->leader), lasts));
+    if (info_number(target, "raft_log_deleted") != 0)
+        (void)reasons_add(reasons, REASON_DELETED, id, "%s", HEALTH_DELETED);
     if (!is_recognised(raftctl, verdict, target))
         (void)reasons_add(reasons, REASON_UNRECOGNISED, id, HEALTH_UNRECOGNISED, id);
     if (info_number(target, "raft_diverged") != 0)
@@ -116,11 +123,9 @@ static void explain_check(const char *line, size_t size, server_id id, struct re
     static const struct {
         const char *check;
         enum reason_kind said;
-    } twice[] = {{"thread", REASON_BUSY},
-                 {"disk", REASON_STALLED},
-                 {"room", REASON_FULL},
-                 {"digest", REASON_DIVERGED},
-                 {"vote", REASON_UNRECOGNISED}};
+    } twice[] = {{"thread", REASON_BUSY},     {"disk", REASON_STALLED},
+                 {"room", REASON_FULL},       {"directory", REASON_DELETED},
+                 {"digest", REASON_DIVERGED}, {"vote", REASON_UNRECOGNISED}};
     const char *colon = memchr(line, ':', size);
     if (colon == NULL || (strncmp(colon, ":warn ", 6) != 0 && strncmp(colon, ":fail ", 6) != 0))
         return;
@@ -133,6 +138,15 @@ static void explain_check(const char *line, size_t size, server_id id, struct re
     struct reason *reason = reasons_add(reasons, colon[1] == 'f' ? REASON_HEALTH : REASON_WARNING,
                                         id, "%.*s", (int)(line + size - colon - 6), colon + 6);
     (void)snprintf(reason->check, sizeof(reason->check), "%.*s", (int)(colon - line), line);
+}
+
+void explain_checks(const struct target *target, struct reasons *reasons)
+{
+    for (const char *at = target->health; at != NULL && *at != '\0';) {
+        size_t size = strcspn(at, "\r\n");
+        explain_check(at, size, target_known_id(target), reasons);
+        at += size + strspn(at + size, "\r\n");
+    }
 }
 
 static void explain_faults(const struct target *target, struct reasons *reasons)
@@ -148,11 +162,7 @@ static void explain_wholly(const struct raftctl *raftctl, const struct verdict *
 {
     server_id id = target_known_id(target);
     explain_server(raftctl, verdict, target, reasons);
-    for (const char *at = target->health; at != NULL && *at != '\0';) {
-        size_t size = strcspn(at, "\r\n");
-        explain_check(at, size, id, reasons);
-        at += size + strspn(at + size, "\r\n");
-    }
+    explain_checks(target, reasons);
     explain_faults(target, reasons);
     char row[WORD_SIZE] = "";
     if (verdict->leader != NULL)
@@ -161,11 +171,25 @@ static void explain_wholly(const struct raftctl *raftctl, const struct verdict *
         slowness_explain(target, row, reasons);
 }
 
+/* Both ends of a broken link warn of it, and so does every peer of a stopped server. */
+static void drop_link_warnings(struct reasons *reasons)
+{
+    u32 kept = 0;
+    for (u32 i = 0; i < reasons->count; i++) {
+        if (strcmp(reasons->list[i].check, "links") != 0)
+            reasons->list[kept++] = reasons->list[i];
+    }
+    reasons->count = kept;
+}
+
 static void explain_all(const struct raftctl *raftctl, const struct verdict *verdict,
                         struct reasons *reasons)
 {
     for (u32 i = 0; i < raftctl->target_count; i++)
         explain_wholly(raftctl, verdict, &raftctl->targets[i], reasons);
+    links_explain(raftctl, reasons);
+    if (reasons_complain(reasons))
+        drop_link_warnings(reasons);
 }
 
 /* ---- who leads ---- */
@@ -269,6 +293,7 @@ static void explain_campaigns(const struct raftctl *raftctl, const struct verdic
         (void)reasons_add(reasons, REASON_ELECTION, SERVER_NONE,
                           "a quorum is running, but no server is campaigning yet: waiting for an "
                           "election timeout");
+    links_explain_old_logs(verdict, reasons);
 }
 
 /* Who leads, and whether all that answer are one cluster. */
@@ -466,6 +491,48 @@ static void explain_index(const struct raftctl *raftctl, const struct verdict *v
         head->rule = OWN_TERM_ONLY;
 }
 
+/* ---- the conclusion ---- */
+
+static void explain_quotas(const struct target *leader, struct reasons *reasons)
+{
+    char source[WORD_SIZE];
+    u64 used = info_number(leader, "raft_state_bytes");
+    u64 memory = info_number(leader, "raft_memory_quota_bytes");
+    u64 disk = info_number(leader, "raft_disk_quota_bytes");
+    if (memory != 0 && used > memory &&
+        strcmp(info_value(leader, "raft_memory_quota_source", source), "advisory") != 0)
+        (void)reasons_add(reasons, REASON_MEMORY_QUOTA, SERVER_NONE, "%s", HEALTH_MEMORY_QUOTA);
+    else if (disk != 0 && used > disk)
+        (void)reasons_add(reasons, REASON_DISK_QUOTA, SERVER_NONE, "%s", HEALTH_DISK_QUOTA);
+}
+
+/* Whether a warning means that commands are refused, or soon will be. Such a warning leaves exit
+ * statuses alone, or it would block the rolling restart that adds the missing resource. */
+static bool needs_attention(const struct reason *reason)
+{
+    static const char *const checks[] = {"memory", "room", "clients", "directory", "links"};
+    for (size_t i = 0; i < ARRAY_LENGTH(checks); i++) {
+        if (strcmp(reason->check, checks[i]) == 0)
+            return true;
+    }
+    return reason->kind == REASON_MEMORY_QUOTA || reason->kind == REASON_DISK_QUOTA;
+}
+
+static void conclude(const struct verdict *verdict, struct reasons *reasons)
+{
+    bool attention = false;
+    if (verdict->leader != NULL)
+        explain_quotas(verdict->leader, reasons);
+    if (reasons_complain(reasons))
+        return;
+    for (u32 i = 0; i < reasons->count; i++)
+        attention |= needs_attention(&reasons->list[i]);
+    if (attention)
+        (void)reasons_add(reasons, REASON_ATTENTION, SERVER_NONE, "the cluster needs attention");
+    else
+        (void)reasons_add(reasons, REASON_FINE, SERVER_NONE, "the cluster is healthy");
+}
+
 /* ---- all questions ---- */
 
 void explain(const struct raftctl *raftctl, const struct verdict *verdict,
@@ -477,8 +544,7 @@ void explain(const struct raftctl *raftctl, const struct verdict *verdict,
         explain_all(raftctl, verdict, reasons);
         if (verdict->leader == NULL)
             explain_campaigns(raftctl, verdict, reasons);
-        if (!reasons_complain(reasons))
-            (void)reasons_add(reasons, REASON_FINE, SERVER_NONE, "the cluster is healthy");
+        conclude(verdict, reasons);
         return;
     case WHY_LEADER:
         explain_leader(raftctl, verdict, reasons);

@@ -19,4 +19,7 @@ void explain_server(const struct raftctl *raftctl, const struct verdict *verdict
                     const struct target *target, struct reasons *reasons);
 void explain_cluster(const struct verdict *verdict, struct reasons *reasons);
 
+/* The checks in target->health that do not pass, except those that `reasons` already covers. */
+void explain_checks(const struct target *target, struct reasons *reasons);
+
 #endif

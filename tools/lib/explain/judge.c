@@ -7,6 +7,7 @@
 
 #include "server/status/health.h"
 #include "tools/lib/explain/clusters.h"
+#include "tools/lib/explain/links.h"
 
 /* A shorter silence is a busy machine, whatever the election timeout. */
 enum { SILENCE_MS_MIN = 1000 };
@@ -96,22 +97,11 @@ bool answers_leader(const struct target *target, const struct target *leader)
            contact_ms <= patience_ms;
 }
 
-/* Whether an injected fault drops everything that `from` sends to that server. The text is that of
- * faults_format(), such as "2 cut 3 loss=5% 4 cut only=vote". */
-static bool has_cut(const struct target *from, server_id to)
+u64 stuck_ms(const struct target *target, const struct target *leader)
 {
-    char cut[24];
-    size_t size = (size_t)snprintf(cut, sizeof(cut), "%u cut", to);
-    for (const char *at = from->faults; at != NULL && (at = strstr(at, cut)) != NULL; at += size) {
-        if (at == from->faults || at[-1] == ' ')
-            return strncmp(at + size, " only=", strlen(" only=")) != 0;
-    }
-    return false;
-}
-
-static bool are_linked(const struct target *one, const struct target *other)
-{
-    return !has_cut(one, other->answered_id) && !has_cut(other, one->answered_id);
+    u64 ms = 0;
+    (void)peer_number(leader, target_known_id(target), "stuck_ms", &ms);
+    return ms >= HEALTH_STUCK_MS ? ms : 0;
 }
 
 /* Who hears the leader and cannot answer it names it, too, and does not count for a commit. */
@@ -119,7 +109,7 @@ static bool follows(const struct target *target, const struct target *leader)
 {
     return target_is_valid(target) && stalled_ms(target) == 0 && target->term == leader->term &&
            target->leader == leader->answered_id && !clusters_differ(target, leader) &&
-           answers_leader(target, leader) && are_linked(target, leader);
+           answers_leader(target, leader) && !link_is_cut(target, leader);
 }
 
 bool is_voting(const struct target *target)
@@ -139,7 +129,8 @@ bool is_healthy_voter(const struct target *target, const struct target *leader)
     server_id id = target->answered_id;
     u64 snapshot_bytes;
     return follows(target, leader) && is_voting(target) && is_voter(leader, id) &&
-           recognises(leader, id) && !is_full(target) &&
+           recognises(leader, id) && !is_full(target) && stuck_ms(target, leader) == 0 &&
+           link_is_up(target, leader) && info_number(target, "raft_log_deleted") == 0 &&
            info_number(target, "raft_trails_ms") < HEALTH_APPLY_MS &&
            !peer_number(leader, id, "snapshot_bytes", &snapshot_bytes);
 }
@@ -167,7 +158,7 @@ bool progress_of(const struct verdict *verdict, const struct target *target, u64
 static void count(const struct raftctl *raftctl, struct verdict *verdict,
                   const struct target *members)
 {
-    const struct target *counted[ARRAY_LENGTH(raftctl->targets)];
+    const struct target **counted = verdict->counted_voters;
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
         if (!target_is_valid(target) || !is_voter(members, target->answered_id) ||
@@ -183,25 +174,25 @@ static void count(const struct raftctl *raftctl, struct verdict *verdict,
     for (u32 i = 0; i < verdict->counted; i++) {
         u32 linked = 0;
         for (u32 j = 0; j < verdict->counted; j++)
-            linked += are_linked(counted[i], counted[j]);
+            linked += link_is_up(counted[i], counted[j]);
         verdict->linked = linked > verdict->linked ? linked : verdict->linked;
     }
 }
 
 static void count_healthy(const struct raftctl *raftctl, struct verdict *verdict)
 {
-    server_id ids[SERVERS_MAX];
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
         bool repeated = false; /* one server under two addresses */
         for (u32 j = 0; j < verdict->healthy; j++)
-            repeated |= ids[j] == target->answered_id;
+            repeated |= verdict->healthy_voters[j]->answered_id == target->answered_id;
         if (!repeated && is_healthy_voter(target, verdict->leader))
-            ids[verdict->healthy++] = target->answered_id;
+            verdict->healthy_voters[verdict->healthy++] = target;
     }
     u32 quorum = verdict->voters / 2 + 1;
-    if (verdict->healthy > quorum && info_number(verdict->leader, "raft_change_joint") == 0)
-        verdict->tolerated = verdict->healthy - quorum;
+    verdict->meshed = links_largest_group(verdict->healthy_voters, verdict->healthy);
+    if (verdict->meshed > quorum && info_number(verdict->leader, "raft_change_joint") == 0)
+        verdict->tolerated = verdict->meshed - quorum;
 }
 
 struct verdict judge(const struct raftctl *raftctl)
@@ -221,6 +212,8 @@ struct verdict judge(const struct raftctl *raftctl)
             verdict.diverged = target->answered_id;
         if (target_is_valid(target) && info_number(target, "raft_state_corrupt") != 0)
             verdict.corrupt = target->answered_id;
+        if (target_is_valid(target) && info_number(target, "raft_log_deleted") != 0)
+            verdict.deleted = target->answered_id;
     }
     if (members == NULL)
         return verdict;
@@ -245,7 +238,7 @@ bool verdict_is_good(const struct verdict *verdict)
 {
     return verdict->agreed && verdict->clusters <= 1 && verdict->writable &&
            verdict->missing == 0 && verdict->stalled == NULL && verdict->diverged == 0 &&
-           verdict->corrupt == 0;
+           verdict->corrupt == 0 && verdict->deleted == 0;
 }
 
 static const char *advice_for(const char *refusal)
@@ -300,6 +293,8 @@ enum error_code verdict_complain(const struct raftctl *raftctl, const struct ver
                          verdict->stalled->answered_id);
     if (!verdict->writable && verdict->out_of_descriptors)
         return error_set(error, ERROR_UNAVAILABLE, "%s", HEALTH_NO_DESCRIPTORS);
+    if (verdict->deleted != 0)
+        return error_set(error, ERROR_UNAVAILABLE, "server %u: " HEALTH_DELETED, verdict->deleted);
     if (verdict->corrupt != 0)
         return error_set(error, ERROR_UNAVAILABLE, "server %u: " HEALTH_CORRUPT, verdict->corrupt);
     if (verdict->diverged != 0)

@@ -13,10 +13,11 @@ struct verdict {
     u32 voters;                   /* by the leader's list of members, or else by somebody's; 0: not
                                      known */
     u32 counted;                  /* voters that answer, and whose votes count */
-    u32 linked;                   /* the most of those that one can reach despite injected cuts */
+    u32 linked;                   /* the most of those that one can reach despite broken links */
     u32 following;                /* of those, the ones that follow the leader, itself included */
     u32 full;                     /* of those, the ones that have no room for writes */
     u32 healthy;                  /* voters that pass is_healthy_voter */
+    u32 meshed;                   /* the most of those that all reach each other */
     u32 tolerated;                /* how many of those can fail without loss of the quorum */
     bool out_of_descriptors;      /* one of the `full` lacks file descriptors, not space */
     bool agreed;                  /* they are a majority */
@@ -27,6 +28,9 @@ struct verdict {
     const struct target *refuser; /* one that rejects this tool, so its state is unknown; or NULL */
     u32 clusters;                 /* to which those who answered belong */
     server_id missing;            /* one of --with that does not follow; 0: none */
+    server_id deleted;            /* one whose log or metadata was deleted; 0: none */
+    const struct target *counted_voters[SERVERS_MAX];
+    const struct target *healthy_voters[SERVERS_MAX];
 };
 
 struct verdict judge(const struct raftctl *raftctl);
@@ -56,6 +60,8 @@ bool answers_leader(const struct target *target, const struct target *leader);
 bool is_voting(const struct target *target);
 /* Whether the leader agrees, and the server can acknowledge new entries now. */
 bool is_healthy_voter(const struct target *target, const struct target *leader);
+/* For how long the server has acknowledged none of the entries that it lacks; 0 if only briefly. */
+u64 stuck_ms(const struct target *target, const struct target *leader);
 /* Whether its disk has no room for more entries. */
 bool is_full(const struct target *target);
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "server/rules/election.h"
+#include "tools/lib/explain/advice.h"
 
 static const struct {
     const char *word;
@@ -33,6 +34,11 @@ struct reason *reasons_add(struct reasons *reasons, enum reason_kind kind, serve
     (void)vsnprintf(reason->text, sizeof(reason->text), format, arguments);
     va_end(arguments);
     return reason;
+}
+
+const char *reason_word(enum reason_kind kind)
+{
+    return kinds[kind].word;
 }
 
 bool reasons_have(const struct reasons *reasons, enum reason_kind kind, server_id server)
@@ -71,14 +77,18 @@ json_t *reasons_json(const struct reasons *reasons)
     json_t *list = json_array();
     for (u32 i = 0; i < reasons->count; i++) {
         const struct reason *reason = &reasons->list[i];
-        json_array_append_new(list, JSON_FIELDS({"reason", json_text(kinds[reason->kind].word)},
-                                                {"wrong", json_boolean(kinds[reason->kind].wrong)},
-                                                {"server", json_u64(reason->server)},
-                                                {"text", json_text(reason->text)},
-                                                {"rule", json_text(reason->rule)},
-                                                {"check", json_text(reason->check)}));
+        const struct advice *advice = advice_for_reason(reason);
+        json_array_append_new(
+            list,
+            JSON_FIELDS({"reason", json_text(kinds[reason->kind].word)},
+                        {"wrong", json_boolean(kinds[reason->kind].wrong)},
+                        {"server", json_u64(reason->server)}, {"text", json_text(reason->text)},
+                        {"rule", json_text(reason->rule)}, {"check", json_text(reason->check)},
+                        {"next", json_text(advice != NULL ? advice->step : "")},
+                        {"runbook", json_text(advice != NULL ? advice->runbook : "")}));
     }
-    return JSON_FIELDS({"wrong", json_boolean(reasons_complain(reasons))}, {"reasons", list});
+    return JSON_FIELDS({"wrong", json_boolean(reasons_complain(reasons))}, {"reasons", list},
+                       {"healthy", json_boolean(reasons_have(reasons, REASON_FINE, SERVER_NONE))});
 }
 
 const char *reason_rule_of_vote(const char *why)

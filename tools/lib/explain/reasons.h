@@ -30,6 +30,13 @@
     X(REASON_SLOW_TRIP, "slow-trip", false, "§5.3: a commit takes a round trip to a majority")    \
     X(REASON_DISCONNECTED, "disconnected", false, "§5.5: lost requests are sent again")           \
     X(REASON_QUIET, "quiet", false, "§5.5: lost requests are sent again")                         \
+    X(REASON_ATTENTION, "attention", false, "")                                                   \
+    X(REASON_MEMORY_QUOTA, "memory-quota", false, "")                                             \
+    X(REASON_DISK_QUOTA, "disk-quota", false, "")                                                 \
+    X(REASON_LINK, "link", true, "")                                                              \
+    X(REASON_OLD_LOGS, "old-logs", true, "§5.4.1: a voter refuses a candidate with an older log") \
+    X(REASON_STUCK, "stuck", true, "§5.3: the leader sends the missing entries")                  \
+    X(REASON_DELETED, "deleted", true, ON_A_DISK)                                                 \
     X(REASON_OMITTED, "omitted", true, "")                                                        \
     X(REASON_UNKNOWN, "unknown", true, "")                                                        \
     X(REASON_BROKEN, "broken", true, "")                                                          \
@@ -95,6 +102,8 @@ struct reasons {
 /* Adds a reason, with the rule of its kind. Returns it, so that another rule can be named. */
 struct reason *reasons_add(struct reasons *reasons, enum reason_kind kind, server_id server,
                            const char *format, ...) PRINTF_LIKE(4, 5);
+
+const char *reason_word(enum reason_kind kind);
 
 /* Whether there is one of this kind about that server. */
 bool reasons_have(const struct reasons *reasons, enum reason_kind kind, server_id server);

@@ -22,7 +22,8 @@ from mailraft.stress.steps import Steps
 CLIENTS_A_PROCESS = 16
 CLIENT_TIMEOUT = 2  # seconds
 # What raftctl why says without pointing at anything.
-SYMPTOMS = ("fine", "leads", "no-leader", "no-quorum", "not-followed", "election", "refused-vote", "unknown")
+SYMPTOMS = ("fine", "attention", "leads", "no-leader", "no-quorum", "not-followed", "election", "refused-vote",
+            "unknown")
 # A busy machine causes remarks on slowness too, so each counts only for the nemeses that it describes.
 REMARKS = {"slow-disk": ("disk",), "slow-cpu": ("processor",), "slow-trip": ("delay", "reorder", "stall"),
            "quiet": ("partition", "flap", "stall", "loss", "vanish"),

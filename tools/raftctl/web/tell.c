@@ -5,8 +5,9 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "tools/raftctl/assessment.h"
 #include "tools/raftctl/status.h"
-#include "tools/raftctl/why.h"
+#include "tools/raftctl/web/store.h"
 
 /* ---- what happened ---- */
 
@@ -74,21 +75,30 @@ static void tell_info(const struct target *target, json_t *to)
                                           {"keys", "machine_keys"},
                                           {"sync", "raft_sync_us_p99"},
                                           {"disk", "raft_disk_bytes"},
+                                          {"level", "raft_feature_level"},
+                                          {"data", "raft_state_bytes"},
+                                          {"quota", "raft_memory_quota_bytes"},
+                                          {"uuid", "raft_incarnation"},
                                           {"design", "raft_design"}};
     for (size_t i = 0; i < ARRAY_LENGTH(keys); i++)
         status_add_json(to, target, keys[i][0], keys[i][1]);
+    char release[WORD_SIZE];
+    json_object_set_new(to, "release", json_text(info_value(target, "mailraft_version", release)));
 }
 
-static json_t *tell_server(const struct verdict *verdict, const struct target *target)
+static json_t *tell_server(const struct raftctl *raftctl, const struct verdict *verdict,
+                           const struct target *target)
 {
     u64 trails;
     u64 contact_ms;
     json_t *to = JSON_FIELDS({"id", json_u64(target_known_id(target))},
                              {"address", json_text(target->address)});
-    if (target_is_valid(target))
+    if (target_is_valid(target)) {
         tell_info(target, to);
-    else
+        store_add_json(raftctl, target, to);
+    } else {
         json_object_set_new(to, "trouble", json_text(target->trouble));
+    }
     if (progress_of(verdict, target, &trails, &contact_ms)) {
         json_object_set_new(to, "trails", json_u64(trails));
         json_object_set_new(to, "contact", json_u64(contact_ms));
@@ -101,13 +111,10 @@ static json_t *tell_server(const struct verdict *verdict, const struct target *t
 void tell_cluster(struct raftctl *raftctl, bool allows_faults, struct changes *changes,
                   struct buffer *to)
 {
-    static struct reasons reasons; /* large; one thread asks */
-    static const struct question anything = {.kind = WHY_ANYTHING};
     char cluster[WORD_SIZE] = "";
-    why_ask(raftctl);
+    ask_members(raftctl);
+    assessment_ask(raftctl);
     struct verdict verdict = judge(raftctl);
-    reasons.count = 0;
-    explain(raftctl, &verdict, &anything, &reasons);
     for (u32 i = 0; i < raftctl->target_count; i++) {
         look_at(changes, &raftctl->targets[i]);
         if (cluster[0] == '\0' && target_is_valid(&raftctl->targets[i]))
@@ -115,10 +122,11 @@ void tell_cluster(struct raftctl *raftctl, bool allows_faults, struct changes *c
     }
     json_t *servers = json_array();
     for (u32 i = 0; i < raftctl->target_count; i++)
-        json_array_append_new(servers, tell_server(&verdict, &raftctl->targets[i]));
+        json_array_append_new(servers, tell_server(raftctl, &verdict, &raftctl->targets[i]));
     server_id leader = verdict.leader != NULL ? verdict.leader->answered_id : SERVER_NONE;
     json_write(JSON_FIELDS({"leader", json_u64(leader)}, {"orders", json_boolean(allows_faults)},
                            {"cluster", json_text(cluster)}, {"servers", servers},
-                           {"changes", tell_changes(changes)}, {"says", reasons_json(&reasons)}),
+                           {"changes", tell_changes(changes)},
+                           {"says", reasons_json(assessment_of(raftctl))}),
                to);
 }

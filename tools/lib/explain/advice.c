@@ -1,0 +1,85 @@
+/* advice.c - see advice.h. The alert rules name the same runbooks. */
+#include "tools/lib/explain/advice.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "server/status/health.h"
+
+/* A row covers the health checks and the kinds of reason that it lists, each between blanks.
+ * Steps are printed in this order: those that protect data come first, and symptoms last. */
+static const struct {
+    const char *words;
+    struct advice advice;
+} rows[] = {
+    {" directory deleted ",
+     {"restart nothing until you know that a majority still has its files",
+      "backup-recovery.md#files-of-a-running-server-were-deleted"}},
+    {" clusters ",
+     {"delete nothing, and find the server that bootstrapped again",
+      "backup-recovery.md#two-clusters-share-a-name"}},
+    {" history ",
+     {"stop the writers, and choose which writes to keep", "backup-recovery.md#volume-snapshots"}},
+    {" corrupt ",
+     {"check that another server is healthy before you restart this one",
+      "backup-recovery.md#memory-is-corrupt"}},
+    {" digest diverged ",
+     {"run raftctl repair for the server whose state is wrong",
+      "backup-recovery.md#a-replica-has-diverged"}},
+    {" faults ", {"run raftctl fault heal", "raftctl.md"}},
+    {" refuses ", {"check raftctl's password, user and TLS options", "security.md#passwords"}},
+    {" stranger members ",
+     {"correct the server lines to match raftctl member list", "deployment.md#addresses"}},
+    {" silent ",
+     {"start the unreachable server, or replace it if its host is lost",
+      "membership.md#replace-a-dead-server"}},
+    {" vote recognised unrecognised ",
+     {"put the server's latest data directory back, or run raftctl member readmit",
+      "backup-recovery.md#a-data-directory-is-lost-or-stale"}},
+    {" room full not-writable disk-quota ",
+     {"free or add disk space, or raise the limit that is named",
+      "backup-recovery.md#a-disk-is-full"}},
+    {" disk stalled damaged ",
+     {"check the disk and its other users", "backup-recovery.md#a-disk-is-corrupt-or-failing"}},
+    {" memory memory-quota ", {"delete keys, add memory or correct maxmemory", "sizing.md#memory"}},
+    {" links link old-logs unheard stuck ",
+     {"check that the peer runs, then the firewall, routes and MTU between the servers",
+      "monitoring.md#a-link-is-down"}},
+    {" thread busy applied ",
+     {"check raftctl slowlog, CPU limits and swapping", "monitoring.md#diagnosis"}},
+    {" clock ", {"check the hosts' time synchronisation", "monitoring.md#health-checks"}},
+    {" certificate ", {"replace the certificate's files", "security.md#tls"}},
+    {" clients ", {"close idle clients, or raise max-clients", "monitoring.md#health-checks"}},
+    {" password ", {"make requirepass match the stored password", "security.md#passwords"}},
+    {" no-quorum ",
+     {"bring back a majority of the voters; force a new cluster only if they are permanently lost",
+      "backup-recovery.md#a-majority-is-lost"}},
+    {" leader no-leader not-followed ",
+     {"if a server stays without a leader, run raftctl why leader", "monitoring.md#diagnosis"}},
+};
+
+const struct advice *advice_for_reason(const struct reason *reason)
+{
+    char word[32];
+    const char *topic = reason->check[0] != '\0' ? reason->check : reason_word(reason->kind);
+    if (strcmp(reason->text, HEALTH_CORRUPT) == 0) /* shares its check and kind with divergence */
+        topic = "corrupt";
+    (void)snprintf(word, sizeof(word), " %s ", topic);
+    for (size_t i = 0; i < ARRAY_LENGTH(rows); i++) {
+        if (strstr(rows[i].words, word) != NULL)
+            return &rows[i].advice;
+    }
+    return NULL;
+}
+
+void advice_print(const struct reasons *reasons)
+{
+    for (size_t row = 0; row < ARRAY_LENGTH(rows); row++) {
+        const struct advice *advice = &rows[row].advice;
+        bool applies = false;
+        for (u32 i = 0; i < reasons->count; i++)
+            applies |= advice_for_reason(&reasons->list[i]) == advice;
+        if (applies)
+            printf("next: %s (see %s)\n", advice->step, advice->runbook);
+    }
+}

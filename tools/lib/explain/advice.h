@@ -1,0 +1,18 @@
+/* advice.h - the operator's next step for each finding, and the runbook that describes it. */
+#ifndef MAILRAFT_TOOLS_EXPLAIN_ADVICE_H
+#define MAILRAFT_TOOLS_EXPLAIN_ADVICE_H
+
+#include "tools/lib/explain/reasons.h"
+
+struct advice {
+    const char *step;
+    const char *runbook; /* a page of the manual, with an anchor */
+};
+
+/* NULL if the reason calls for no action. */
+const struct advice *advice_for_reason(const struct reason *reason);
+
+/* Prints one line for each distinct next step. */
+void advice_print(const struct reasons *reasons);
+
+#endif
