@@ -108,8 +108,22 @@ class Alerts(Watched, Case):
             client.config_set("maxmemory", 10000)
             client.set("key", "x" * 8000)
             self.begins("MailraftMemoryQuota")
+            client.append("key", "x" * 8000)
+            self.begins("MailraftWritesRefused")
             client.delete("key")
+            client.config_set("maxmemory", 1 << 50)
+            self.begins("MailraftCheckWarns")
+            client.config_set("maxmemory", 10000)
         self.ends()
+
+    def test_a_link_breaks_and_files_are_deleted(self):
+        one, other = self.servers.followers()
+        run(RAFTCTL, "fault", "-c", self.servers.config, "cut", str(one.number), "to", str(other.number))
+        self.begins("MailraftLinkDown")
+        run(RAFTCTL, "fault", "-c", self.servers.config, "heal")
+        self.ends()
+        shutil.rmtree(one.data)
+        self.begins("MailraftFilesDeleted")
 
     def test_a_disk_stalls(self):
         self.ends()

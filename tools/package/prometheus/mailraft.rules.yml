@@ -10,6 +10,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook: "membership.md#replace-a-dead-server"
           summary: "{{ $labels.instance }} is unreachable"
           description: "The cluster stays available while a majority runs. Check the others with raftctl status."
 
@@ -26,6 +27,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook: "monitoring.md#diagnosis"
           summary: "No server of cluster {{ or $labels.exported_cluster $labels.cluster $labels.job }} is reachable"
           description: "Run raftctl status. If the cluster was retired or renamed, silence this alert for a day."
 
@@ -34,6 +36,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
+          runbook: "monitoring.md#http-endpoints-and-prometheus"
           summary: "Prometheus has no mailraft target"
           description: "No other alert can fire. Check the servers and the scrape configuration."
 
@@ -45,6 +48,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
+          runbook: "monitoring.md#diagnosis"
           summary: "Cluster {{ or $labels.exported_cluster $labels.cluster }} has no leader"
           description: "Reads and writes fail. raftctl status shows which voters are missing, and why."
 
@@ -53,6 +57,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook: "monitoring.md#health-checks"
           summary: "{{ $labels.instance }} is not ready to serve clients"
           description: "Run raftctl health to see the failing check."
 
@@ -61,6 +66,7 @@ groups:
         for: 5s
         labels: {severity: critical}
         annotations:
+          runbook: "backup-recovery.md#a-disk-is-corrupt-or-failing"
           summary: "The disk of {{ $labels.instance }} is stalled"
           description: "The server cannot persist or acknowledge entries until the disk responds."
 
@@ -69,6 +75,7 @@ groups:
         for: 10s
         labels: {severity: critical}
         annotations:
+          runbook: "backup-recovery.md#a-disk-is-full"
           summary: "The disk of {{ $labels.instance }} is full"
           description: "Free disk space; the server resumes automatically. Writes fail while a majority is full."
 
@@ -77,6 +84,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook: "sizing.md#memory"
           summary: "The data on {{ $labels.instance }} uses at least 80% of maxmemory"
           description: "Delete keys or raise maxmemory. Above the quota, writes that add data fail with -OOM."
 
@@ -85,14 +93,58 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook: "backup-recovery.md#a-disk-is-full"
           summary: "The data on {{ $labels.instance }} uses at least 80% of the disk quota"
           description: "Delete keys or add disk space. Above the quota, writes that add data fail with -NOSPACE."
+
+      - alert: MailraftWritesRefused
+        expr: mailraft_quota_exceeded == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook: "sizing.md#sizing"
+          summary: "The data on {{ $labels.instance }} exceeds a quota"
+          description: "Writes that add data fail. Delete keys, or add what raftctl status names."
+
+      - alert: MailraftFilesDeleted
+        expr: mailraft_check{check="directory"} > 0
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          runbook: "backup-recovery.md#files-of-a-running-server-were-deleted"
+          summary: "Files are missing from the data directory of {{ $labels.instance }}"
+          description: "Do not restart: memory may hold the only copy. Run raftctl status."
+
+      - alert: MailraftLinkDown
+        expr: mailraft_check{check="links"} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          runbook: "monitoring.md#a-link-is-down"
+          summary: "{{ $labels.instance }} cannot reach a peer, or cannot replicate to it"
+          description: "The next failure may stop the cluster. raftctl why names the link."
+
+      # Warnings that no other rule covers, such as a maxmemory that does not fit.
+      - alert: MailraftCheckWarns
+        expr: |
+          mailraft_check{check="clients"} == 1
+          or (mailraft_check{check="memory"} == 1
+            unless ignoring (check) mailraft_state_bytes / (mailraft_maxmemory_bytes > 0) >= 0.8)
+          or (mailraft_check{check="room"} == 1
+            unless ignoring (check) mailraft_state_bytes / (mailraft_disk_quota_bytes > 0) >= 0.8)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: "monitoring.md#health-checks"
+          summary: "The {{ $labels.check }} check of {{ $labels.instance }} warns"
+          description: "Run raftctl health for the cause and the next step."
 
       - alert: MailraftPeerSilent
         expr: mailraft_peer_silent_seconds > 10
         for: 30s
         labels: {severity: warning}
         annotations:
+          runbook: "monitoring.md#a-link-is-down"
           summary: "The leader receives nothing from server {{ $labels.peer }}"
           description: "The server is down, stalled or partitioned from the leader, possibly in one direction only."
 
@@ -104,6 +156,7 @@ groups:
         for: 0s
         labels: {severity: warning}
         annotations:
+          runbook: "sizing.md#timers"
           summary: "The leader of cluster {{ or $labels.exported_cluster $labels.cluster }} changes frequently"
           description: "See the reasons in mailraft_transitions_total. Check for slow disks, CPU load and packet loss."
 
@@ -112,6 +165,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook: "monitoring.md#health-checks"
           summary: "The clock of {{ $labels.instance }} drifts from the leader's"
           description: "Keys and leases may expire at the wrong time. If all followers alert, check the leader's clock."
 
@@ -120,6 +174,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook: "security.md#tls"
           summary: "The certificate of {{ $labels.instance }} expires within 30 days"
           description: "Replace the certificate file. The server reloads it without a restart."
 
@@ -128,6 +183,7 @@ groups:
         for: 0m
         labels: {severity: critical}
         annotations:
+          runbook: "backup-recovery.md#a-replica-has-diverged"
           summary: "The state of {{ $labels.instance }} differs from that of other servers"
           description: "Run raftctl why. If a majority agrees, run raftctl repair for this server."
 
@@ -136,6 +192,7 @@ groups:
         for: 0m
         labels: {severity: critical}
         annotations:
+          runbook: "backup-recovery.md#memory-is-corrupt"
           summary: "A snapshot of {{ $labels.instance }} failed verification"
           description: "Check the host's memory. Before a restart, see Memory is corrupt in backup-recovery.md."
 
@@ -144,5 +201,6 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
+          runbook: "backup-recovery.md#a-data-directory-is-lost-or-stale"
           summary: "{{ $labels.instance }} cannot vote because of an identity mismatch"
           description: "Put back the server's latest data directory, or run raftctl member readmit."
