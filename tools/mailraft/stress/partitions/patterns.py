@@ -1,4 +1,4 @@
-"""The patterns for real processes. raftsim enumerates them; only packets have a size, so those of a wrong MTU are here."""
+"""The patterns for real processes. raftsim enumerates all but those of a wrong MTU."""
 import json
 import os
 import subprocess

@@ -5,27 +5,19 @@ shapes of five, and links that drop only large packets. "raftsim partitions --he
 
 Exit status: 0 all checks passed; 1 a check failed; 2 a pattern was inconclusive. Other statuses are those of
 raftstress run."""
+import functools
 import json
-import multiprocessing
-import signal
 import statistics
 import sys
 from pathlib import Path
 
-from mailraft.harness import launcher
 from mailraft.stress import hosts, summary
-from mailraft.stress.partitions import trial, writers
+from mailraft.stress.partitions import trial, workers, writers
 from mailraft.stress.partitions.patterns import Pattern
 from mailraft.stress.partitions.trial import Result, Setup
 
 PAGE = "partitions.html"
 ATTEMPTS = 3  # to get as far as the partition
-
-
-def prepare_worker() -> None:
-    launcher.die_with_parent()
-    signal.signal(signal.SIGINT, lambda *_: None)
-    signal.signal(signal.SIGTERM, signal.SIG_DFL)
 
 
 def try_host() -> None:
@@ -34,17 +26,15 @@ def try_host() -> None:
 
 
 def choose_network() -> str:
-    with multiprocessing.Pool(1, prepare_worker) as pool:
-        try:
-            pool.apply(try_host)
-        except hosts.Missing as problem:
-            print(f"raftstress: using --network inside, because packets cannot be dropped: {problem}", file=sys.stderr)
-            return "inside"
+    try:
+        next(workers.call_all([try_host], 1))
+    except hosts.Missing as problem:
+        print(f"raftstress: using --network inside, because packets cannot be dropped: {problem}", file=sys.stderr)
+        return "inside"
     return "netns"
 
 
-def run_one(job: tuple[Pattern, Setup, Path, str]) -> Result:
-    pattern, setup, out, logs = job
+def run_one(pattern: Pattern, setup: Setup, out: Path, logs: str) -> Result:
     for _ in range(ATTEMPTS):
         result = trial.run(pattern, setup, out / logs)
         if "served" in result or "failure" in result:
@@ -60,7 +50,8 @@ def describe(result: Result) -> str:
     parts = [f"{label}: {result[key]}" for key, label in (("failure", "FAILED"), ("unclear", "inconclusive"))
              if key in result]
     if "served" in result:
-        parts.insert(0, f"leader {result['leader'] or 'none'}, served {','.join(map(str, result['served'])) or 'none'}, "
+        served = ",".join(map(str, result["served"]))
+        parts.insert(0, f"leader {result['leader'] or 'none'}, served {served or 'none'}, "
                         f"outage {seconds(result['outage_ms'])}, rejoin {seconds(result.get('rejoin_ms'))}")
     return "; ".join(parts)
 
@@ -95,17 +86,18 @@ def write_report(patterns: list[Pattern], setups: list[Setup], columns: list[lis
     (out / PAGE).write_text(f'{page}<script type="application/json" id="data">{data}</script>\n', "utf-8")
 
 
-def run(patterns: list[Pattern], setups: list[Setup], out: Path, workers: int) -> int:
+def run(patterns: list[Pattern], setups: list[Setup], out: Path, at_a_time: int) -> int:
     """Returns the exit status."""
     (out / "logs").mkdir(parents=True, exist_ok=True)
     jobs = [(pattern, setup, out, f"logs/{column}-{pattern.name.replace('/', '_')}.txt")
             for pattern in patterns for column, setup in enumerate(setups, 1)]
-    results: list[Result] = []
-    with multiprocessing.Pool(workers, prepare_worker, maxtasksperchild=1) as pool:
-        for (pattern, setup, _, _), result in zip(jobs, pool.imap(run_one, jobs)):
-            results.append(result)
-            print(f"{len(results)} of {len(jobs)}: {setup.target.title}, {pattern.name}: {describe(result)}",
-                  file=sys.stderr, flush=True)
+    finished: dict[int, Result] = {}
+    for position, result in workers.call_all([functools.partial(run_one, *job) for job in jobs], at_a_time):
+        finished[position] = result
+        pattern, setup = jobs[position][:2]
+        print(f"{len(finished)} of {len(jobs)}: {setup.target.title}, {pattern.name}: {describe(result)}",
+              file=sys.stderr, flush=True)
+    results = [finished[position] for position in range(len(jobs))]
     columns = [results[first::len(setups)] for first in range(len(setups))]
     rows = [{"system": setup.target.title, **totals(patterns, column)} for setup, column in zip(setups, columns)]
     print("\n".join(summary.markdown_table(list(rows[0]), [list(row.values()) for row in rows])))
