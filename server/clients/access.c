@@ -75,6 +75,26 @@ struct kv_users *access_make_administrator(const struct kv_argument *name,
     return kv_users_with(NULL, &user, 0);
 }
 
+/* PSUBSCRIBE * needs the right to read all keys. The Sentinel port has its own channels, and only
+ * tracking could reveal a key there. */
+static struct kv_users *make_guest(void)
+{
+    static const char *const rules[] = {"on", "+@read", "-client|tracking", "&*", "%R~*"};
+    struct kv_user user;
+    kv_user_new(&user, &(struct kv_argument){(const u8 *)"(guest)", 7});
+    for (size_t i = 0; i < ARRAY_LENGTH(rules); i++) {
+        const struct kv_argument rule = {(const u8 *)rules[i], (u32)strlen(rules[i])};
+        const char *error = kv_user_change(&user, &rule);
+        ASSERT(error == NULL);
+    }
+    return kv_users_with(NULL, &user, 0);
+}
+
+const struct kv_user *access_guest(const struct access *access)
+{
+    return kv_users_at(access->guest, 0);
+}
+
 void access_init(struct access *access, const struct password *password,
                  const struct password *rescue)
 {
@@ -82,6 +102,7 @@ void access_init(struct access *access, const struct password *password,
     *access = (struct access){
         .users = access_make_administrator(&default_name, password),
         .password = *password,
+        .guest = make_guest(),
         .rescuer = rescue->is_set ? access_make_administrator(&rescuer, rescue) : NULL};
     look(access);
 }
@@ -90,6 +111,7 @@ void access_deinit(struct access *access)
 {
     kv_users_release(access->users);
     kv_users_release(access->rescuer);
+    kv_users_release(access->guest);
 }
 
 struct kv_users *access_take(struct access *access, struct kv_users_board *board)

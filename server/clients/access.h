@@ -35,6 +35,7 @@ struct password {
 struct access {
     struct kv_users *users;      /* in force */
     struct kv_users *rescuer;    /* who is let in as well: one user; NULL: nobody */
+    struct kv_users *guest;      /* one user: see access_guest */
     bool is_of_log;              /* else they are cluster.conf's */
     struct password password;    /* cluster.conf's: "default" needs at least that one */
     u64 changes;                 /* of the board that they are from */
@@ -67,6 +68,9 @@ struct kv_users *access_take(struct access *access, struct kv_users_board *board
 const struct kv_user *access_follow(const struct access *access, const struct kv_user *before,
                                     const struct digest *password);
 bool access_is_rescuer(const struct access *access, const struct kv_user *user);
+/* The user of an open Sentinel port's clients. It has no administrative commands, and AUTH cannot
+ * select it. */
+const struct kv_user *access_guest(const struct access *access);
 
 /* The user of that name, if it is his password; else NULL. */
 const struct kv_user *access_admit(const struct access *access, const struct kv_argument *name,

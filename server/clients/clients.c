@@ -14,7 +14,9 @@
 #include "common/resolver.h"
 #include "common/text.h"
 #include "server/clients/admission.h"
+#include "server/clients/client_ids.h"
 #include "server/clients/commands.h"
+#include "server/clients/fan_out.h"
 #include "server/clients/login.h"
 
 enum { BACKLOG = 1024 };
@@ -69,6 +71,8 @@ static void store_tunables(struct clients *clients, const struct clients_options
     clients->tunables.tracked_keys_max = options->tracked_keys_max;
     clients->tunables.idle_timeout_s = options->idle_timeout_s;
     clients->tunables.leader_wait_ns = options->leader_wait_ns;
+    clients->tunables.election_ns = options->election_ns;
+    clients->tunables.sheds_clients = options->sheds_clients;
     clients->flow.period_ns = options->window_period_ns;
 }
 
@@ -123,13 +127,20 @@ static enum error_code open_listener(struct clients *clients, struct error *erro
     if (listen_at(&clients->listeners, address, error) != ERROR_NONE)
         return error_add(error, "client port");
     clients->port = listeners_port(&clients->listeners);
-    if (clients->options.sentinel_port == 0)
+    const struct sentinel_port *wanted = &clients->options.sentinel_port;
+    if (wanted->number == 0)
         return ERROR_NONE;
+    u32 port = wanted->number + (wanted->is_offset ? clients->port : 0U);
+    if (port > UINT16_MAX)
+        return error_set(
+            error, ERROR_CONFIG,
+            "sentinel-port +%u with client port %u exceeds 65535: use a smaller offset",
+            wanted->number, clients->port);
+    clients->sentinel_port = (u16)port;
     char sentinel[ADDRESS_SIZE + 16];
     const char *colon = strrchr(address, ':');
     (void)snprintf(sentinel, sizeof(sentinel), "%.*s:%u",
-                   colon != NULL ? (int)(colon - address) : 0, address,
-                   clients->options.sentinel_port);
+                   colon != NULL ? (int)(colon - address) : 0, address, port);
     if (listen_at(&clients->sentinel_listeners, sentinel, error) != ERROR_NONE)
         return error_add(error, "sentinel-port");
     REPORT(clients->report, REPORT_INFO, "clients", "listening for Sentinel clients at %s",
@@ -169,6 +180,7 @@ static void init_push(struct clients *clients)
         .push = &clients->push, .may_deliver = login_has_caught_up, .clients = clients};
     subscribers_init(&clients->sentinel_pubsub.subscribers);
     census_init(&clients->census, &clients->pubsub, options->self, options->mode);
+    fan_out_init(clients, client_run_for_peer);
     clients->keyspace = (struct keyspace){.history = options->history, .pubsub = &clients->pubsub};
     if (options->history != NULL)
         keyspace_select(&clients->keyspace, options->keyspace_classes, options->keyspace_from);
@@ -200,6 +212,9 @@ static struct clients *make_clients(const struct clients_options *options, struc
     clients->slot = slot;
     clients->report = report;
     clients->started_ns = clock_monotonic_ns();
+    clients->shedding.failing_since_ns = clients->started_ns;
+    if (options->publish != NULL) /* there can be other servers */
+        clients->last_id = client_id_first(options->self, clock_wall_ns() / NS_PER_MS);
     clients_set_tls(clients, options->tls_mode);
     store_tunables(clients, options);
     clients->sentinel_listeners.set = -1;

@@ -214,6 +214,8 @@ void client_run_trackinginfo(struct call *call);
 i64 client_redirection(const struct connection *connection);
 /* client_commands.c */
 void command_run_client(struct call *call);
+/* Runs the CLIENT command of another server's client (fan_out.h). */
+void client_run_for_peer(struct call *call);
 /* For the log: "client ADDRESS", and "as USER" unless that is the default one. Returns `who`. */
 enum { WHO_SIZE = SOCKET_NAME_SIZE + KV_USER_NAME_MAX + 16 };
 const char *call_who(const struct call *call, char who[WHO_SIZE]);

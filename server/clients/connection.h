@@ -263,10 +263,12 @@ struct connection {
     bool quiet_this; /* ... which is this one */
     bool no_evict;
     bool no_touch;
-    bool is_sentinel; /* it came to the Sentinel port */
-    bool is_reserved; /* it came when max-clients was reached: see admission.h */
-    bool pushed;      /* is in that list */
-    bool too_slow;    /* there was no room for what it was to be told: it is hung up on */
+    bool has_published : 1;
+    bool awaits_peers : 1; /* the previous command does (fan_out.h), so the next waits */
+    bool is_sentinel;      /* it came to the Sentinel port */
+    bool is_reserved;      /* it came when max-clients was reached: see admission.h */
+    bool pushed;           /* is in that list */
+    bool too_slow;         /* there was no room for what it was to be told: it is hung up on */
 
     struct flow_queue *queue; /* that it waits in; NULL: none */
     struct connection *queue_next;

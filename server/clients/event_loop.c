@@ -18,8 +18,11 @@
 #include "common/quantity.h"
 #include "server/clients/admission.h"
 #include "server/clients/budgets.h"
+#include "server/clients/client_ids.h"
+#include "server/clients/fan_out.h"
 #include "server/clients/push/blocked.h"
 #include "server/clients/push/blocking.h"
+#include "server/clients/shedding.h"
 
 enum {
     EVENTS_MAX = 256,
@@ -130,6 +133,12 @@ static void take_limits(struct clients *clients)
     clients->options.limits.value_bytes_max = (u32)limits_value_bytes(agreed);
 }
 
+static bool is_anonymous(const struct clients *clients, const struct connection *connection)
+{
+    return connection->user == NULL ||
+           (connection->is_sentinel && connection->user == access_guest(&clients->access));
+}
+
 /* Carries out the commands in `data` until one is incomplete or has to wait. Returns the number of
  * bytes that are done with. A command begun keeps its parser. */
 static size_t parse(struct clients *clients, struct connection *connection, const u8 *data,
@@ -147,9 +156,9 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
             connection_set_wait(connection, WAIT_BLOCKED);
             break;
         }
-        const struct resp_limits *limits = clients->access.guarded && connection->user == NULL
-                                               ? &stranger_limits
-                                               : &clients->limits;
+        const struct resp_limits *limits =
+            clients->access.guarded && is_anonymous(clients, connection) ? &stranger_limits
+                                                                         : &clients->limits;
         enum resp_result result = resp_parser_parse(parser, limits, data + done, size - done);
         /* A skipped command that must wait keeps its parser too: its bytes are gone. */
         if (result == RESP_MORE ||
@@ -169,7 +178,8 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
             dispatched = dispatch_command(clients, connection, parser->arguments, parser->count);
         if (dispatched == DISPATCH_WAIT)
             break;
-        if (connection->user == NULL && connection_unread(connection) > STRANGER_OUTPUT_MAX) {
+        if (is_anonymous(clients, connection) &&
+            connection_unread(connection) > STRANGER_OUTPUT_MAX) {
             connection_close_when_done(connection);
             dispatched = DISPATCH_END;
         }
@@ -418,15 +428,18 @@ static void admit(struct clients *clients, int fd, bool is_sentinel)
         return;
     }
     bounds_tune(clients, fd);
+    clients->last_id = client_id_next(clients->last_id);
     struct connection *connection =
-        connection_create(fd, ++clients->last_id, clients->now_ns, &clients->bounds);
+        connection_create(fd, clients->last_id, clients->now_ns, &clients->bounds);
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = connection};
     connection->host = host;
     connection->is_sentinel = is_sentinel;
     admission_enter(clients, connection);
     connection->interest = EPOLLIN;
     connection->redirect = clients->options.redirect;
-    connection->user = clients->access.first;
+    connection->user = is_sentinel && clients->options.sentinel_is_open
+                           ? access_guest(&clients->access)
+                           : clients->access.first;
     connection->guard = atomic_load(&clients->tls_mode) == TLS_OFF ? GUARD_NONE : GUARD_UNDECIDED;
     connection->next = clients->connections;
     if (connection->next != NULL)
@@ -649,6 +662,7 @@ static int patience_ms(struct clients *clients, bool waits_for_descriptor)
         sooner(watch_timeout_ms(&clients->watches, clock), keyspace_timeout_ms(&clients->keyspace));
     patience = sooner(patience, flow_timeout_ms(&clients->flow));
     patience = sooner(patience, admission_timeout_ms(clients));
+    patience = sooner(patience, sooner(shedding_timeout_ms(clients), fan_out_timeout_ms(clients)));
     patience = sooner(patience, tracking_table_timeout_ms(&clients->tracking.table, clock.now_ns,
                                                           clock.stale_from_ns));
     patience = sooner(patience, census_timeout_ms(&clients->census, clients->now_ns));
@@ -669,6 +683,7 @@ void port_run(void *context)
         crowd_look(&clients->crowd, clients->now_ns);
         info_note_rate(clients);
         stall_look(clients);
+        shedding_refresh(clients);
         flow_update(&clients->flow, clients->tunables.leader_wait_ns, clients->now_ns);
         if (waits)
             listen_again(clients);
@@ -686,7 +701,9 @@ void port_run(void *context)
         keyspace_work(&clients->keyspace);
         raft_events_work(&clients->events);
         sentinel_work(clients);
+        shedding_work(clients);
         serve_pushed(clients);
+        fan_out_work(clients);
         users_seed(clients);
         dispatch_post(clients);
         stall_work(clients);

@@ -85,7 +85,8 @@ static bool is_broadcast_tracking(const struct kv_argument *arguments, u32 count
 bool login_is_due(struct clients *clients, const struct connection *connection,
                   const struct local_command *local, const struct kv_argument *arguments, u32 count)
 {
-    if (clients->options.users == NULL || connection->user == NULL)
+    if (clients->options.users == NULL || connection->user == NULL ||
+        (connection->is_sentinel && connection->user == access_guest(&clients->access)))
         return false;
     /* Passwords are translated into the salted digests of the table, which must be current. */
     if (local != NULL && count > 2 && strcmp(local->name, "acl") == 0 &&

@@ -37,6 +37,12 @@ struct announced_addresses {
     char address[SERVERS_MAX][ADDRESS_SIZE];
 };
 
+/* The Sentinel port, on the host of the client port. */
+struct sentinel_port {
+    u16 number;     /* 0: none */
+    bool is_offset; /* `number` is added to the client port */
+};
+
 struct clients_options {
     server_id self;
     const struct configuration *configuration; /* client addresses, for redirects; copied */
@@ -45,7 +51,10 @@ struct clients_options {
     char sentinel_name[CLUSTER_ID_SIZE];
     enum redis_mode mode;
     enum redis_version version;
-    u32 sentinel_port;    /* on the host of listen_address; 0: none */
+    struct sentinel_port sentinel_port;
+    bool sentinel_is_open; /* that port needs no password */
+    bool sheds_clients;
+    u64 election_ns;      /* the longest election timeout; 0: the server is never cut off */
     u32 idle_timeout_s;   /* 0: none */
     u64 leader_wait_ns;   /* for how long commands wait for a stalled server */
     u64 window_bytes_max; /* see flow_window.h */

@@ -152,12 +152,38 @@ struct sentinel {
     u64 next_check_ns;
 };
 
+/* See shedding.h. */
+struct shedding {
+    u64 failing_since_ns;     /* 0: the server can serve */
+    enum command_failure why; /* it cannot */
+    bool is_cut_off;
+    bool is_active; /* it is cut off, and shed-clients is on */
+    u64 next_check_ns;
+};
+
+struct call;
+
+/* See fan_out.h. */
+struct fan_out {
+    struct fan_out_request *requests; /* that await peers, newest first */
+    u64 last_number;
+    server_id silent[SERVERS_MAX]; /* peers that have missed a deadline and not replied since */
+    u32 silent_count;
+    u64 next_probe_ns;
+    void (*run)(struct call *call);
+    struct fan_out_result *peer_result; /* where `run` leaves its result */
+    void (*take_counts)(void *census, const struct kv_argument *message);
+    struct report_limit lines;
+};
+
 /* The options that CONFIG SET can change; their values in `options` are those of the start. */
 struct clients_tunables {
     _Atomic u32 connections_max;
     _Atomic u32 idle_timeout_s;
     _Atomic u32 tracked_keys_max;
     _Atomic u64 leader_wait_ns;
+    _Atomic u64 election_ns;
+    _Atomic bool sheds_clients;
 };
 
 struct clients {
@@ -168,7 +194,8 @@ struct clients {
     struct report *report;
     struct thread thread;
     u64 started_ns;
-    u16 port; /* the rest of the address is in listeners.names */
+    u16 port;          /* the rest of the address is in listeners.names */
+    u16 sentinel_port; /* 0: none */
     int epoll_fd;
     int wake_fd;
 
@@ -222,6 +249,8 @@ struct clients {
     struct monitors monitors;
     struct waiters waiters; /* blocked clients */
     struct sentinel sentinel;
+    struct shedding shedding;
+    struct fan_out fan_out;
 };
 
 static inline struct pubsub *port_pubsub(struct clients *clients,

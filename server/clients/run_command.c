@@ -223,6 +223,8 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
         !has_turn(clients, connection, is_exec ? LANE_LOG : LANE_READS, REPLY_DATA))
         return DISPATCH_WAIT;
     connection->last_command = command->name;
+    if (command->access.keys == PORT_KEYS_CHANNEL)
+        connection->has_published = true;
     buffer_clear(&clients->reply);
     struct call call = {
         .clients = clients,
@@ -239,10 +241,10 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
         command->run(&call);
     if (connection->closed)
         return DISPATCH_END;
-    if (call.submitted)
-        return DISPATCH_DONE;
-    call_note(&call, began_ns);
-    answer(clients, connection);
+    if (!call.submitted) {
+        call_note(&call, began_ns);
+        answer(clients, connection);
+    }
     if (call.closes)
         connection_close_when_done(connection);
     return call.closes ? DISPATCH_END : DISPATCH_DONE;
@@ -385,6 +387,30 @@ static enum dispatched dispatch_over_limit(struct clients *clients, struct conne
     return DISPATCH_END;
 }
 
+/* Ends a connection that sends a data or pub/sub command while the server sheds its clients.
+ * Pub/sub gets no error: libraries repeat a subscription only if the connection has failed, and
+ * socket.io does not handle an error from PUBLISH. */
+static enum dispatched dispatch_shed(struct clients *clients, struct connection *connection,
+                                     bool is_data)
+{
+    if (!may_take(clients, connection, TAKE_LOCAL))
+        return DISPATCH_WAIT;
+    if (is_data) {
+        buffer_clear(&clients->reply);
+        failure_value(&(struct failure){.why = clients->shedding.why}, &clients->reply);
+        answer(clients, connection);
+    }
+    connection_close_when_done(connection);
+    return DISPATCH_END;
+}
+
+static bool is_shed(const struct clients *clients, const struct kv_command_info *info,
+                    const struct local_command *local)
+{
+    return clients->shedding.is_active &&
+           (info != NULL || (local != NULL && strcmp(local->group, "pubsub") == 0));
+}
+
 /* As in Redis, MONITOR omits administrative commands. They and unknown ones can hold passwords. */
 static bool is_monitored(const struct kv_command_info *info, const struct local_command *local,
                          const struct kv_argument *arguments, u32 count)
@@ -398,9 +424,10 @@ static bool is_monitored(const struct kv_command_info *info, const struct local_
 static enum dispatched dispatch_one(struct clients *clients, struct connection *connection,
                                     const struct kv_argument *arguments, u32 count)
 {
-    if (connection->login.changes_users) {
+    if (connection->login.changes_users || connection->awaits_peers) {
         if (!may_take(clients, connection, TAKE_ALONE))
             return DISPATCH_WAIT;
+        connection->awaits_peers = false;
         connection->login.changes_users = false;
         users_take(clients);
     }
@@ -439,6 +466,8 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
         reply_error(&(struct reply){&clients->reply, connection->protocol}, ADMIN_ONLY_ERROR);
         return dispatch_denied(clients, connection);
     }
+    if (is_shed(clients, info, local))
+        return dispatch_shed(clients, connection, info != NULL);
     enum dispatched result;
     /* A malformed command gets its own error, with or without a quorum. */
     bool may_be_due = local != NULL

@@ -10,7 +10,7 @@
  *
  * Thread: the port's, except for sentinel_note_event. */
 #include "server/clients/commands.h"
-#include "server/clients/push/blocked.h"
+#include "server/clients/shedding.h"
 
 enum { CHECK_INTERVAL_MS = 100, CUT_OFF_ELECTION_TIMEOUTS = 3 };
 
@@ -119,19 +119,6 @@ bool sentinel_is_cut_off(const struct clients *clients)
            CUT_OFF_ELECTION_TIMEOUTS * status.raft_election_timeout_ms * NS_PER_MS;
 }
 
-/* Commands in flight still get their replies. Monitoring connections stay open. */
-static void disconnect_clients(struct clients *clients)
-{
-    for (struct connection *at = clients->connections; at != NULL; at = at->next) {
-        bool uses_data = at->login.is_confirmed || at->login.stage == LOGIN_FAILED;
-        if (at->closing || !(uses_data || connection_listens(at)))
-            continue;
-        blocked_fail_stale(clients, at);
-        connection_close_when_done(at);
-        push_schedule(&clients->push, at);
-    }
-}
-
 void sentinel_work(struct clients *clients)
 {
     struct sentinel *sentinel = &clients->sentinel;
@@ -142,7 +129,7 @@ void sentinel_work(struct clients *clients)
         return;
     sentinel->next_check_ns = clients->now_ns + CHECK_INTERVAL_MS * NS_PER_MS;
     if (sentinel_is_cut_off(clients))
-        disconnect_clients(clients);
+        shedding_close_connections(clients);
 }
 
 int sentinel_timeout_ms(const struct clients *clients)

@@ -300,7 +300,7 @@ static enum error_code open_clients(struct mailraft *server, struct error *error
     if (options.admin_only && !server->settings.values.admin_port)
         return ERROR_NONE;
     if (options.admin_only)
-        options.sentinel_port = 0;
+        options.sentinel_port.number = 0;
     options.listen_address = server->bind.client_address;
     options.agreed = &server->limits;
     options.history = server->history;

@@ -374,6 +374,7 @@ enum error_code settings_set(void *context, const char *change, size_t size,
         if (is_in_change("notify-keyspace-events", change, size))
             clients_tell_keyspace(clients, changed.clients.keyspace_classes);
         changed.clients.leader_wait_ns = changed.server.leader_wait_ns;
+        changed.clients.election_ns = changed.server.election_timeout_ns_max;
         changed.clients.window_period_ns = changed.server.election_timeout_ns_min;
         clients_tune(clients, &changed.clients);
         clients_protect(clients, changed.clients.is_protected);
@@ -392,6 +393,7 @@ void settings_clients_options(struct settings *settings, struct clients_options 
     options->reply_bytes_min = values->clients.limits.value_bytes_max + KIB;
     options->limits.answer_bytes_max = (u32)options->reply_bytes_min;
     options->leader_wait_ns = values->server.leader_wait_ns;
+    options->election_ns = values->server.election_timeout_ns_max;
     options->window_bytes_max = values->server.client_mail_bytes_max / COMMAND_WINDOW_PARTS;
     options->window_period_ns = values->server.election_timeout_ns_min;
     options->written_users = values->users;

@@ -257,6 +257,31 @@ static void format_slow(const void *field, struct buffer *text)
 
 const struct config_syntax settings_slow_syntax = {take_slow, format_slow};
 
+/* `sentinel-port 26379` or `sentinel-port +20000` */
+static enum error_code take_sentinel_port(void *field, const struct config_line *line,
+                                          struct error *error)
+{
+    const char *word = line->count == 2 ? line->words[1] : "";
+    bool is_offset = word[0] == '+';
+    u64 number = 0;
+    if (!quantity_parse_u64(word + is_offset, &number) || number > UINT16_MAX ||
+        (is_offset && number == 0))
+        return error_set(error, ERROR_CONFIG,
+                         "expected a port up to 65535, an offset from the client port "
+                         "such as +20000, or 0 for none");
+    *(struct sentinel_port *)field = (struct sentinel_port){(u16)number, is_offset};
+    return ERROR_NONE;
+}
+
+static void format_sentinel_port(const void *field, struct buffer *text)
+{
+    const struct sentinel_port *port = field;
+    buffer_append_format(text, "%s%u", port->is_offset ? "+" : "", port->number);
+}
+
+const struct config_syntax settings_sentinel_port_syntax = {take_sentinel_port,
+                                                            format_sentinel_port};
+
 /* `cluster-secret NEW [OLD]`. What was given is never said. */
 static enum error_code take_secrets(void *field, const struct config_line *line,
                                     struct error *error)

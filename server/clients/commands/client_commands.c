@@ -3,7 +3,8 @@
 #include <stdlib.h>
 
 #include "common/memory.h"
-#include "server/clients/commands.h"
+#include "server/clients/client_ids.h"
+#include "server/clients/fan_out.h"
 #include "server/clients/push/blocked.h"
 #include "server/clients/transaction.h"
 
@@ -179,8 +180,8 @@ static void put_list(struct call *call, enum client_type type, const u64 *ids, u
         if (listed && has_type(at, type))
             write_client(call->clients, at, &text);
     }
-    reply_text(&call->reply, text.data, text.size);
-    buffer_deinit(&text);
+    fan_out_finish(call, count == 1 ? client_id_server(ids[0]) : SERVER_NONE,
+                   (struct fan_out_result){.form = FAN_OUT_TEXT, .text = text});
 }
 
 static void list_by_ids(struct call *call)
@@ -244,9 +245,9 @@ static bool is_to_kill(const struct call *call, const struct connection *connect
     return true;
 }
 
-static i64 kill_all(struct call *call, const struct kill_filter *filter)
+static void kill_all(struct call *call, const struct kill_filter *filter, enum fan_out_form form)
 {
-    i64 killed = 0;
+    u64 killed = 0;
     struct connection *next;
     for (struct connection *at = call->clients->connections; at != NULL; at = next) {
         next = at->next;
@@ -258,7 +259,8 @@ static i64 kill_all(struct call *call, const struct kill_filter *filter)
         else
             port_close(call->clients, at);
     }
-    return killed;
+    fan_out_finish(call, client_id_server(filter->id),
+                   (struct fan_out_result){.form = form, .count = killed});
 }
 
 static bool read_user(struct call *call, const struct kv_argument *name,
@@ -309,10 +311,7 @@ static void kill_client(struct call *call)
 {
     if (call->count == 3) {
         const struct kill_filter filter = {.address = &call->arguments[2]};
-        if (kill_all(call, &filter) > 0)
-            reply_simple(&call->reply, "OK");
-        else
-            reply_error(&call->reply, "ERR No such client");
+        kill_all(call, &filter, FAN_OUT_FOUND);
         return;
     }
     struct kill_filter filter = {.spares_itself = true};
@@ -323,7 +322,7 @@ static void kill_client(struct call *call)
     for (u32 i = 2; i < call->count; i += 2)
         if (!read_kill_filter(call, &call->arguments[i], &filter))
             return;
-    reply_integer(&call->reply, kill_all(call, &filter));
+    kill_all(call, &filter, FAN_OUT_COUNT);
 }
 
 /* CLIENT UNBLOCK id [TIMEOUT | ERROR]. */
@@ -341,9 +340,22 @@ static void unblock(struct call *call)
         struct connection *found = call->clients->connections;
         while (found != NULL && found->id != (u64)id)
             found = found->next;
-        reply_integer(&call->reply,
-                      found != NULL && blocked_unblock(&call->clients->waiters, found, with_error));
+        bool unblocked =
+            found != NULL && blocked_unblock(&call->clients->waiters, found, with_error);
+        fan_out_finish(call, client_id_server((u64)id),
+                       (struct fan_out_result){.form = FAN_OUT_COUNT, .count = unblocked});
     }
+}
+
+void client_run_for_peer(struct call *call)
+{
+    const struct kv_argument *name = &call->arguments[1];
+    if (kv_word_is(name, "list"))
+        list(call);
+    else if (kv_word_is(name, "kill") && call->count > 2)
+        kill_client(call);
+    else if (kv_word_is(name, "unblock") && call->count > 2)
+        unblock(call);
 }
 
 /* ---- switches ---- */

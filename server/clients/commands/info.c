@@ -283,13 +283,16 @@ static void write_followers(const struct clients *clients, const struct server_s
 static void write_role(const struct clients *clients, const struct server_status *status,
                        struct buffer *to)
 {
-    if (clients->options.mode == REDIS_MODE_STANDALONE) {
+    bool is_cut_off = clients->shedding.is_cut_off;
+    if (clients->options.mode == REDIS_MODE_STANDALONE && !is_cut_off) {
         buffer_append_string(to, "role:master\r\nconnected_slaves:0\r\n");
         return;
     }
     server_id leader =
         status != NULL ? (server_id)status->raft_leader_id : atomic_load(&clients->sentinel.leader);
-    if (status != NULL && status_leads(status)) {
+    if (is_cut_off)
+        leader = SERVER_NONE;
+    if (status != NULL && status_leads(status) && !is_cut_off) {
         buffer_append_string(to, "role:master\r\n");
         write_followers(clients, status, to);
         return;

@@ -152,7 +152,9 @@ static void write_hello(struct completion *completion)
     reply_string(reply, mode_name(completion->clients, completion->connection));
     reply_string(reply, "role");
     bool is_standalone = completion->clients->options.mode == REDIS_MODE_STANDALONE;
-    reply_string(reply, is_standalone || status_leads(completion->status) ? "master" : "replica");
+    bool is_master = (is_standalone || status_leads(completion->status)) &&
+                     !completion->clients->shedding.is_cut_off;
+    reply_string(reply, is_master ? "master" : "replica");
     reply_string(reply, "modules");
     reply_array(reply, 0);
 }

@@ -114,7 +114,7 @@ static void sentinel_address(const struct clients *clients, const struct member 
     u32 port = 0;
     address_split(address, host, &port);
     (void)snprintf(to, ADDRESS_SIZE, "%.*s:%u", colon != NULL ? (int)(colon - address) : 0, address,
-                   (u16)(port + clients->options.sentinel_port - clients->port));
+                   (u16)(port + clients->sentinel_port - clients->port));
 }
 
 static void write_members(struct completion *completion)
@@ -211,9 +211,45 @@ static void query_sentinels(struct call *call)
     submit_query(call, QUERY_SENTINELS);
 }
 
+/* Monitoring scripts match the start of these replies. Only voters take part in a failover. */
+static void write_quorum(struct completion *completion)
+{
+    const struct server_status *status = completion->status;
+    u32 voters = 0;
+    u32 usable = 0;
+    for (u32 i = 0; i < status->raft_members; i++) {
+        const struct status_member *member = &status->member[i];
+        if (!member->voter)
+            continue;
+        voters++;
+        usable += !cluster_member_is_down(completion->clients, status, member->head.server);
+    }
+    if (2 * usable <= voters)
+        reply_error(&completion->reply,
+                    "NOQUORUM %u usable Sentinels. A failover needs %u of the %u voters", usable,
+                    voters / 2 + 1, voters);
+    else if (completion->clients->shedding.is_cut_off)
+        reply_error(&completion->reply,
+                    "NOQUORUM %u usable Sentinels. This server is leaderless, stalled or diverged",
+                    usable);
+    else
+        reply_status(&completion->reply,
+                     "OK %u usable Sentinels. Quorum and failover authorization can be reached",
+                     usable);
+}
+
+static void check_quorum(struct call *call)
+{
+    static const struct continuation then = {.resume = write_quorum};
+    if (check_name(call, QUERY_SENTINELS))
+        call_request_status(call, &then, 0);
+}
+
 void command_run_sentinel(struct call *call)
 {
     static const struct subcommand subcommands[] = {
+        {"ckquorum", 3, check_quorum, "CKQUORUM <name>",
+         "Checks that this server reaches a majority of the voters."},
         {"get-master-addr-by-name", 3, query_address, "GET-MASTER-ADDR-BY-NAME <name>",
          "Returns the leader's host and port, or null if no leader is known."},
         {"master", 3, query_master, "MASTER <name>", "Describes the leader."},
@@ -274,7 +310,8 @@ static void write_role(struct completion *completion)
     const struct server_status *status = completion->status;
     struct reply *reply = &completion->reply;
     bool is_standalone = clients->options.mode == REDIS_MODE_STANDALONE;
-    if (is_standalone || status_leads(status)) {
+    bool is_cut_off = clients->shedding.is_cut_off;
+    if ((is_standalone || status_leads(status)) && !is_cut_off) {
         reply_array(reply, 3);
         reply_string(reply, "master");
         reply_integer(reply, (i64)status->raft_last_index);
@@ -284,8 +321,8 @@ static void write_role(struct completion *completion)
             put_followers(clients, status, reply);
         return;
     }
-    const struct member *leader =
-        configuration_member(&clients->configuration, (server_id)status->raft_leader_id);
+    const struct member *leader = configuration_member(
+        &clients->configuration, is_cut_off ? SERVER_NONE : (server_id)status->raft_leader_id);
     char host[ADDRESS_SIZE] = "?";
     u32 port = 0;
     if (leader != NULL)

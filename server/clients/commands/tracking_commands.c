@@ -1,5 +1,6 @@
 /* tracking_commands.c - CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO. See push/tracking.h.
  * Errors that Redis has too use its texts. */
+#include "server/clients/client_ids.h"
 #include "server/clients/commands.h"
 
 enum { PREFIXES_MAX = 1024, PREFIX_BYTES_MAX = 64 * 1024, PREFIX_SHOWN_MAX = 128 };
@@ -27,6 +28,10 @@ static const char *parse_target(const struct call *call, const struct kv_argumen
     struct connection *target = call->clients->connections;
     while (target != NULL && target->id != (u64)id)
         target = target->next;
+    server_id server = client_id_server((u64)id);
+    if (target == NULL && server != SERVER_NONE && server != call->clients->options.self)
+        return "ERR The client ID you want redirect to does not exist on this server; open both "
+               "connections to one server, or use RESP3 without REDIRECT";
     if (target == NULL)
         return "ERR The client ID you want redirect to does not exist";
     if (target->user != call->connection->user)

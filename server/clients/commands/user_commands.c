@@ -156,7 +156,7 @@ bool command_is_allowed(struct clients *clients, const struct connection *connec
 static void follow(struct clients *clients, struct connection *connection)
 {
     const struct kv_user *before = connection->user;
-    if (before == NULL)
+    if (before == NULL || before == access_guest(&clients->access))
         return;
     const struct login *login = &connection->login;
     const struct kv_user *now = access_follow(&clients->access, before, &login->password);

@@ -9,7 +9,9 @@
 
 #define TICK_NS (500 * NS_PER_MS)
 
-enum { SILENT_TICKS_MAX = 6, HEADER_SIZE = 14, TOPIC_HEADER_SIZE = 9 };
+/* An isolated server's counts must expire before its subscribers are shed and counted elsewhere. */
+enum { SILENT_TICKS_MAX = 3 };
+enum { HEADER_SIZE = 14, TOPIC_HEADER_SIZE = 9 };
 enum census_type { CENSUS_CHANGES, CENSUS_ALL, CENSUS_REQUEST };
 
 struct remote_topic {

@@ -47,7 +47,8 @@ class ManyArguments(Case):
         self.assertEqual(wire("PUBSUB", "NUMSUB", *names)[::2], names)
         self.assertEqual(wire("COMMAND", "GETKEYS", "DEL", *names), names)
         self.assertEqual(wire("ACL", "DELUSER", *names), 0)
-        self.assertIn(f"id={wire('CLIENT ID')} ", wire("CLIENT", "LIST", "ID", *range(5000, 0, -1)))
+        own = wire("CLIENT ID")
+        self.assertIn(f"id={own} ", wire("CLIENT", "LIST", "ID", *range(own + 4990, own - 10, -1)))
         prefixes = [word for name in names for word in ("PREFIX", name)]
         self.assertIn("at most 1024 prefixes", wire("CLIENT", "TRACKING", "ON", "BCAST", *prefixes))
         self.assertEqual(wire("CLIENT", "TRACKING", "ON", "BCAST", *prefixes[:2048]), "+OK")
