@@ -321,6 +321,7 @@ install: all install-library install-manual manuals lab-kit ## install all progr
 install-manual:
 	tools/package/install-data $(DESTDIR)$(PREFIX) $(PYTHON_TOOLS)
 	install -m 644 cluster.conf $(DESTDIR)$(PREFIX)/share/mailraft/cluster.conf
+	sed -i -f tools/package/new-cluster.sed $(DESTDIR)$(PREFIX)/share/mailraft/cluster.conf
 	python3 -B tools/docs/install_manual.py --destdir=$(DESTDIR) $(PREFIX)/
 
 # Where a program finds what it needs to have a server inside.

@@ -20,7 +20,8 @@ WITH_MANUAL = {
     "cluster.conf": "share/mailraft/cluster.conf", "test/scenarios": "share/mailraft/scenarios",
     "tools/package/prometheus": "share/mailraft/prometheus",
     **{f"tools/package/{name}": f"{MANUAL}/examples/{name}" for name in
-       ("compose.yaml", "kubernetes.yaml", "kubernetes-backup.yaml", "kubernetes-roll", "mailraft@.service")},
+       ("compose.yaml", "kubernetes.yaml", "kubernetes-backup.yaml", "kubernetes-roll", "mailraft@.service",
+        "new-cluster.env")},
 }
 # These belong to other Debian packages.
 OPTIONAL = {"server/include": "include", "tools/lab": "share/mailraft/tools/lab",

@@ -19,7 +19,7 @@ COPY --from=build /src/LICENSE /src/build/third-party-notices /usr/local/share/d
 ENV MAILRAFT_DATA=/var/lib/mailraft MAILRAFT_CLIENT_BIND=0.0.0.0 MAILRAFT_HTTP_BIND=0.0.0.0:8001
 USER 10001:10001
 VOLUME /var/lib/mailraft
-EXPOSE 6001 7001 8001
+EXPOSE 6001 7001 8001 26001
 HEALTHCHECK --interval=5s --start-period=60s CMD ["curl", "-fsS", "http://127.0.0.1:8001/readyz?voter"]
 ENTRYPOINT ["raftd"]
 CMD ["--auto-init"]

@@ -1,4 +1,4 @@
-# Three servers on one host. Create the two secrets first: see docs/containers.md.
+# Three servers on one host. Create the two secrets and .env first: see docs/containers.md.
 name: mailraft
 
 x-server: &server
@@ -18,22 +18,26 @@ x-server: &server
     MAILRAFT_PEER_BIND: 0.0.0.0
     MAILRAFT_CLUSTER_SECRET_FILE: /run/secrets/cluster-secret
     MAILRAFT_REQUIREPASS_FILE: /run/secrets/password
+    # From .env. Without that file, an existing cluster keeps its mode.
+    MAILRAFT_REDIS_MODE: ${MAILRAFT_REDIS_MODE:-}
+    MAILRAFT_REDIS_VERSION: ${MAILRAFT_REDIS_VERSION:-}
+    MAILRAFT_SENTINEL_PORT: ${MAILRAFT_SENTINEL_PORT:-}
 
 services:
   mailraft-1:
     <<: *server
     hostname: mailraft-1
-    ports: ["127.0.0.1:6001:6001"]
+    ports: ["127.0.0.1:6001:6001", "127.0.0.1:26001:26001"]
     volumes: ["data-1:/var/lib/mailraft"]
   mailraft-2:
     <<: *server
     hostname: mailraft-2
-    ports: ["127.0.0.1:6002:6001"]
+    ports: ["127.0.0.1:6002:6001", "127.0.0.1:26002:26001"]
     volumes: ["data-2:/var/lib/mailraft"]
   mailraft-3:
     <<: *server
     hostname: mailraft-3
-    ports: ["127.0.0.1:6003:6001"]
+    ports: ["127.0.0.1:6003:6001", "127.0.0.1:26003:26001"]
     volumes: ["data-3:/var/lib/mailraft"]
 
 volumes:

@@ -1,4 +1,4 @@
-# Three servers. Create the Secret "mailraft" first: see docs/containers.md.
+# Three servers. Create the Secret and the ConfigMap "mailraft" first: see docs/containers.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -20,6 +20,7 @@ spec:
   selector: {app: mailraft}
   ports:
     - {name: client, port: 6379, targetPort: client}
+    - {name: sentinel, port: 26379, targetPort: sentinel}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -69,6 +70,9 @@ spec:
           image: mailraft
           imagePullPolicy: IfNotPresent
           args: [--auto-init]
+          # The mode and the Sentinel port. Without this ConfigMap, an existing cluster keeps its mode.
+          envFrom:
+            - configMapRef: {name: mailraft, optional: true}
           env:
             - name: NAMESPACE
               valueFrom:
@@ -85,6 +89,8 @@ spec:
               valueFrom:
                 secretKeyRef: {name: mailraft, key: cluster-id, optional: true}
             - {name: MAILRAFT_SENTINEL_NAME, value: mailraft}
+            # The Service steers only new connections.
+            - {name: MAILRAFT_SHED_CLIENTS, value: "yes"}
             # Both IPv6 and IPv4.
             - {name: MAILRAFT_PEER_BIND, value: "::"}
             - {name: MAILRAFT_CLIENT_BIND, value: "::"}
@@ -93,6 +99,7 @@ spec:
             - {name: MAILRAFT_REQUIREPASS_FILE, value: /run/mailraft/password}
           ports:
             - {name: client, containerPort: 6001}
+            - {name: sentinel, containerPort: 26001}
             - {name: peer, containerPort: 7001}
             - {name: http, containerPort: 8001}
           livenessProbe:

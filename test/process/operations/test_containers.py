@@ -1,4 +1,5 @@
 """Runs what the container files specify, in Linux namespaces on a private bridge. No engine is involved."""
+import re
 import shutil
 from dataclasses import replace
 
@@ -6,17 +7,20 @@ import pytest
 import yaml
 
 from cluster import run, wait_until
-from sandbox import PACKAGE, PASSWORD, Sandboxes, image, pod_container
+from sandbox import PACKAGE, PASSWORD, Sandboxes, image, new_cluster_variables, pod_container
 
 pytestmark = pytest.mark.extended
 
 
-def compose_containers():
+def compose_containers(variables):
+    """`variables` are those of the .env file."""
     base = image()
+    text = re.sub(r"\$\{(\w+):-\}", lambda match: repr(variables.get(match[1], "")),
+                  (PACKAGE / "compose.yaml").read_text())
     return [replace(base, hostname=service["hostname"], dns_name=name, volume=service["volumes"][0].split(":")[1],
                     arguments=service.get("command", base.arguments),
                     environment={**base.environment, **service["environment"]})
-            for name, service in yaml.safe_load((PACKAGE / "compose.yaml").read_text())["services"].items()]
+            for name, service in yaml.safe_load(text)["services"].items()]
 
 
 def kubernetes_containers():
@@ -27,7 +31,8 @@ def kubernetes_containers():
     assert stateful_set["podManagementPolicy"] == "Parallel"
     assert specs["Service", stateful_set["serviceName"]]["publishNotReadyAddresses"]
     pod = dict(stateful_set["template"]["spec"], subdomain=stateful_set["serviceName"])
-    return [pod_container(dict(pod, hostname="mailraft-%d" % ordinal), "test", {"cluster-id": "mailraft.test"})
+    return [pod_container(dict(pod, hostname="mailraft-%d" % ordinal), "test", {"cluster-id": "mailraft.test"},
+                          new_cluster_variables())
             for ordinal in range(stateful_set["replicas"])]
 
 
@@ -35,6 +40,8 @@ class Containers(Sandboxes):
     def check_life_cycle(self, containers):
         self.start(*containers)
         self.wait_until_ready(*containers)
+        self.expect(containers[0], "redis-mode\nstandalone", "config", "get", "redis-mode")
+        self.expect(containers[0], "sentinel\nmailraft", "role", port=26001)
         for number, container in enumerate(reversed(containers)):
             self.stop(container)
             self.expect(containers[1 - number], "OK", "set", "key", str(number))
@@ -68,7 +75,7 @@ class Containers(Sandboxes):
             self.stop(container)
 
     def test_published_ports_are_announced(self):
-        containers = compose_containers()
+        containers = compose_containers({})  # an existing cluster keeps SENTINEL on its client port
         for container in containers:
             container.environment.update(MAILRAFT_ANNOUNCES="1 127.0.0.1:6001,2 127.0.0.1:6002,3 127.0.0.1:6003")
         self.start(*containers)
@@ -80,7 +87,7 @@ class Containers(Sandboxes):
         self.assertEqual(code, 0, text)
 
     def test_compose(self):
-        self.check_life_cycle(compose_containers())
+        self.check_life_cycle(compose_containers(new_cluster_variables()))
 
     def test_kubernetes(self):
         self.check_life_cycle(kubernetes_containers())

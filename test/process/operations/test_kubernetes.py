@@ -125,6 +125,7 @@ class Rollouts(Manual):
         self.wait_for_pods(False, True, True)
         self.answers("mailraft-0", "first", "GET", "key")
         self.assertEqual(self.cluster_name("mailraft-0"), "mailraft")
+        self.answers("mailraft-0", {"redis-mode": "all"}, "CONFIG GET", "redis-mode")
         self.shell("kubectl rollout restart statefulset/mailraft")
         self.expect_roll_to_stop("mailraft-0 is not ready")
         self.assertEqual(self.stopped, ["mailraft-0"])
@@ -145,7 +146,7 @@ class Rollouts(Manual):
     def test_scaling_and_a_changed_password(self):
         self.install()
         self.assertEqual(self.cluster_name("mailraft-0"), "mailraft." + NAMESPACE)
-        self.assertTrue(self.ask("mailraft-0", "SENTINEL", "get-master-addr-by-name", "mailraft"))
+        self.assertTrue(self.ask("mailraft-0", "SENTINEL", "get-master-addr-by-name", "mailraft", port=26001))
         self.shell("kubectl scale statefulset mailraft --replicas=1")
         self.wait_for_pods(False)
         self.shell("kubectl scale statefulset mailraft --replicas=3")

@@ -10,9 +10,10 @@ from pathlib import Path
 from cluster import PATIENCE, SLOW, WAITS, Case, consecutive_ports, die_with_parent, run
 
 # A range stays consecutive, because raftcluster derives a new server's ports from those of the others.
-PORT_RANGES = (range(6001, 6005), range(7001, 7005), range(7777, 7778), range(8080, 8081))
+# The Sentinel ports follow the client ports, so their offset becomes 4.
+PORT_RANGES = ([*range(6001, 6005), *range(26001, 26005)], range(7001, 7005), range(7777, 7778), range(8080, 8081))
 REWRITES = ((r"(--seeds 1\.\.)\d+", r"\g<1>2"), (r"(-n )\d{4,}", r"\g<1>200"), (r"(--seconds )\d+", r"\g<1>3"),
-            (r"\b10\.0\.0\.", "127.0.0."), (r"--wait=20s", f"--wait={PATIENCE:.0f}s"),
+            (r"\+20000\b", "+4"), (r"\b10\.0\.0\.", "127.0.0."), (r"--wait=20s", f"--wait={PATIENCE:.0f}s"),
             (r"raftstress run", f"raftstress run --least 1 --progress {PATIENCE:.0f}s"),
             (r"raftcluster start", f"raftcluster --wait {PATIENCE:.0f}s start"))
 PRELUDE = f"""

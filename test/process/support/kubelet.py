@@ -157,7 +157,8 @@ class Kubernetes(Sandboxes):
         if "nodeName" not in spec and not self.api(f"{CORE}/pods/{name}/binding", "POST", {
                 "metadata": {"name": name}, "target": {"name": "node-" + pod["metadata"]["uid"]}}):
             return
-        container = pod_container({"hostname": name, **spec}, NAMESPACE, self.secret)
+        config_map = (self.api(CORE + "/configmaps/mailraft") or {}).get("data", {})
+        container = pod_container({"hostname": name, **spec}, NAMESPACE, self.secret, config_map)
         if pod["metadata"].get("labels", {}).get("app") != "mailraft":  # no Service selects it
             container.dns_name = name
         container.environment.update(SETTINGS)
@@ -204,11 +205,11 @@ class Kubernetes(Sandboxes):
         return wait_until(name + " runs", lambda: next(
             (container for container in list(self.pods.values()) if container.name == name), None))
 
-    def ask(self, name, *command, password=None):
+    def ask(self, name, *command, password=None, port=6001):
         """The reply, or the error, of the server in that pod."""
         def call(address):
             try:
-                with redis.Redis(address, 6001, password=password or self.secret["password"], decode_responses=True,
+                with redis.Redis(address, port, password=password or self.secret["password"], decode_responses=True,
                                  socket_timeout=PATIENCE, socket_connect_timeout=2) as client:
                     return client.execute_command(*command)
             except redis.RedisError as error:

@@ -49,10 +49,17 @@ def image():
                      json.loads(last["HEALTHCHECK"].partition("CMD")[2]))
 
 
-def pod_container(pod, namespace, secret):
-    """The container of a pod specification. `secret` holds the keys of the Secret that it refers to."""
+def new_cluster_variables():
+    return dict(re.findall(r"(?m)^(\w+)=(.*)", (PACKAGE / "new-cluster.env").read_text()))
+
+
+def pod_container(pod, namespace, secret, config_map):
+    """The container of a pod specification. `secret` and `config_map` hold the keys of what it refers to."""
     base = image()
     spec, = pod["containers"]
+    for source in spec.get("envFrom", ()):
+        assert source == {"configMapRef": {"name": "mailraft", "optional": True}}
+        base.environment.update(config_map)
 
     def expand(text):
         return re.sub(r"\$\((\w+)\)", lambda match: base.environment[match[1]], text)
@@ -156,9 +163,9 @@ class Sandboxes(Case):
                                 container.probes[kind])
         return run(*self.outside, "curl", "-fsS", "--noproxy", "*", url)[0] == 0
 
-    def expect(self, container, reply, *command):
+    def expect(self, container, reply, *command, port=6001):
         wait_until("%s answers %s" % (container.hostname, command), lambda: run(
-            *self.outside, "redis-cli", "-h", container.address, "-p", "6001", *command,
+            *self.outside, "redis-cli", "-h", container.address, "-p", str(port), *command,
             env=dict(os.environ, REDISCLI_AUTH=PASSWORD))[1].strip() == reply)
 
     def wait_until_ready(self, *containers):
