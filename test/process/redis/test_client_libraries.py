@@ -1,46 +1,18 @@
 """The table of client libraries in docs/clients.md: failover in each mode, and whether a write is resent."""
 import os
 import re
-import select
 import signal
-import subprocess
 import time
 
 import pytest
 
-from cluster import CALM, PATIENCE, RAFTCTL, TOP, Case, die_with_parent, run, wait_until
+from cluster import CALM, RAFTCTL, TOP, Case, run, wait_until
+from line_program import INSTALLED, RETRIES, SOURCES, Program
 from wire import Wire
 
 pytestmark = pytest.mark.nightly
 
-SOURCES = os.path.join(TOP, "test", "process", "libraries")
-INSTALLED = os.path.join(TOP, "build", "libraries")
 STANDALONE = "redis-mode standalone\n"
-RETRIES = 5 * PATIENCE  # a library's own retries can take minutes
-
-
-class Program:
-    """Replies to each line with one line."""
-
-    def __init__(self, case, *words):
-        case.assertTrue(os.path.isdir(INSTALLED), "run tools/setup libraries")
-        self.process = case.enterContext(subprocess.Popen(
-            list(map(str, words)), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, preexec_fn=die_with_parent,
-            env={**os.environ, "NODE_PATH": os.path.join(INSTALLED, "node_modules")}))
-        case.addCleanup(self.process.kill)
-
-    def send(self, line):
-        print(line, file=self.process.stdin, flush=True)
-
-    def read(self):
-        assert select.select([self.process.stdout], [], [], RETRIES)[0], "the client hangs"
-        reply = self.process.stdout.readline()
-        assert reply, "the client has exited"
-        return reply.strip()
-
-    def __call__(self, line):
-        self.send(line)
-        return self.read()
 
 
 class Library:

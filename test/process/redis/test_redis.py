@@ -11,9 +11,12 @@ import re
 import time
 import unittest
 
+import pytest
+
 from beside_redis import BesideRedis
 from cluster import CALM
 from redis_sides import FLOATS, MIB, NUMBERS, Side, about, short
+from spread_side import SpreadSide
 
 STORY_COMMANDS = 100
 SECONDS = 20  # without COMMANDS: no more stories after that
@@ -302,15 +305,25 @@ class Random(BesideRedis):
     redis_options = ("--proto-max-bulk-len", str(MIB))
 
     def test_random_commands_have_the_same_answers(self):
-        wanted = int(os.environ.get("COMMANDS", 0))
+        self.compare(Side(self.one.port), 0)
+
+    @pytest.mark.extended
+    def test_spread_over_all_servers(self):
+        """WAIT counts followers, which this Redis lacks."""
+        cluster = self.cluster(3, self.settings + "redis-mode standalone\n", name="three").start()
+        self.compare(SpreadSide(cluster), 1100, omitted={b"WAIT"})
+
+    def compare(self, our_side, count, omitted=()):
+        wanted = int(os.environ.get("COMMANDS", count))
         seed = int(os.environ.get("SEED", 0)) or random.randrange(1, 10 ** 9)
-        sides = [Side(self.one.port), Side(self.redis_port)]
+        sides = [our_side, Side(self.redis_port)]
         for side in sides:
             self.addCleanup(side.close)
         begun = time.monotonic()
         played, first = 0, seed
         while played < wanted if wanted else time.monotonic() - begun < SECONDS:
             hello, commands = draw_story(seed)
+            commands = [words for words in commands if words[0].upper() not in omitted]
             found = first_difference(sides, hello, commands)
             if found is not None:
                 commands = shortest(sides, hello, commands[:found[0] + 1])

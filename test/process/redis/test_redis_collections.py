@@ -7,6 +7,7 @@ import pytest
 
 from collection_commands import TYPES
 from redis_comparison import Comparison
+from spread_side import SpreadSide
 
 pytestmark = pytest.mark.extended
 
@@ -14,6 +15,25 @@ pytestmark = pytest.mark.extended
 class Short(Comparison):
     def test_all_types(self):
         self.compare(TYPES, 2000, 1500)
+
+
+@pytest.mark.nightly
+class Spread(Comparison):
+    """Each step goes to another server. The notifications come from a follower."""
+
+    def exchange(self, steps):
+        self.subjects[0].side = self.spread
+        pairs = []
+        for step in steps:
+            self.spread.move()
+            pairs += super().exchange([step])
+        return pairs
+
+    def test_all_types(self):
+        cluster = self.cluster(3, self.settings + "redis-mode standalone\n", name="three").start()
+        self.one, self.spread = cluster.followers()[0], SpreadSide(cluster)
+        self.addCleanup(self.spread.close)
+        self.compare(TYPES, 10000, 1500)
 
 
 @pytest.mark.nightly

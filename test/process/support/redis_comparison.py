@@ -82,7 +82,7 @@ class Subject:
 
     def call(self, *words):
         self.side.send([words])
-        return resp.read_value(self.side.stream)
+        return self.side.answers(1)[0]
 
     def events(self):
         events = []
