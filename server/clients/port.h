@@ -156,6 +156,8 @@ struct sentinel {
 struct shedding {
     u64 failing_since_ns;     /* 0: the server can serve */
     enum command_failure why; /* it cannot */
+    u64 next_link_check_ns;
+    server_id unreachable; /* the leader, if nothing can be sent to it */
     bool is_cut_off;
     bool is_active; /* it is cut off, and shed-clients is on */
     u64 next_check_ns;

@@ -3,16 +3,30 @@
 
 #include "server/clients/push/blocked.h"
 
-enum { CHECK_INTERVAL_MS = 100 };
+enum { CHECK_INTERVAL_MS = 100, IDLE_INTERVAL_MS = 500 };
+
+/* A leader that this server hears but cannot send to is of no use to its clients. */
+static bool has_leader(struct clients *clients)
+{
+    const struct clients_options *options = &clients->options;
+    struct shedding *shedding = &clients->shedding;
+    server_id leader = clients->sentinel.leader;
+    if (options->is_unreachable != NULL && clients->now_ns >= shedding->next_link_check_ns) {
+        shedding->next_link_check_ns = clients->now_ns + CHECK_INTERVAL_MS * NS_PER_MS;
+        shedding->unreachable =
+            options->is_unreachable(options->judge_context, leader) ? leader : SERVER_NONE;
+    }
+    return leader != SERVER_NONE && leader != shedding->unreachable;
+}
 
 /* Returns false if the server can serve. A diverged one can, unless its state counts as stale. */
-static bool find_failure(const struct clients *clients, enum command_failure *why)
+static bool find_failure(struct clients *clients, enum command_failure *why)
 {
     if (clients->stalled)
         *why = COMMAND_STALLED;
     else if (clients->sentinel.diverged && stall_stale_from_ns(clients) <= clients->now_ns)
         *why = COMMAND_DIVERGED;
-    else if (clients->sentinel.leader == SERVER_NONE)
+    else if (!has_leader(clients))
         *why = COMMAND_NO_LEADER;
     else
         return false;
@@ -61,8 +75,13 @@ void shedding_work(struct clients *clients)
 int shedding_timeout_ms(const struct clients *clients)
 {
     bool may_shed = clients->shedding.failing_since_ns != 0 && clients->tunables.sheds_clients;
-    /* No event announces the quarantine of a server that has already diverged. */
-    return (may_shed || clients->sentinel.diverged) && !clients->stopping ? CHECK_INTERVAL_MS : -1;
+    if (clients->stopping)
+        return -1;
+    /* No event announces the quarantine of a server that has already diverged, or a one-way link.
+     */
+    if (may_shed || clients->sentinel.diverged)
+        return CHECK_INTERVAL_MS;
+    return clients->tunables.sheds_clients ? IDLE_INTERVAL_MS : -1;
 }
 
 /* Publishers, subscribers and broadcast trackers may never have confirmed their login. */

@@ -78,6 +78,10 @@ class Real(Case):
         self.assertIn("server 1", result["why"])
         self.assertIn("==== server 3", Path(self.directory, result["logs"]).read_text())
 
+    def test_a_follower_that_cannot_send_is_unready_and_sheds_its_clients(self):
+        status, (result,) = self.sweep("partitions", "--network", "inside", "3/2to1")
+        self.assertEqual((status, len(result["served"])), (0, 2))
+
     def test_a_link_that_drops_large_packets_is_noticed(self):
         status, (result,) = self.sweep("partitions", "--network", "netns", "3/1-2,2-3/mtu")
         self.assertEqual((status, result["served"]), (0, [1, 3]))

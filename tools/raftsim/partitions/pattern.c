@@ -165,17 +165,24 @@ bool pattern_must_serve(const struct pattern *pattern)
     return reaches_majority(pattern, 1) || has_connected_majority(pattern);
 }
 
+bool pattern_may_serve(const struct pattern *pattern)
+{
+    for (server_id id = 1; id <= pattern->servers; id++) {
+        if (reaches_majority(pattern, id))
+            return true;
+    }
+    return false;
+}
+
 const char *pattern_prospect(const struct pattern *pattern)
 {
     if (reaches_majority(pattern, 1))
         return "The leader keeps a majority.";
     if (has_connected_majority(pattern))
         return "The leader loses its majority. A fully connected majority can elect another.";
-    for (server_id id = 2; id <= pattern->servers; id++) {
-        if (reaches_majority(pattern, id))
-            return "No majority is fully connected. A server that reaches one can win only if its "
-                   "log is not older than its voters' logs.";
-    }
+    if (pattern_may_serve(pattern))
+        return "No majority is fully connected. A server that reaches one can win only if its "
+               "log is not older than its voters' logs.";
     return "No server has two-way links to a majority.";
 }
 

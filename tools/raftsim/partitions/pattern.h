@@ -29,6 +29,8 @@ cluster_set pattern_neighbours(const struct pattern *pattern, server_id server);
 
 /* Whether the leader keeps a majority, or some majority is fully connected. */
 bool pattern_must_serve(const struct pattern *pattern);
+/* Whether any server has two-way links to a majority. */
+bool pattern_may_serve(const struct pattern *pattern);
 /* A sentence on what the links allow. */
 const char *pattern_prospect(const struct pattern *pattern);
 

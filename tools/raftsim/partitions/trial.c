@@ -175,13 +175,23 @@ static void judge_service(const struct trial *trial, cluster_set served)
     }
 }
 
-static json_t *diagnosis(struct cluster *cluster)
+static void judge_diagnosis(const struct trial *trial, cluster_set served,
+                            const struct reasons *reasons)
 {
-    static struct reasons reasons; /* large */
+    bool names_link = false;
+    for (u32 i = 0; i < reasons->count; i++)
+        names_link |= reasons->list[i].kind == REASON_OLD_LOGS;
+    if (names_link != (served == 0 && pattern_may_serve(trial->pattern)))
+        cluster_fail(trial->cluster, "diagnosis", 0, "raftsim why %s",
+                     names_link ? "wrongly blames old logs" : "does not name the link to repair");
+}
+
+static json_t *diagnosis(struct cluster *cluster, struct reasons *reasons)
+{
     static const struct past no_past;
     struct buffer text = {0};
-    why_answer(cluster, &no_past, &(struct question){.kind = WHY_ANYTHING}, &reasons);
-    reasons_write(&reasons, &text);
+    why_answer(cluster, &no_past, &(struct question){.kind = WHY_ANYTHING}, reasons);
+    reasons_write(reasons, &text);
     buffer_append(&text, "", 1);
     json_t *json = json_text((const char *)text.data);
     buffer_deinit(&text);
@@ -191,6 +201,7 @@ static json_t *diagnosis(struct cluster *cluster)
 static json_t *observe_partition(struct trial *trial)
 {
     struct cluster *cluster = trial->cluster;
+    static struct reasons reasons; /* large */
     break_links(trial);
     u64 cut_ns = trial->last_ack_ns = cluster_now_ns(cluster);
     u64 first_term = cluster_term(cluster, 1);
@@ -199,13 +210,15 @@ static json_t *observe_partition(struct trial *trial)
     u64 term = first_term;
     for (server_id id = 1; id <= trial->pattern->servers; id++)
         term = u64_max(term, cluster_term(cluster, id));
-    json_t *result = JSON_FIELDS({"leader", json_u64(cluster_leader(cluster))},
-                                 {"served", pattern_set_json(served)},
-                                 {"outage_ms", json_u64(trial->outage_ns / NS_PER_MS)},
-                                 {"terms", json_u64(term - first_term)},
-                                 {"why", diagnosis(cluster)}, {"cut_ns", json_u64(cut_ns)});
-    if (!trial->options->paper)
+    json_t *result = JSON_FIELDS(
+        {"leader", json_u64(cluster_leader(cluster))}, {"served", pattern_set_json(served)},
+        {"outage_ms", json_u64(trial->outage_ns / NS_PER_MS)},
+        {"terms", json_u64(term - first_term)}, {"why", diagnosis(cluster, &reasons)},
+        {"cut_ns", json_u64(cut_ns)});
+    if (!trial->options->paper) {
         judge_service(trial, served);
+        judge_diagnosis(trial, served, &reasons);
+    }
     return result;
 }
 

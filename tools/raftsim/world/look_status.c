@@ -47,6 +47,8 @@ static void take_world(const struct cluster *cluster, server_id id, struct healt
         if (other != id && link->connected && !is_cut &&
             cluster->servers[other].state != PROCESS_DEAD)
             world->connected[world->connected_count++] = other;
+        if (other != id && link->cut && cluster_set_has(cluster_members_now(cluster), other))
+            world->unreachable[world->unreachable_count++] = other;
     }
 }
 
