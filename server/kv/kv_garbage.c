@@ -96,6 +96,7 @@ static struct kv_item *next_in_tables(struct kv *kv)
         if (tables->freed == KV_TABLES) {
             if (kv_dues_free(&tables->dues) || kv_dues_free(&tables->dates))
                 return NULL;
+            kv_tree_release(&(struct kv_tree){tables->timeline, KV_BY_KEY, &kv->forest});
             kv->garbage_tables = tables->next;
             kv->forest.debt_bytes -= (i64)sizeof(*tables);
             memory_free(tables);

@@ -35,6 +35,7 @@ static struct kv_item *create(const struct kv_argument *key, u64 more, u32 size,
     item->next = NULL;
     item->revision = 0;
     item->epoch = 0;
+    item->trimmed = false;
     item->type = KV_TYPE_STRING;
     item->database = 0;
     item->key_size = key->size & KV_KEY_SIZE_MAX;
@@ -66,14 +67,16 @@ struct kv_item *kv_item_create_apart(const struct kv_argument *key, struct block
 
 static bool has_index(enum kv_type type)
 {
-    return type == KV_TYPE_ZSET || type == KV_TYPE_STREAM;
+    return type == KV_TYPE_ZSET || type == KV_TYPE_STREAM || type == KV_TYPE_HASH;
 }
 
 struct kv_item *kv_item_create_collection(const struct kv_argument *key,
                                           const struct kv_collection *collection, bool lives)
 {
     u32 size = (u32)ROOT_SIZE * (has_index(collection->type) ? 2 : 1);
-    struct kv_item *item = create(key, size, size, lives);
+    /* Released levels charge for the nominal size, in which a hash has one root. */
+    struct kv_item *item =
+        create(key, size, collection->type == KV_TYPE_HASH ? ROOT_SIZE : size, lives);
     item->type = collection->type & 7U;
     kv_item_set_roots(item, collection);
     return item;
@@ -123,6 +126,7 @@ struct kv_item *kv_item_copy(const struct kv_item *item, bool lives)
         memcpy(copy->data + key.size, kv_value_data(item), item->size);
     }
     copy->revision = item->revision;
+    copy->trimmed = item->trimmed;
     copy->database = item->database;
     return copy;
 }

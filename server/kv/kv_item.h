@@ -25,9 +25,10 @@ struct kv_item {
         u64 digest;           /* while it is in a table: its part of digest_sum */
         struct kv_item *next; /* in a row (struct kv_items), or garbage; NULL: the last */
     };
-    u64 revision;   /* index of the entry that wrote it; KV_REVISION_OLD: nobody kept that then */
-    u32 epoch : 25; /* kv->epoch when it was last written, or taken for a snapshot */
-    u32 type : 3;   /* enum kv_type */
+    u64 revision;    /* index of the entry that wrote it; KV_REVISION_OLD: nobody kept that then */
+    u32 epoch : 24;  /* kv->epoch when it was last written, or taken for a snapshot */
+    u32 trimmed : 1; /* its revision comes from the expiry of fields; not in snapshots */
+    u32 type : 3;    /* enum kv_type */
     u32 database : 4;
     u32 key_size : 30; /* bytes */
     u32 paged : 1;     /* a string in the form of kv_string.h */
@@ -55,7 +56,7 @@ struct kv_life {
 #define KV_DUE_DATED (KV_DUE_BOUND + ((u64)1 << 56))
 #define KV_DATE_MAX  (UINT64_MAX - KV_DUE_DATED)
 
-#define KV_EPOCH_MASK   0x1FFFFFFU
+#define KV_EPOCH_MASK   0xFFFFFFU
 #define KV_KEY_SIZE_MAX 0x3FFFFFFFU
 
 static inline bool kv_due_is_bound(u64 due_ms)
@@ -136,6 +137,13 @@ static inline u64 kv_item_retimed(const struct kv_item *item)
 static inline u64 kv_item_modified(const struct kv_item *item)
 {
     return u64_max(item->revision, kv_item_retimed(item));
+}
+
+/* Whether a command of the current entry, which has this index, wrote the value. Fields expire
+ * before the entry's commands run, and so outside its journal. */
+static inline bool kv_item_written_by(const struct kv_item *item, u64 index)
+{
+    return item->revision == index && !item->trimmed;
 }
 
 /* Where it stands in kv_dues: it is in a table, and has a due time. */

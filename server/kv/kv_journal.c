@@ -77,11 +77,16 @@ static struct kv_item *copy_key(const struct kv_item *item, bool lives)
     return copy;
 }
 
+static bool is_recorded(const struct kv *kv, const struct kv_item *item)
+{
+    return kv_item_written_by(item, kv->now.id.index) || kv_item_retimed(item) == kv->now.id.index;
+}
+
 /* A script pays for a copy at a key's first change, whether or not one is made. */
 static void charge_change(struct kv *kv, const struct kv_item *item)
 {
     kv->journal.kept_bytes += kv_level(kv)->change_bytes;
-    if (kv_item_modified(item) != kv->now.id.index)
+    if (!is_recorded(kv, item))
         kv->journal.bytes +=
             kv_level(kv)->record_bytes + (u64)item->key_size + u64_min(item->size, KV_APART_MIN);
 }
@@ -96,14 +101,14 @@ void kv_journal_created(struct kv *kv, const struct kv_item *item)
 void kv_journal_overwritten(struct kv *kv, const struct kv_item *item)
 {
     charge_change(kv, item);
-    if (item->revision != kv->now.id.index)
+    if (!kv_item_written_by(item, kv->now.id.index))
         record_copy(kv, UNDO_CHANGED, kv_item_clone(item));
 }
 
 void kv_journal_retimed(struct kv *kv, const struct kv_item *item)
 {
     charge_change(kv, item);
-    if (kv_item_modified(item) == kv->now.id.index)
+    if (is_recorded(kv, item))
         return;
     struct kv_item *saved = copy_key(item, true);
     *kv_item_life(saved) =
@@ -114,7 +119,7 @@ void kv_journal_retimed(struct kv *kv, const struct kv_item *item)
 bool kv_journal_take(struct kv *kv, struct kv_item *item)
 {
     charge_change(kv, item);
-    if (item->revision == kv->now.id.index)
+    if (kv_item_written_by(item, kv->now.id.index))
         return false; /* an earlier record restores the key */
     record_key(kv, UNDO_CHANGED, item);
     return true;

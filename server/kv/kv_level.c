@@ -66,6 +66,8 @@
 #define LEVEL_10 LEVEL_9, \
     .follows_key_specs = true, \
     .pages_setrange = true, \
+    .orders_hashes = true, \
+    .has_xread_last = true, \
     .cuts_stream_replies = true, \
     .checks_copies_early = true, \
     .charges_exact_ranges = true, \

@@ -34,6 +34,8 @@ struct kv_level {
     bool has_set_conditions;     /* SET accepts IFEQ, IFNE, IFDEQ and IFDNE */
     bool has_rank_scores;        /* ZRANK and ZREVRANK accept WITHSCORE */
     bool has_hscan_novalues;     /* HSCAN accepts NOVALUES */
+    bool orders_hashes;          /* small hashes keep insertion order (kv_fields.h) */
+    bool has_xread_last;         /* XREAD accepts the ID + */
     bool counts_stream_removals; /* for the lag of consumer groups */
     bool cuts_stream_replies;    /* XREAD and XAUTOCLAIM return the entries that fit */
     bool has_logged_reads;       /* an entry may be a read-only command */

@@ -30,7 +30,7 @@ static const char *time_error(enum kv_command command, const struct kv_argument 
 
 /* ---- options of SET and GETEX ---- */
 
-static enum kv_due_kind kind_of(const struct kv_argument *word, bool sets)
+enum kv_due_kind kv_due_kind_of(const struct kv_argument *word, bool sets)
 {
     static const struct {
         const char *word;
@@ -54,7 +54,7 @@ static bool has_time(enum kv_due_kind kind)
 bool kv_due_option_read(const struct kv_argument *arguments, u32 count, bool sets, u32 *at,
                         struct kv_due_option *option)
 {
-    enum kv_due_kind kind = kind_of(&arguments[*at], sets);
+    enum kv_due_kind kind = kv_due_kind_of(&arguments[*at], sets);
     if (kind == KV_DUE_NONE || (option->kind != KV_DUE_NONE && option->kind != kind))
         return false;
     if (has_time(kind)) {

@@ -27,6 +27,8 @@ struct kv_due_option {
     const struct kv_argument *time; /* the number; NULL: the kind has none */
 };
 
+/* The option with this name, or KV_DUE_NONE. `sets` is as below. */
+enum kv_due_kind kv_due_kind_of(const struct kv_argument *word, bool sets);
 /* Reads the option at `*at` of the arguments, and moves `*at` to its last word. KEEPTTL is for
  * `sets` alone, PERSIST for others. false: it is none of these, or contradicts the one before. */
 bool kv_due_option_read(const struct kv_argument *arguments, u32 count, bool sets, u32 *at,

@@ -2,6 +2,7 @@
 #include "common/value.h"
 #include "server/kv/kv_budget.h"
 #include "server/kv/kv_clock.h"
+#include "server/kv/kv_field_expiry.h"
 #include "server/kv/kv_transaction.h"
 #include "server/kv/snapshot/kv_snapshot.h"
 #include "server/kv/snapshot/kv_verify.h"
@@ -345,21 +346,29 @@ static void kv_pass_time(struct machine *machine, const struct machine_context *
     kv_quota_end_entry(kv, base_bytes);
 }
 
+/* The earliest date, or else log time, at which a key or field expires; 0: none. */
+static u64 first_due_ms(const struct kv *kv, bool dated)
+{
+    const struct kv_item *item = kv_first_due(kv, dated);
+    u64 field_ms = kv_first_field_due(kv, dated);
+    return item != NULL && (field_ms == 0 || kv_item_due(item) < field_ms) ? kv_item_due(item)
+                                                                           : field_ms;
+}
+
 static u64 kv_due_ns(const struct machine *machine)
 {
     const struct kv *kv = kv_of_const(machine);
-    const struct kv_item *item = kv_first_due(kv, false);
+    u64 due_ms = first_due_ms(kv, false);
     const struct kv_session *session = kv_sessions_first_due(&kv->sessions);
-    u64 key_ns =
-        item == NULL ? UINT64_MAX : u64_min(kv_item_due(item), UINT64_MAX / NS_PER_MS) * NS_PER_MS;
+    u64 key_ns = due_ms == 0 ? UINT64_MAX : u64_min(due_ms, UINT64_MAX / NS_PER_MS) * NS_PER_MS;
     u64 session_ns = session == NULL ? UINT64_MAX : session->due_ns;
-    return item == NULL && session == NULL ? 0 : u64_min(key_ns, session_ns);
+    return due_ms == 0 && session == NULL ? 0 : u64_min(key_ns, session_ns);
 }
 
 static u64 kv_due_date_ms(const struct machine *machine)
 {
-    const struct kv_item *item = kv_first_due(kv_of_const(machine), true);
-    return item != NULL ? kv_item_due(item) - KV_DUE_DATED : 0;
+    u64 due_ms = first_due_ms(kv_of_const(machine), true);
+    return due_ms != 0 ? due_ms - KV_DUE_DATED : 0;
 }
 
 /* ---- several commands ---- */

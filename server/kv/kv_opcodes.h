@@ -192,7 +192,19 @@
     X(DELEX, 182, kv_execute_delex) \
     X(DIGEST, 183, kv_execute_digest) \
     X(OBJECT, 184, kv_execute_object) \
-    X(LCS, 185, kv_execute_lcs)
+    X(LCS, 185, kv_execute_lcs) \
+    X(HEXPIRE, 186, kv_execute_hexpire) \
+    X(HPEXPIRE, 187, kv_execute_hexpire) \
+    X(HEXPIREAT, 188, kv_execute_hexpire) \
+    X(HPEXPIREAT, 189, kv_execute_hexpire) \
+    X(HTTL, 190, kv_execute_httl) \
+    X(HPTTL, 191, kv_execute_httl) \
+    X(HEXPIRETIME, 192, kv_execute_httl) \
+    X(HPEXPIRETIME, 193, kv_execute_httl) \
+    X(HPERSIST, 194, kv_execute_hpersist) \
+    X(HGETEX, 195, kv_execute_hgetex) \
+    X(HSETEX, 196, kv_execute_hsetex) \
+    X(HGETDEL, 197, kv_execute_hgetdel)
 
 #define X(NAME, opcode, handler) KV_##NAME = (opcode),
 enum kv_command { KV_NONE = 0, KV_OPCODES(X) KV_COMMAND_END };

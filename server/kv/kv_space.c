@@ -1,6 +1,7 @@
 /* kv_space.c - the key space: which key has which item, and the digest of all of them.
  *
  * It is KV_TABLES small tables, so that the one that is made anew is always a small one. */
+#include "server/kv/kv_field_expiry.h"
 #include "server/kv/kv_store.h"
 #include "server/kv/types/kv_groups.h"
 
@@ -106,6 +107,9 @@ static void count_item(struct kv *kv, u8 database, const struct kv_item *old,
     add_bytes(kv, database, logical_size(item) - logical_size(old));
     kv->quota.structure_bytes += structure;
     kv->databases[database].structure_bytes += structure;
+    const struct kv_item *hash = old != NULL && old->type == KV_TYPE_HASH ? old : item;
+    if (hash != NULL && hash->type == KV_TYPE_HASH)
+        kv_reschedule_fields(kv, hash, kv_field_dues_of(old), kv_field_dues_of(item));
 }
 
 static void save_for_undo(struct kv *kv, const struct kv_item *item)
@@ -294,6 +298,7 @@ static void note_written(struct kv *kv, const struct kv_item *old, struct kv_ite
     u64 key_hash = name_hash(item);
     u64 digest_before = old == NULL ? 0 : old->digest;
     item->epoch = kv->epoch & KV_EPOCH_MASK;
+    item->trimmed = kv->expiring_fields;
     if (item->lives)
         kv_item_life(item)->retimed = 0;
     item->revision = !kv_level(kv)->has_revisions ? KV_REVISION_OLD : kv->now.id.index;
@@ -519,7 +524,7 @@ void kv_put_collection(struct kv *kv, const struct kv_argument *key, u64 hash, s
 bool kv_may_edit_in_place(const struct kv *kv, const struct kv_item *item)
 {
     return !kv_snapshot_wants(kv, item) &&
-           (!kv->journal.active || item->revision == kv->now.id.index);
+           (!kv->journal.active || kv_item_written_by(item, kv->now.id.index));
 }
 
 void kv_update_collection(struct kv *kv, struct kv_item *item,
@@ -601,11 +606,11 @@ void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
         record_removal(kv, item);
     else if (kv_level(kv)->has_revisions)
         *kv_removal_of(kv, item) = kv->now.id.index;
-    if (kv->executing == KV_NONE && kv->view != NULL && kv->now.id.index > kv->view->replayed_index)
+    bool expired = kv->executing == KV_NONE && !kv->expiring_fields;
+    if (expired && kv->view != NULL && kv->now.id.index > kv->view->replayed_index)
         increment(&kv->view->expired);
     if (kv->history != NULL)
-        note_change(kv, kv->executing == KV_NONE ? KV_CHANGE_ENDED : KV_CHANGE_REMOVED, item,
-                    false);
+        note_change(kv, expired ? KV_CHANGE_ENDED : KV_CHANGE_REMOVED, item, false);
     unlink_item(kv, item, hash);
     if (!is_kept)
         kv_retire_item(kv, item);

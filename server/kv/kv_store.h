@@ -79,11 +79,12 @@ enum { KV_NAME_CLASSES = 33 };
 struct kv_tables {
     u32 names[KV_NAME_CLASSES]; /* number of keys, by the bit width of their name's size */
     struct kv_table tables[KV_TABLES];
-    struct kv_dues dues;    /* of the items in them; stale once they are not in use */
-    struct kv_dues dates;   /* the same of items with an expiry date */
-    struct kv_tables *next; /* while garbage */
-    u32 freed;              /* the tables before this one are gone; 0 while in use */
-    u32 freed_places;       /* the items at so many places of that one, too */
+    struct kv_dues dues;      /* of the items in them; stale once they are not in use */
+    struct kv_dues dates;     /* the same of items with an expiry date */
+    struct kv_node *timeline; /* of hashes whose fields expire: kv_field_expiry.h */
+    struct kv_tables *next;   /* while garbage */
+    u32 freed;                /* the tables before this one are gone; 0 while in use */
+    u32 freed_places;         /* the items at so many places of that one, too */
 };
 
 /* Shared by all databases that have no keys yet. Never written. */
@@ -181,6 +182,7 @@ struct kv_restoring {
     u64 digest_sum;
     struct buffer pending; /* of a record, an entry or the head that came in part */
     u64 entries_left;      /* of the collection that is being read; 0: none is */
+    u64 field_records;     /* so many of its last entries belong to the index of a hash */
     struct kv_collection collection;
     u32 paged_size;       /* if that is the pages of a string: its size; else 0 */
     struct buffer record; /* that it belongs to */
@@ -248,6 +250,7 @@ struct kv {
     struct kv_argument hinted; /* a key of the command that is being executed; data NULL: none */
     u64 hinted_hash;           /* its hash */
     enum kv_command executing; /* KV_NONE: none; what changes then does so by itself */
+    bool expiring_fields;      /* the current change is the expiry of hash fields */
     /* The arguments of a read-only command that no lookup has passed; otherwise empty. */
     const struct kv_argument *uncounted;
     const struct kv_argument *uncounted_end;
@@ -622,10 +625,16 @@ bool kv_knows(const struct kv *kv, u32 level, struct buffer *answer);
 /* The same for a field of struct kv_level. */
 bool kv_require(bool is_available, struct buffer *answer);
 
-/* Ends keys that are due by the time of kv->now, in their order, and so many at most. */
+/* Expires the keys and hash fields that are due by kv->now, in order, at most so many of each. */
 void kv_lives_end(struct kv *kv, u32 count_max);
 /* The key whose TTL, or else whose date, expires first in any database; NULL: none. */
 struct kv_item *kv_first_due(const struct kv *kv, bool dated);
+/* The time of the current command, by the log's clock and as the majority's date. */
+struct kv_instant {
+    i64 log_ms;
+    i64 date_ms;
+};
+struct kv_instant kv_instant_of(const struct kv *kv);
 struct kv_due_option;
 /* When a key ends whose option is this; `item` is what it has now, or NULL. Returns false when that
  * time has come already: then there is no such key. */

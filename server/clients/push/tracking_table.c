@@ -216,7 +216,9 @@ struct notification {
 static bool is_own(const struct tracking_table *table, struct tracker *tracker,
                    const struct kv_change *change, u64 *slot)
 {
-    return change->kind != KV_CHANGE_ENDED && table->ops->wrote(tracker, change->revision, slot);
+    bool expired = change->kind == KV_CHANGE_ENDED ||
+                   (change->kind == KV_CHANGE_MODIFIED && change->command == KV_NONE);
+    return !expired && table->ops->wrote(tracker, change->revision, slot);
 }
 
 static void send_batch(const struct tracking_table *table, struct tracker *tracker)

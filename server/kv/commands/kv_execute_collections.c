@@ -2,6 +2,7 @@
 #include "server/kv/commands/kv_execute_collections.h"
 
 #include "server/kv/kv_glob.h"
+#include "server/kv/types/kv_fields.h"
 
 bool kv_passes(const struct execution *execution, const char *error)
 {
@@ -31,7 +32,9 @@ struct kv_collection *kv_edit(struct kv_handle *handle)
         return &handle->value;
     handle->editing = true;
     handle->size_before = kv_collection_size(&handle->value);
-    if (handle->place.item != NULL && handle->place.item->revision != handle->kv->now.id.index)
+    handle->dues_before = kv_field_dues_of(handle->place.item);
+    if (handle->place.item != NULL &&
+        !kv_item_written_by(handle->place.item, handle->kv->now.id.index))
         handle->kv->journal.shared_bytes += handle->size_before;
     handle->in_place =
         handle->place.item != NULL && kv_may_edit_in_place(handle->kv, handle->place.item);
@@ -55,6 +58,8 @@ void kv_commit(struct kv_handle *handle, const char *event)
                           place->item != NULL ? kv_item_due(place->item) : 0, event);
     else if (place->item != NULL)
         kv_notify(handle, event);
+    if (handle->in_place && handle->value.type == KV_TYPE_HASH)
+        kv_reschedule_fields(kv, place->item, handle->dues_before, kv_field_dues_of(place->item));
     if (!stays && place->item != NULL)
         kv_remove(kv, place->item, place->hash);
 }
@@ -92,7 +97,8 @@ void kv_delete_entries(const struct execution *execution, enum kv_type type, con
     for (u32 i = 1; i < execution->count && kv_afford_copies(execution->kv, 0); i++) {
         const struct kv_argument *key = &execution->arguments[i];
         if (handle.editing || kv_tree_find(&handle.value.entries, key, NULL, NULL))
-            deleted += kv_collection_delete(kv_edit(&handle), key);
+            deleted += type == KV_TYPE_HASH ? kv_fields_delete(kv_edit(&handle), key)
+                                            : kv_collection_delete(kv_edit(&handle), key);
     }
     kv_commit(&handle, event);
     value_integer(execution->answer, deleted);
@@ -182,6 +188,32 @@ bool kv_reply_span(const struct execution *execution, const struct kv_tree *tree
     return true;
 }
 
+void kv_write_all(struct buffer *to, const struct kv_collection *collection,
+                  const struct kv_format *format)
+{
+    if (to == NULL || !kv_fields_are_ordered(collection)) {
+        const struct kv_span all = {.count = kv_collection_count(collection)};
+        kv_write_span(to, &collection->entries, all, format);
+        return;
+    }
+    struct kv_entry fields[KV_ORDERED_FIELDS_MAX];
+    u32 count = kv_fields_list(collection, fields);
+    format->head(to, count);
+    for (u32 i = 0; i < count; i++) {
+        size_t before = to->size;
+        format->write(to, &fields[i]);
+        kv_forest_note_progress(collection->entries.forest, before, to->size);
+    }
+}
+
+void kv_reply_all(const struct execution *execution, const struct kv_collection *collection,
+                  const struct kv_format *format)
+{
+    const struct kv_span all = {.count = kv_collection_count(collection)};
+    if (kv_afford_span(execution, &collection->entries, all, format))
+        kv_write_all(execution->answer, collection, format);
+}
+
 /* ---- scans ---- */
 
 struct entry_scan {
@@ -192,14 +224,50 @@ struct entry_scan {
     u64 matches;
 };
 
+static u64 page_bytes_max(const struct execution *execution)
+{
+    return u64_min(KV_SCAN_BYTES_MAX, execution->limit / 2);
+}
+
+static void gather_entry(struct kv *kv, const struct kv_entry *entry,
+                         const struct kv_format *format, struct entry_scan *scan)
+{
+    const struct kv_argument *pattern = scan->options.match;
+    kv_forest_note_work(&kv->forest, entry->key.size);
+    if (pattern == NULL ||
+        kv_glob_match_reporting(pattern, &entry->key, &scan->steps_left, kv->forest.progress)) {
+        format->write(&kv->gathered, entry);
+        scan->matches++;
+    }
+}
+
+/* Gathers all of an ordered hash. Returns false, with nothing gathered, unless that is one page. */
+static bool gather_in_order(const struct execution *execution, const struct kv_collection *hash,
+                            const struct kv_format *format, struct entry_scan *scan)
+{
+    u64 framing = kv_collection_count(hash) * format->strings * VALUE_AROUND_SIZE;
+    if (!kv_fields_are_ordered(hash) || scan->options.cursor != 0 ||
+        kv_tree_bytes(&hash->entries) + framing > page_bytes_max(execution))
+        return false;
+    struct kv_entry fields[KV_ORDERED_FIELDS_MAX];
+    u32 count = kv_fields_list(hash, fields);
+    for (u32 i = 0; i < count && scan->steps_left > 0; i++) {
+        if (scan->steps_max - scan->steps_left > KV_SCAN_STEPS_MAX / 2) {
+            buffer_clear(&execution->kv->gathered);
+            scan->matches = 0;
+            return false;
+        }
+        gather_entry(execution->kv, &fields[i], format, scan);
+    }
+    return true;
+}
+
 /* A cursor is the hash of the next entry, so it is valid on every server and after any change.
  * Entries with the same hash are returned together. Returns the next cursor. */
 static u64 gather(const struct execution *execution, const struct kv_tree *tree,
                   const struct kv_format *format, struct entry_scan *scan)
 {
-    struct buffer *gathered = &execution->kv->gathered;
-    const struct kv_argument *pattern = scan->options.match;
-    u64 bytes_max = u64_min(KV_SCAN_BYTES_MAX, execution->limit / 2);
+    u64 bytes_max = page_bytes_max(execution);
     u64 wanted = u64_min(scan->options.count, KV_SCAN_KEYS_MAX);
     if (kv_tree_count(tree) <= KV_LEAF_ENTRIES_MAX) /* as Redis does for small values */
         wanted = KV_LEAF_ENTRIES_MAX;
@@ -216,12 +284,7 @@ static u64 gather(const struct execution *execution, const struct kv_tree *tree,
              scan->steps_max - scan->steps_left > KV_SCAN_STEPS_MAX / 2))
             return hash;
         previous = hash;
-        kv_forest_note_work(tree->forest, entry.key.size);
-        if (pattern == NULL || kv_glob_match_reporting(pattern, &entry.key, &scan->steps_left,
-                                                       tree->forest->progress)) {
-            format->write(gathered, &entry);
-            scan->matches++;
-        }
+        gather_entry(execution->kv, &entry, format, scan);
     }
     return 0;
 }
@@ -256,7 +319,9 @@ void kv_reply_scan(const struct execution *execution, enum kv_type type,
     buffer_clear(&kv->gathered);
     scan.steps_left = scan.steps_max = kv_glob_steps_left(kv);
     u64 work_before = kv->forest.work;
-    u64 next = gather(execution, &handle.value.entries, format, &scan);
+    u64 next = gather_in_order(execution, &handle.value, format, &scan)
+                   ? 0
+                   : gather(execution, &handle.value.entries, format, &scan);
     kv_forest_note_work(&kv->forest, (scan.steps_max - scan.steps_left) * KV_GLOB_WORK);
     /* One call is bounded by itself, so it is charged afterwards. */
     kv_charge(kv, kv->forest.work - work_before + kv->gathered.size);
@@ -334,13 +399,14 @@ bool kv_reply_ranks(const struct execution *execution, const struct kv_tree *tre
 }
 
 /* A negative count allows repetitions. */
-static void reply_picks(const struct execution *execution, const struct kv_tree *tree, i64 wanted,
-                        const struct kv_format *format)
+static void reply_picks(const struct execution *execution, const struct kv_collection *collection,
+                        i64 wanted, const struct kv_format *format)
 {
+    const struct kv_tree *tree = &collection->entries;
     u64 total = kv_tree_count(tree);
     u64 count = wanted < 0 ? (u64)-wanted : (u64)wanted;
     if (total == 0 || (wanted >= 0 && count >= total)) {
-        (void)kv_reply_span(execution, tree, (struct kv_span){.count = total}, format);
+        kv_reply_all(execution, collection, format);
         return;
     }
     if (!kv_afford(execution, 0, count) || !kv_afford_picks(execution, count))
@@ -379,14 +445,13 @@ void kv_reply_random(const struct execution *execution, enum kv_type type, const
     if ((execution->count > 1 && !kv_passes(execution, random_error(execution, option, &count))) ||
         !kv_open(execution, 0, type, &handle))
         return;
-    const struct kv_tree *tree = &handle.value.entries;
-    u64 total = kv_tree_count(tree);
+    u64 total = kv_collection_count(&handle.value);
     if (execution->count > 1)
-        reply_picks(execution, tree, count, execution->count == 3 ? paired : plain);
+        reply_picks(execution, &handle.value, count, execution->count == 3 ? paired : plain);
     else if (total == 0)
         value_null(execution->answer);
     else
-        reply_picks(execution, tree, -1, &(struct kv_format){1, NULL, plain->write});
+        reply_picks(execution, &handle.value, -1, &(struct kv_format){1, NULL, plain->write});
 }
 
 /* ---- arguments ---- */

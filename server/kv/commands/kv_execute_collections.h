@@ -12,6 +12,7 @@
 #define MAILRAFT_KV_EXECUTE_COLLECTIONS_H
 
 #include "server/kv/kv_execute.h"
+#include "server/kv/kv_field_expiry.h"
 
 #define KV_SYNTAX_ERROR   "ERR syntax error"
 #define KV_NOT_AN_INTEGER "ERR value is not an integer or out of range"
@@ -33,6 +34,7 @@ struct kv_handle {
     bool editing;
     bool in_place;   /* the edit uses the item's own references */
     u64 size_before; /* logical bytes */
+    struct kv_field_dues dues_before;
 };
 
 /* Opens the key at this position among the arguments. A handle that is only read needs no closing.
@@ -103,6 +105,12 @@ bool kv_afford_span(const struct execution *execution, const struct kv_tree *tre
                     struct kv_span span, const struct kv_format *format);
 void kv_write_span(struct buffer *to, const struct kv_tree *tree, struct kv_span span,
                    const struct kv_format *format);
+
+/* The same for all entries, in insertion order if the collection is a hash that has one. */
+void kv_reply_all(const struct execution *execution, const struct kv_collection *collection,
+                  const struct kv_format *format);
+void kv_write_all(struct buffer *to, const struct kv_collection *collection,
+                  const struct kv_format *format);
 
 /* As kv_reply_span, for the entries at these ranks. */
 bool kv_reply_ranks(const struct execution *execution, const struct kv_tree *tree, const u64 *ranks,

@@ -1,5 +1,6 @@
 /* kv_execute_hashes.c - handlers of the hash commands. */
 #include "server/kv/commands/kv_execute_collections.h"
+#include "server/kv/types/kv_fields.h"
 #include "server/kv/types/kv_float.h"
 
 static const struct kv_format fields = {1, value_array, kv_write_key};
@@ -19,10 +20,17 @@ static struct kv_argument value_of(const struct execution *execution, const stru
 
 /* ---- writes ---- */
 
+static bool put(struct kv_handle *hash, struct kv_argument field, struct kv_argument value)
+{
+    return kv_fields_put(kv_edit(hash), &(struct kv_entry){field, value},
+                         kv_level(hash->kv)->orders_hashes);
+}
+
+/* The field keeps its expiry time. */
 static void set_field(const struct execution *execution, struct kv_handle *hash,
                       struct kv_argument value, const char *event)
 {
-    (void)kv_collection_put(kv_edit(hash), &(struct kv_entry){execution->arguments[1], value});
+    (void)put(hash, execution->arguments[1], value);
     kv_commit(hash, event);
 }
 
@@ -38,9 +46,12 @@ void kv_execute_hset(struct execution *execution)
     }
     if (!kv_open(execution, 0, KV_TYPE_HASH, &hash))
         return;
-    for (u32 i = 1; i < execution->count && kv_afford_copies(execution->kv, 0); i += 2)
-        added +=
-            kv_collection_put(kv_edit(&hash), &(struct kv_entry){arguments[i], arguments[i + 1]});
+    for (u32 i = 1; i < execution->count && kv_afford_copies(execution->kv, 0); i += 2) {
+        if (put(&hash, arguments[i], arguments[i + 1]))
+            added++;
+        else
+            kv_fields_set_due(&hash.value, &arguments[i], 0);
+    }
     kv_commit(&hash, "hset");
     if (command == KV_HMSET)
         value_ok(execution->answer);
@@ -167,8 +178,7 @@ static void reply_all(const struct execution *execution, const struct kv_format 
 {
     struct kv_handle hash;
     if (kv_open(execution, 0, KV_TYPE_HASH, &hash))
-        (void)kv_reply_span(execution, &hash.value.entries,
-                            (struct kv_span){.count = kv_collection_count(&hash.value)}, format);
+        kv_reply_all(execution, &hash.value, format);
 }
 
 /* The values may be far larger than the reply, so the fields are measured one by one. */
@@ -187,7 +197,7 @@ void kv_execute_hkeys(struct execution *execution)
     while (kv_cursor_next(&cursor, &entry))
         bytes += entry.key.size;
     if (kv_afford_reply(execution, all.count, bytes))
-        kv_write_span(execution->answer, &hash.value.entries, all, &fields);
+        kv_write_all(execution->answer, &hash.value, &fields);
 }
 
 void kv_execute_hvals(struct execution *execution)

@@ -4,6 +4,7 @@
  * milliseconds, which is what clients speak of, and reach as far as Redis' do. A key may live up to
  * one longer than it was given, and no less. */
 #include "server/kv/kv_execute.h"
+#include "server/kv/kv_field_expiry.h"
 #include "server/kv/kv_lives.h"
 #include "server/kv/kv_wording.h"
 
@@ -26,14 +27,15 @@ static u64 due_at_date(u64 date_ms)
 
 static void expire_through(struct kv *kv, u64 due_ms, u32 count_max)
 {
-    for (; count_max > 0; count_max--) {
+    for (u32 i = 0; i < count_max; i++) {
         struct kv_item *item = kv_first_due(kv, due_ms >= KV_DUE_DATED);
         if (item == NULL || kv_item_due(item) > due_ms)
-            return;
+            break;
         const struct kv_argument key = {item->data, item->key_size};
         kv_note_work(kv, KV_KEY_WORK);
         kv_remove(kv, item, kv_hash(kv->machine.seed, &key));
     }
+    kv_expire_fields(kv, due_ms, count_max);
 }
 
 void kv_lives_end(struct kv *kv, u32 count_max)
@@ -64,6 +66,11 @@ static i64 date_ms(const struct kv *kv)
         return now_ms(kv);
     bool is_read = kv->now.id.term == 0; /* a logged command depends on its own bytes alone */
     return (i64)(is_read && kv->now.date_ms != 0 ? kv->now.date_ms : kv->origin.wall_us / 1000);
+}
+
+struct kv_instant kv_instant_of(const struct kv *kv)
+{
+    return (struct kv_instant){now_ms(kv), date_ms(kv)};
 }
 
 /* A date in log time; at least 1, because 0 means no expiry. */

@@ -3,6 +3,7 @@
  * ENCODING does not describe mailraft's storage. It names the encoding that Redis 7.0, with its
  * default settings, would choose for the current contents. */
 #include "server/kv/commands/kv_execute_collections.h"
+#include "server/kv/types/kv_fields.h"
 #include "server/kv/types/kv_group_arguments.h"
 
 enum {
@@ -46,7 +47,9 @@ static const char *encoding_of(struct kv *kv, const struct kv_item *item)
     }
     const struct kv_collection collection = kv_item_collection(item, &kv->forest);
     const char *const *choices = names[collection.type];
-    return choices[1] != NULL && is_compact(&collection) ? choices[1] : choices[0];
+    if (choices[1] == NULL || !is_compact(&collection))
+        return choices[0];
+    return kv_fields_expiring(&collection) > 0 ? "listpackex" : choices[1];
 }
 
 void kv_execute_object(struct execution *execution)

@@ -481,10 +481,14 @@ static bool open_unread(const struct execution *execution, const struct reading 
     if (kv_word_is(&execution->arguments[argument], ">"))
         return kv_passes(execution, "ERR The > ID can be specified only when calling XREADGROUP "
                                     "using the GROUP <group> <consumer> option.");
-    if (!kv_word_is(&execution->arguments[argument], "$") &&
+    bool wants_last =
+        kv_level(execution->kv)->has_xread_last && kv_word_is(&execution->arguments[argument], "+");
+    if (!wants_last && !kv_word_is(&execution->arguments[argument], "$") &&
         !kv_stream_parse_id(execution, argument, &seen))
         return false;
     u64 first = kv_stream_count_below(stream, seen, true);
+    if (wants_last && first > 0)
+        first--;
     *span = (struct kv_span){first, kv_collection_count(&stream->value) - first, false};
     if (reading->limit > 0)
         span->count = u64_min(span->count, (u64)reading->limit);

@@ -62,6 +62,14 @@ static inline u64 kv_state_part_size(const struct kv *kv, const u8 *data, size_t
            kv_record_value_size(kv, data);
 }
 
+/* How many of the entries after a record with this value are the index records of a hash. */
+static inline u64 kv_record_field_records(u8 type, const u8 *value, u32 size)
+{
+    return type == KV_TYPE_HASH && size == 2 * KV_ENTRY_COUNT_SIZE
+               ? load_u64(value + KV_ENTRY_COUNT_SIZE)
+               : 0;
+}
+
 /* Checks the value of a record that entries follow. */
 static inline bool kv_record_has_valid_counts(u8 type, const u8 *value, u32 size)
 {
@@ -71,6 +79,8 @@ static inline bool kv_record_has_valid_counts(u8 type, const u8 *value, u32 size
                load_u32(value + KV_ENTRY_COUNT_SIZE) <= KV_VALUE_SIZE_MAX;
     if (type == KV_TYPE_STREAM)
         return size >= KV_ENTRY_COUNT_SIZE;
+    if (kv_record_field_records(type, value, size) > 0)
+        return kv_record_field_records(type, value, size) < load_u64(value);
     return type < KV_TYPES && size == KV_ENTRY_COUNT_SIZE && load_u64(value) > 0;
 }
 

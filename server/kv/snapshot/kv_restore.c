@@ -7,6 +7,7 @@
  *
  * Thread: any; the machine is the caller's alone. */
 #include "server/kv/snapshot/kv_record.h"
+#include "server/kv/types/kv_fields.h"
 
 static bool read_sections(struct kv *kv, const u8 *data)
 {
@@ -107,6 +108,7 @@ static bool read_record(struct kv *kv, const u8 *data)
     }
     restoring->collection = kv_collection_of((enum kv_type)type, &kv->forest);
     restoring->entries_left = load_u64(value);
+    restoring->field_records = kv_record_field_records(type, value, size);
     const struct kv_argument metadata = {value + KV_ENTRY_COUNT_SIZE, size - KV_ENTRY_COUNT_SIZE};
     if (type == KV_TYPE_STREAM)
         kv_collection_set_metadata(&restoring->collection, &metadata);
@@ -120,8 +122,11 @@ static bool read_entry(struct kv *kv, const u8 *data)
     struct kv_restoring *restoring = &kv->restoring;
     const struct kv_argument key = {data + KV_ENTRY_SIZES_SIZE, load_u32(data)};
     const struct kv_entry entry = {key, {key.data + key.size, load_u32(data + 4)}};
-    if (key.size > KV_VALUE_SIZE_MAX || entry.value.size > KV_VALUE_SIZE_MAX ||
-        !kv_collection_restore(&restoring->collection, &entry))
+    if (key.size > KV_VALUE_SIZE_MAX || entry.value.size > KV_VALUE_SIZE_MAX)
+        return false;
+    if (restoring->entries_left <= restoring->field_records
+            ? !kv_fields_restore(&restoring->collection, &entry)
+            : !kv_collection_restore(&restoring->collection, &entry))
         return false;
     return --restoring->entries_left > 0 || add_key(kv, restoring->record.data);
 }

@@ -26,6 +26,9 @@
  * From FEATURE_REFUSALS on, the type may be KV_RECORD_PAGED. The value is then the number of pages
  * (kv_string.h), a u64, and the size of the string, a u32. The pages follow as entries.
  *
+ * From FEATURE_VOLUME on, the records of a hash's expiry times and order (kv_fields.h) follow its
+ * entries, and count among them. If it has any, their number is a second u64 in the value.
+ *
  * Until the machine has met an entry of level FEATURE_LIVES, it writes what older servers read:
  *    0  u8[8] "kvstate1"
  *    8  number of keys, sum of digests, as above
@@ -224,17 +227,23 @@ static bool write_first(struct kv_taking *taking, struct piece *piece)
     const struct kv_collection collection = kv_item_collection(item, &uncounted);
     u8 count[KV_ENTRY_COUNT_SIZE];
     u64 entries = kv_collection_count(&collection);
-    u64 groups_rank = kv_collection_groups_rank(&collection);
-    store_u64(count, entries + kv_tree_count(&collection.index) - groups_rank);
-    u8 size[sizeof(u32)];
-    store_u32(size, item->size);
-    const struct kv_argument metadata = item->paged ? (struct kv_argument){size, sizeof(size)}
-                                                    : kv_collection_metadata(&collection);
+    u64 stored_rank = kv_collection_stored_rank(&collection);
+    u64 records = kv_tree_count(&collection.index) - stored_rank;
+    store_u64(count, entries + records);
+    u8 number[sizeof(u64)];
+    struct kv_argument metadata = kv_collection_metadata(&collection);
+    if (item->paged) {
+        store_u32(number, item->size);
+        metadata = (struct kv_argument){number, sizeof(u32)};
+    } else if (item->type == KV_TYPE_HASH && records > 0) {
+        store_u64(number, records);
+        metadata = (struct kv_argument){number, sizeof(u64)};
+    }
     return write_first_record(taking, piece, (struct kv_argument){count, sizeof(count)},
                               metadata) &&
            write_entries(taking, piece, &collection.entries, taking->first_entries) &&
            write_entries(taking, piece, &collection.index,
-                         groups_rank + taking->first_entries - entries);
+                         stored_rank + taking->first_entries - entries);
 }
 
 /* Writes the row of what is kept. Returns whether all of it has gone out. */

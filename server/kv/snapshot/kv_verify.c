@@ -3,6 +3,7 @@
 
 #include "server/kv/snapshot/kv_record.h"
 #include "server/kv/types/kv_digest.h"
+#include "server/kv/types/kv_fields.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -22,7 +23,7 @@ struct entries {
     enum kv_type type;
     enum kv_order order;
     u32 paged_size; /* 0: not a paged string */
-    u64 count;      /* without the records of a stream's groups */
+    u64 count;      /* without the records of the index */
     u64 sum;
     u64 index_sum;
     u64 weight;              /* of the next entry */
@@ -77,9 +78,10 @@ static bool begin_entries(struct verifier *self, u8 tag, const u8 *value, u32 si
         .type = type, .order = kv_collection_of(type, NULL).entries.order, .weight = 1};
     if (tag == KV_RECORD_PAGED)
         self->entries.paged_size = load_u32(metadata.data);
-    else if (metadata.size > 0)
+    else if (type == KV_TYPE_STREAM && metadata.size > 0)
         self->entries.index_sum = kv_digest_entry(XXH3_64bits(metadata.data, metadata.size), 0);
     self->kv->restoring.entries_left = load_u64(value);
+    self->kv->restoring.field_records = kv_record_field_records(tag, value, size);
     if (self->kv->restoring.entries_left == 0)
         end_entries(self);
     return true;
@@ -112,6 +114,22 @@ static u64 index_digest(struct verifier *self, const struct kv_entry *entry)
     return kv_digest_entry(XXH3_64bits(key, size), size);
 }
 
+static bool read_field_record(struct verifier *self, const struct kv_entry *record, u64 digest)
+{
+    struct entries *entries = &self->entries;
+    if (!kv_fields_record_is_valid(record, entries->count))
+        return false;
+    if (entries->order != KV_BY_KEY) { /* the index begins, which has its own order */
+        entries->order = KV_BY_KEY;
+        entries->last.data = NULL;
+    }
+    const struct kv_argument implied = kv_fields_implied_key(record, &self->scratch);
+    if (implied.size > 0)
+        digest += kv_digest_entry(XXH3_64bits(implied.data, implied.size), implied.size);
+    entries->index_sum += digest;
+    return true;
+}
+
 static bool read_entry(struct verifier *self, const u8 *data)
 {
     struct entries *entries = &self->entries;
@@ -119,7 +137,10 @@ static bool read_entry(struct verifier *self, const u8 *data)
     const struct kv_entry entry = {key, {key.data + key.size, load_u32(data + 4)}};
     u64 digest =
         kv_digest_entry(XXH3_64bits(key.data, (size_t)key.size + entry.value.size), key.size);
-    if (entries->type == KV_TYPE_STREAM && kv_entry_is_group_record(&entry)) {
+    if (self->kv->restoring.entries_left <= self->kv->restoring.field_records) {
+        if (!read_field_record(self, &entry, digest))
+            return false;
+    } else if (entries->type == KV_TYPE_STREAM && kv_entry_is_group_record(&entry)) {
         entries->index_sum += digest;
     } else if (kv_entry_is_well_formed(entries->type, &entry)) {
         entries->count++;

@@ -2,15 +2,15 @@
  *
  *   type        entries                                 index
  *   list        by position: nothing -> element         empty
- *   hash        by hash: field -> value                 empty
+ *   hash        by hash: field -> value                 order and expiry: kv_fields.h
  *   set         by hash: member -> nothing              empty
  *   sorted set  by hash: member -> score                by key: score, member -> nothing
  *   stream      by key: ID -> fields                    the metadata, and kv_groups.h
  *   string      by key: page number -> page             empty; only if paged (kv_string.h)
  *
  * kv_score.h and kv_stream.h define the encodings of scores and streams. Read both trees directly.
- * Change a sorted set only through the functions below, which maintain its index; the entries of
- * other types may also be changed with kv_tree.h.
+ * Change a sorted set only through the functions below, which maintain its index, and a hash
+ * through kv_fields.h. The entries of other types may also be changed with kv_tree.h.
  *
  * Thread: the state machine's. */
 #ifndef MAILRAFT_KV_COLLECTION_H
@@ -65,8 +65,8 @@ void kv_collection_rebuild_without(struct kv_collection *collection, u64 first, 
 struct kv_argument kv_collection_metadata(const struct kv_collection *collection);
 void kv_collection_set_metadata(struct kv_collection *collection, const struct kv_argument *bytes);
 
-/* The rank in the index at which a stream's groups begin. For other types, the index's end. */
-u64 kv_collection_groups_rank(const struct kv_collection *collection);
+/* A snapshot has the index's records from this rank on: groups, or a hash's expiry and order. */
+u64 kv_collection_stored_rank(const struct kv_collection *collection);
 
 /* Appends an entry read from a snapshot. Returns false if it is out of order or malformed. */
 bool kv_collection_restore(struct kv_collection *collection, const struct kv_entry *entry);
