@@ -130,6 +130,8 @@ class NewerCommands:
 class CurrentRedis(NewerCommands, BesideRedis):
     redis_program = os.path.join(TOP, "build", "references", "redis", "bin", "redis-server")
     names = "client|no-touch", "client|setinfo", "delex", "digest", "waitaof", "zrank", "zrevrank"
+    names += ("hexpire", "hpexpire", "hexpireat", "hpexpireat", "httl", "hpttl", "hexpiretime", "hpexpiretime",
+              "hpersist", "hgetex", "hsetex", "hgetdel")
 
 
 @pytest.mark.nightly

@@ -3,10 +3,15 @@ notifications and the final contents. `comparable` lists the differences that ar
 
 A failure prints the shortest sequence that reproduces it. SEED=n starts at that seed, and COMMANDS=n sets the number of
 commands per type. A long run spends most of its time in log syncs, unless TMPDIR is a tmpfs such as /dev/shm."""
+import functools
+import os
+
 import pytest
 
+import field_commands
+from cluster import TOP
 from collection_commands import TYPES
-from redis_comparison import Comparison
+from redis_comparison import Comparison, comparable
 from spread_side import SpreadSide
 
 pytestmark = pytest.mark.extended
@@ -15,6 +20,45 @@ pytestmark = pytest.mark.extended
 class Short(Comparison):
     def test_all_types(self):
         self.compare(TYPES, 2000, 1500)
+
+
+class HashOrder(Comparison):
+    # By default, a value above 64 bytes ends Redis' order.
+    redis_options = (*Comparison.redis_options, "--hash-max-listpack-value", "100000")
+
+    @staticmethod
+    def comparable(words, reply):
+        return reply if words[0] in (b"HKEYS", b"HVALS", b"HGETALL", b"HSCAN") else comparable(words, reply)
+
+    def test_small_hashes(self):
+        self.compare(["hash"], 3000, 500)
+
+
+@pytest.mark.nightly
+class FieldsInCurrentRedis(Comparison):
+    redis_program = os.path.join(TOP, "build", "references", "redis", "bin", "redis-server")
+    draw_steps = staticmethod(field_commands.draw_steps)
+
+    def setUp(self):
+        self.assertTrue(os.path.exists(self.redis_program), "run tools/setup newer")
+        super().setUp()
+
+    @staticmethod
+    def comparable(words, reply):
+        name = words[3] if words[0] == b"EVAL" else words[0]
+        if reply[0] == "-":  # Valkey omits the hash of a script
+            return reply[1].split(b" script: ")[0]
+        if reply[0] == "*" and name.endswith((b"TTL", b"TIME")):
+            return [field_commands.Time(int(text), 1000 if name.startswith(b"HP") else 1) for _, text in reply[1]]
+        return comparable(words, reply)
+
+    def test_field_expiry(self):
+        self.compare(["hash"], 100000, 1500)
+
+
+class FieldsInValkey(FieldsInCurrentRedis):
+    redis_program = os.path.join(TOP, "build", "references", "valkey", "bin", "valkey-server")
+    draw_steps = staticmethod(functools.partial(field_commands.draw_steps, for_valkey=True))
 
 
 @pytest.mark.nightly

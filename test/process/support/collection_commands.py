@@ -194,7 +194,9 @@ class Draw(random.Random):
         if self.chance(0.1):
             options += self.choice([[b"BLOCK", b"1"], [b"BLOCK", b"-1"], [b"block", b"0.5"], [b"NOACK"],
                                     [b"GROUP", b"g", b"c"]])
-        return [*options, self.word(b"STREAMS"), *keys, *[b"$" if self.chance(0.1) else self.id() for _ in keys]]
+        ids = [b"$" if self.chance(0.1) else self.id() for _ in keys]
+        # Redis 7.0 lacks the ID `+`; field_commands.py draws it.
+        return [*options, self.word(b"STREAMS"), *keys, *[b"-" if word == b"+" else word for word in ids]]
 
 
 def named(names, draw):

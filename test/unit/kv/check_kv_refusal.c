@@ -658,7 +658,7 @@ START_TEST(level_8__a_refused_command_fails_alone)
 END_TEST
 
 /* Appends a command of the table with arguments that are often valid, and that has the same
- * effect at `level` as at the newest. XDEL counts its entries from FEATURE_REFUSALS on. */
+ * effect at `level` as at the next. XDEL counts its entries from FEATURE_REFUSALS on. */
 static void draw_command(struct rng *rng, u32 level, struct buffer *to)
 {
     static const char *const keys[] = {"job", "big",  "list",   "hash",
@@ -697,13 +697,14 @@ START_TEST(transaction__runs_as_without_limits_or_not_at_all)
         u64 index = context.id.index;
         u64 time_ns = context.time_ns;
         u32 level = round % 2 == 0 ? FEATURE_LIBRARIES : FEATURE_NEWEST;
+        u32 tested_level = round % 2 == 0 ? FEATURE_REFUSALS : FEATURE_NEWEST;
         start(level);
         fill();
         struct machine *reference = servers[0];
         servers[1]->ops->destroy(servers[1]);
         context.id.index = index;
         context.time_ns = time_ns;
-        start(FEATURE_NEWEST);
+        start(tested_level);
         fill();
         for (u32 entry = 0; entry < ENTRIES; entry++) {
             const struct kv_limits sizes = {32, (u32)rng_range(&rng, 1, 500),
@@ -715,7 +716,7 @@ START_TEST(transaction__runs_as_without_limits_or_not_at_all)
             bool undone = is_abort(apply(&sizes, (const char *)text.data));
             context.level = level;
             apply_at(reference, &ample, undone ? "dbsize" : (const char *)text.data, NULL);
-            context.level = FEATURE_NEWEST;
+            context.level = tested_level;
             ck_assert_msg(digest(reference) == digest(servers[0]), "%s", (const char *)text.data);
             aborted += undone;
         }

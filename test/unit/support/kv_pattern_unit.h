@@ -2,7 +2,7 @@
  *
  * In a pattern, N is the round's number, "#9" stands for nine bytes, and '~' for a space. The words
  * after "..." are repeated PATTERN_WIDTH times, with N at every PATTERN_STRIDE-th number. A ';'
- * separates commands. */
+ * separates commands, and W is the number of repetitions. */
 #ifndef MAILRAFT_TEST_KV_PATTERN_UNIT_H
 #define MAILRAFT_TEST_KV_PATTERN_UNIT_H
 
@@ -38,6 +38,8 @@ UNIT_HELPER const char *pattern_add_word(const char *at, u32 round)
         const char *letter = at++;
         if (*letter == 'N') {
             to->size += value_format_number(round, buffer_reserve(to, VALUE_NUMBER_SIZE));
+        } else if (*letter == 'W') {
+            buffer_append_format(to, "%d", PATTERN_WIDTH);
         } else if (*letter == '#') {
             char *end = NULL;
             size_t size = strtoul(at, &end, 10);

@@ -40,7 +40,7 @@ static struct model_answer admit(const struct model *model, enum kv_command code
         [KV_RPUSH] = true,   [KV_RPOPLPUSH] = true, [KV_HSET] = true,       [KV_SADD] = true,
         [KV_ZINCRBY] = true, [KV_XADD] = true,      [KV_BRPOPLPUSH] = true, [KV_SETRANGE] = true,
         [KV_XGROUP] = true,  [KV_SETBIT] = true,    [KV_BITFIELD] = true,   [KV_BITOP] = true,
-        [KV_PFADD] = true};
+        [KV_PFADD] = true,   [KV_HSETEX] = true,    [KV_HPEXPIRE] = true,   [KV_HPEXPIREAT] = true};
     /* Simulated clients store too little to use up the overdraft of consumers. */
     if ((code == KV_RPOPLPUSH || code == KV_BRPOPLPUSH) && model->now.level >= FEATURE_REFUSALS)
         return model_number(MODEL_OK);

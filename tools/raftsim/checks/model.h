@@ -26,6 +26,8 @@ struct model_item {
     bool paged;           /* a string whose changes watchers get without the value */
     enum kv_type type;    /* a collection's value is in the form of model_collections.c */
     u64 collection_bytes; /* its logical size */
+    u64 index_bytes;      /* the part of that for the order and expiry times of a hash */
+    bool ordered;         /* a hash that keeps insertion order */
     bool has_totals; /* a stream that has been trimmed or given a group, from FEATURE_REFUSALS on */
     struct model_consumer_group *group; /* of a stream, in one allocation; NULL: none */
     u64 revision;                       /* index of the entry that wrote the value */
@@ -63,7 +65,7 @@ struct model {
     u32 capacity;
     u32 used;        /* slots */
     u32 present;     /* keys that have a value */
-    u64 next_end_ns; /* no key expires earlier */
+    u64 next_end_ns; /* no key or field expires earlier */
     u64 flushes;     /* FLUSHALL commands executed */
     u64 changes;     /* sum of model_change over all changes so far */
 

@@ -9,12 +9,16 @@
 #include "tools/raftsim/world/world.h"
 
 enum { ENTRY_OVERHEAD_BYTES = 8, SCORE_BYTES = 8, TOTALS_BYTES = 33 };
+enum { EXPIRY_BYTES = 9 + ENTRY_OVERHEAD_BYTES }; /* plus the name of the field or key */
 
 struct element {
-    u32 name;     /* checksum of the element, field or member; of a stream entry's field */
-    u32 value;    /* checksum of the value in a hash or stream */
-    u64 order[2]; /* score and first bytes of the member; or a stream entry's ID */
-    u64 bytes;    /* logical size */
+    u32 name;      /* checksum of the element, field or member; of a stream entry's field */
+    u32 value;     /* checksum of the value in a hash or stream */
+    u64 order[2];  /* score and first bytes of the member; or a stream entry's ID */
+    u64 bytes;     /* logical size */
+    u64 due_ms;    /* when a field expires; 0: never */
+    bool dated;    /* that is a date, not log time */
+    u32 name_size; /* of a field that expires */
 };
 
 static u32 checksum(const struct kv_argument *text)
@@ -71,9 +75,30 @@ static struct element take(struct model *model, struct model_item *item, u32 at)
     return element;
 }
 
+/* Simulated hashes are never too large for an order, and never renamed. */
+static void resize_index(struct model *model, struct model_item *hash)
+{
+    bool uses_clock[2] = {false, false};
+    u64 bytes = 0;
+    if (hash->ordered && length_of(hash) > 1)
+        bytes = 1 + ENTRY_OVERHEAD_BYTES + 2 * (u64)length_of(hash);
+    for (u32 i = 0; i < length_of(hash); i++) {
+        const struct element *field = &elements_of(hash)[i];
+        if (field->due_ms == 0)
+            continue;
+        bytes += 2 * ((u64)EXPIRY_BYTES + field->name_size);
+        bytes += uses_clock[field->dated] ? 0 : EXPIRY_BYTES + hash->key_size;
+        uses_clock[field->dated] = true;
+    }
+    model_resize(model, hash, bytes, hash->index_bytes);
+    hash->index_bytes = bytes;
+}
+
 /* Ends a command that changed the collection. */
 static void commit(struct model *model, struct model_item *item)
 {
+    if (item->type == KV_TYPE_HASH)
+        resize_index(model, item);
     model_touch(model, item);
     if (length_of(item) == 0 && item->type != KV_TYPE_STREAM)
         (void)model_remove(model, item);
@@ -204,6 +229,8 @@ static struct model_answer put(const struct access *access)
     } else if (exists) {
         return model_number(0);
     }
+    if (!exists && length_of(access->item) == 1)
+        access->item->ordered = access->model->now.level >= FEATURE_VOLUME;
     if (exists)
         (void)take(access->model, access->item, at);
     insert(access->model, access->item, access->type, at, element);
@@ -220,6 +247,84 @@ static struct model_answer remove_named(const struct access *access)
     (void)take(access->model, access->item, at);
     commit(access->model, access->item);
     return model_number(1);
+}
+
+/* Only of a hash that has never been written below FEATURE_VOLUME. */
+static struct model_answer hkeys(const struct access *access)
+{
+    i64 all = 0;
+    for (u32 i = 0; i < length_of(access->item); i++)
+        all = model_answer_add(all, elements_of(access->item)[i].name);
+    return model_number(all);
+}
+
+static u64 log_ms(const struct model *model)
+{
+    return (model->now.time_ns + NS_PER_MS - 1) / NS_PER_MS;
+}
+
+static void set_due(const struct access *access, const struct kv_argument *name, u64 due_ms)
+{
+    struct element *field = &elements_of(access->item)[position_of(access->item, name)];
+    field->due_ms = due_ms;
+    field->dated = access->call->code == KV_HPEXPIREAT;
+    field->name_size = name->size;
+    access->model->next_end_ns = 0; /* the next entry computes it */
+    commit(access->model, access->item);
+}
+
+/* HSETEX key [PX ttl] FIELDS 1 field value. */
+static struct model_answer hsetex(const struct access *access)
+{
+    const struct model_call *call = access->call;
+    const struct model_call hset = {.arguments = &call->arguments[call->count - 3]};
+    (void)put(&(struct access){access->model, &hset, access->item, KV_TYPE_HASH});
+    if (kv_word_is(&call->arguments[1], "px"))
+        set_due(access, &hset.arguments[1], log_ms(access->model) + model_argument(call, 2));
+    return model_number(1);
+}
+
+/* HPEXPIRE, HPEXPIREAT, HPERSIST and HGETDEL, with one field and no condition. */
+static i64 change_field(const struct access *access)
+{
+    const struct model_call *call = access->call;
+    const struct kv_argument *name = &call->arguments[call->count - 1];
+    u32 at = position_of(access->item, name);
+    if (at == length_of(access->item))
+        return call->code == KV_HGETDEL ? MODEL_NULL : -2;
+    if (call->code == KV_HPERSIST && elements_of(access->item)[at].due_ms == 0)
+        return -1;
+    if (call->code == KV_HGETDEL ||
+        (call->code == KV_HPEXPIREAT && model_argument(call, 1) <= call->wall_us / 1000)) {
+        i64 value = take(access->model, access->item, at).value;
+        commit(access->model, access->item);
+        return call->code == KV_HGETDEL ? value : 2;
+    }
+    u64 base_ms = call->code == KV_HPEXPIRE ? log_ms(access->model) : 0;
+    set_due(access, name, call->code == KV_HPERSIST ? 0 : base_ms + model_argument(call, 1));
+    return 1;
+}
+
+static struct model_answer change_fields(const struct access *access)
+{
+    return model_number(model_answer_add(0, change_field(access)));
+}
+
+void model_expire_fields(struct model *model, struct model_item *item, bool dated)
+{
+    u64 now_ms = dated ? model->now.date_ms : model->now.time_ns / NS_PER_MS;
+    u32 before = length_of(item);
+    for (u32 i = before; item->type == KV_TYPE_HASH && i > 0; i--) {
+        const struct element *field = &elements_of(item)[i - 1];
+        if (field->due_ms == 0 || field->dated != dated)
+            continue;
+        if (field->due_ms <= now_ms)
+            (void)take(model, item, i - 1);
+        else if (!dated)
+            model->next_end_ns = u64_min(model->next_end_ns, field->due_ms * NS_PER_MS);
+    }
+    if (length_of(item) < before)
+        commit(model, item);
 }
 
 static bool precedes(const struct element *one, const struct element *other)
@@ -301,7 +406,7 @@ static struct model_answer xadd(const struct access *access)
     struct element element = {checksum(&strings[0]),
                               checksum(&strings[1]),
                               {access->call->wall_us / 1000, 0},
-                              ENTRY_OVERHEAD_BYTES};
+                              .bytes = ENTRY_OVERHEAD_BYTES};
     u64 fixed_metadata_bytes = ENTRY_OVERHEAD_BYTES + string_bytes(&strings[0]);
     u64 old_metadata_bytes = 0;
     if (item->value != NULL) {
@@ -343,6 +448,12 @@ static const struct {
     [KV_HSET] = {KV_TYPE_HASH, put},
     [KV_HDEL] = {KV_TYPE_HASH, remove_named},
     [KV_HGETALL] = {KV_TYPE_HASH, contents},
+    [KV_HKEYS] = {KV_TYPE_HASH, hkeys},
+    [KV_HSETEX] = {KV_TYPE_HASH, hsetex},
+    [KV_HPEXPIRE] = {KV_TYPE_HASH, change_fields},
+    [KV_HPEXPIREAT] = {KV_TYPE_HASH, change_fields},
+    [KV_HPERSIST] = {KV_TYPE_HASH, change_fields},
+    [KV_HGETDEL] = {KV_TYPE_HASH, change_fields},
     [KV_SADD] = {KV_TYPE_SET, put},
     [KV_SREM] = {KV_TYPE_SET, remove_named},
     [KV_SMEMBERS] = {KV_TYPE_SET, contents},

@@ -257,6 +257,7 @@ static void expire_keys(struct model *model)
             model->next_end_ns = u64_min(model->next_end_ns, item->end_ns);
         else if (item->end_ns != 0)
             (void)model_remove(model, item);
+        model_expire_fields(model, item, false);
     }
 }
 
@@ -265,9 +266,11 @@ void model_pass_time(struct model *model, const struct machine_context *context)
     model->now = *context;
     if (model->next_end_ns <= context->time_ns)
         expire_keys(model);
-    for (u32 i = 0; context->date_ms != 0 && i < model->capacity; i++)
+    for (u32 i = 0; context->date_ms != 0 && i < model->capacity; i++) {
         if (model->items[i].date_ms != 0 && model->items[i].date_ms <= context->date_ms)
             (void)model_remove(model, &model->items[i]);
+        model_expire_fields(model, &model->items[i], true);
+    }
     for (u32 ended = 0; ended < SESSIONS_EXPIRED_PER_ENTRY && model->session_count > 0; ended++) {
         struct model_session *first = &model->sessions[0];
         for (u32 i = 1; i < model->session_count; i++)

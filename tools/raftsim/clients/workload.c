@@ -69,6 +69,17 @@ static const char *const collection_scripts[] = {
      "exec xreadgroup group g M count 9 streams stream >,xack stream g I"),
 };
 
+/* The order and expiry of hash fields. Only `hash` can predate FEATURE_VOLUME. */
+static const char *const field_scripts[] = {
+    "hsetex map px T fields 1 M V;hsetex map fields 1 M V;hkeys map",
+    "hsetex map fields 1 M V;hpexpire map T fields 1 M;hpexpireat map D fields 1 M;hkeys map",
+    "raft.do S N hgetdel map fields 1 M;raft.do S P hgetdel map fields 1 M;hpersist map fields 1 M",
+    "hsetex map px 9 fields 1 M V;watch map;hgetall map;exec hpersist map fields 1 M,hkeys map",
+    ("hsetex map px 1 fields 1 M V;exec hsetex map fields 1 M V,setrange huge 99999999 x;"
+     "hgetall map"),
+    "hset hash M V;hsetex hash px T fields 1 M V;hpexpireat hash D fields 1 M;hgetall hash",
+};
+
 /* Bitmaps, which become paged; a sparse and a dense HyperLogLog; and conditional locks. */
 static const char *const string_scripts[] = {
     "setbit bits B 1;setbit bits B 1;getbit bits B;bitcount bits",
@@ -142,6 +153,7 @@ struct actor {
     bool mostly_reads;
     bool uses_libraries;
     bool uses_acl;
+    bool uses_fields;
 
     const char *script; /* what remains of it */
     server_id via;
@@ -235,6 +247,8 @@ static void begin_script(struct actor *actor, struct cluster *cluster)
         actor->script = library_scripts[rng_range(rng, 0, ARRAY_LENGTH(library_scripts) - 1)];
     else if (actor->uses_acl && rng_chance(rng, 1, 6))
         actor->script = acl_scripts[rng_range(rng, 0, ARRAY_LENGTH(acl_scripts) - 1)];
+    else if (actor->uses_fields && rng_chance(rng, 1, 5))
+        actor->script = field_scripts[rng_range(rng, 0, ARRAY_LENGTH(field_scripts) - 1)];
     else if (rng_chance(rng, 1, 16))
         actor->script = refused_scripts[rng_range(rng, 0, ARRAY_LENGTH(refused_scripts) - 1)];
     else if (rng_chance(rng, 1, 12))
@@ -304,6 +318,7 @@ void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns)
     bool draws_budgets =
         cluster->config.feature == 0 && world_stream(&cluster->world, "budgets", 0) % 2 == 0;
     bool uses_acl = world_stream(&cluster->world, "acl", 0) % 3 == 0;
+    bool uses_fields = world_stream(&cluster->world, "fields", 0) % 4 == 0;
     cluster_keep(cluster, actors);
     for (u32 i = 0; i < CLIENTS; i++) {
         struct actor *actor = &actors[i];
@@ -317,6 +332,7 @@ void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns)
                                 .mostly_reads =
                                     i == 0 && world_stream(&cluster->world, "reader", 0) % 2 == 0,
                                 .uses_acl = uses_acl,
+                                .uses_fields = uses_fields,
                                 .script = "",
                                 .session = 1,
                                 .reopen = true,
