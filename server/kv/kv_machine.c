@@ -2,7 +2,7 @@
 #include "common/value.h"
 #include "server/kv/kv_budget.h"
 #include "server/kv/kv_clock.h"
-#include "server/kv/kv_field_expiry.h"
+#include "server/kv/kv_field_schedule.h"
 #include "server/kv/kv_transaction.h"
 #include "server/kv/snapshot/kv_snapshot.h"
 #include "server/kv/snapshot/kv_verify.h"
@@ -350,7 +350,8 @@ static void kv_pass_time(struct machine *machine, const struct machine_context *
 static u64 first_due_ms(const struct kv *kv, bool dated)
 {
     const struct kv_item *item = kv_first_due(kv, dated);
-    u64 field_ms = kv_first_field_due(kv, dated);
+    u8 database = 0;
+    u64 field_ms = kv_first_scheduled(kv, dated, &database).due_ms;
     return item != NULL && (field_ms == 0 || kv_item_due(item) < field_ms) ? kv_item_due(item)
                                                                            : field_ms;
 }

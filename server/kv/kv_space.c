@@ -1,7 +1,7 @@
 /* kv_space.c - the key space: which key has which item, and the digest of all of them.
  *
  * It is KV_TABLES small tables, so that the one that is made anew is always a small one. */
-#include "server/kv/kv_field_expiry.h"
+#include "server/kv/kv_field_schedule.h"
 #include "server/kv/kv_store.h"
 #include "server/kv/types/kv_groups.h"
 

@@ -81,7 +81,7 @@ struct kv_tables {
     struct kv_table tables[KV_TABLES];
     struct kv_dues dues;      /* of the items in them; stale once they are not in use */
     struct kv_dues dates;     /* the same of items with an expiry date */
-    struct kv_node *timeline; /* of hashes whose fields expire: kv_field_expiry.h */
+    struct kv_node *timeline; /* of hashes whose fields expire: kv_field_schedule.h */
     struct kv_tables *next;   /* while garbage */
     u32 freed;                /* the tables before this one are gone; 0 while in use */
     u32 freed_places;         /* the items at so many places of that one, too */

@@ -12,7 +12,7 @@
 #define MAILRAFT_KV_EXECUTE_COLLECTIONS_H
 
 #include "server/kv/kv_execute.h"
-#include "server/kv/kv_field_expiry.h"
+#include "server/kv/kv_field_schedule.h"
 
 #define KV_SYNTAX_ERROR   "ERR syntax error"
 #define KV_NOT_AN_INTEGER "ERR value is not an integer or out of range"

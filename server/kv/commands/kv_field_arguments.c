@@ -101,7 +101,7 @@ bool kv_parse_field_expiry(const struct execution *execution, enum kv_due_kind k
         }
         if (!kv_word_is(word, "fields"))
             return fail_unknown(execution, word);
-        if (call->fields != NULL)
+        if (call->count > 0)
             return fail(execution, REPEATED_FIELDS);
         if (at + 2 >= execution->count)
             return fail(execution, "ERR FIELDS requires at least numfields and one field argument");
@@ -109,7 +109,7 @@ bool kv_parse_field_expiry(const struct execution *execution, enum kv_due_kind k
                         call))
             return false;
     }
-    if (call->fields == NULL)
+    if (call->count == 0)
         return fail(execution, MISSING_FIELDS);
     return !conflicts || fail(execution, "ERR Multiple condition flags specified");
 }
@@ -120,7 +120,7 @@ static bool parse_option(const struct execution *execution, bool sets, u32 *at,
 {
     const struct kv_argument *word = &execution->arguments[*at];
     if (kv_word_is(word, "fields"))
-        return call->fields != NULL
+        return call->count > 0
                    ? fail(execution, REPEATED_FIELDS)
                    : parse_list(execution, at, sets ? 2 : 1, "ERR invalid number of fields", call);
     if (sets && (kv_word_is(word, "fnx") || kv_word_is(word, "fxx"))) {
@@ -153,5 +153,5 @@ bool kv_parse_field_options(const struct execution *execution, bool sets,
     for (u32 at = 1; at < execution->count; at++)
         if (!parse_option(execution, sets, &at, call))
             return false;
-    return call->fields != NULL || fail(execution, MISSING_FIELDS);
+    return call->count > 0 || fail(execution, MISSING_FIELDS);
 }

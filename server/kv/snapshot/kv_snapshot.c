@@ -60,6 +60,8 @@
  * Thread: the machine's. */
 #include "server/kv/snapshot/kv_snapshot.h"
 
+#include "server/kv/types/kv_fields.h"
+
 enum {
     /* How far ahead of the cursor, in places, items are asked for, and so many cache lines of each:
      * all are cache misses, and with many underway at once a piece takes a third of the time. */
@@ -227,7 +229,9 @@ static bool write_first(struct kv_taking *taking, struct piece *piece)
     const struct kv_collection collection = kv_item_collection(item, &uncounted);
     u8 count[KV_ENTRY_COUNT_SIZE];
     u64 entries = kv_collection_count(&collection);
-    u64 stored_rank = kv_collection_stored_rank(&collection);
+    /* Loading rebuilds the records of the index before this rank. */
+    u64 stored_rank = item->type == KV_TYPE_HASH ? kv_fields_expiring(&collection)
+                                                 : kv_collection_groups_rank(&collection);
     u64 records = kv_tree_count(&collection.index) - stored_rank;
     store_u64(count, entries + records);
     u8 number[sizeof(u64)];

@@ -3,7 +3,6 @@
 
 #include "common/memory.h"
 #include "server/kv/types/kv_digest.h"
-#include "server/kv/types/kv_fields.h"
 #include "server/kv/types/kv_stream.h"
 
 enum { SHORT_KEY_MAX = 128 };
@@ -173,10 +172,8 @@ static bool has_metadata(const struct kv_collection *stream)
     return index.root != NULL && kv_tree_at(&index, 0).key.size == 0;
 }
 
-u64 kv_collection_stored_rank(const struct kv_collection *collection)
+u64 kv_collection_groups_rank(const struct kv_collection *collection)
 {
-    if (collection->type == KV_TYPE_HASH)
-        return kv_fields_expiring(collection);
     return collection->type == KV_TYPE_STREAM ? has_metadata(collection)
                                               : kv_tree_count(&collection->index);
 }

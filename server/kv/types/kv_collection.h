@@ -65,8 +65,8 @@ void kv_collection_rebuild_without(struct kv_collection *collection, u64 first, 
 struct kv_argument kv_collection_metadata(const struct kv_collection *collection);
 void kv_collection_set_metadata(struct kv_collection *collection, const struct kv_argument *bytes);
 
-/* A snapshot has the index's records from this rank on: groups, or a hash's expiry and order. */
-u64 kv_collection_stored_rank(const struct kv_collection *collection);
+/* The rank in the index at which a stream's groups begin. For other types, the index's end. */
+u64 kv_collection_groups_rank(const struct kv_collection *collection);
 
 /* Appends an entry read from a snapshot. Returns false if it is out of order or malformed. */
 bool kv_collection_restore(struct kv_collection *collection, const struct kv_entry *entry);

@@ -42,7 +42,7 @@ u32 kv_fields_list(const struct kv_collection *hash, struct kv_entry fields[KV_O
 u64 kv_fields_due(const struct kv_collection *hash, const struct kv_argument *field);
 void kv_fields_set_due(struct kv_collection *hash, const struct kv_argument *field, u64 due_ms);
 
-/* ---- timelines: records of the first kind, which kv_field_expiry.c also keeps of keys ---- */
+/* ---- timelines: records of the first kind, which kv_field_schedule.c also keeps of keys ---- */
 
 struct kv_deadline {
     u64 due_ms; /* 0: none */
