@@ -5,12 +5,14 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/resolver.h"
 #include "common/text_file.h"
+#include "common/tls_client.h"
 
 enum {
     READ_SIZE = 64 * 1024,
@@ -25,6 +27,7 @@ struct caller {
     const struct addrinfo *tried; /* one of these */
     const struct addrinfo *next;  /* to be tried when that one fails */
     bool connected;
+    bool skips_verification;
     u64 timeout_ns;
     struct tls_stream *tls; /* NULL: plain */
     struct tls *spare;      /* for a server that wants it; NULL: what it wants is known */
@@ -104,6 +107,26 @@ enum error_code caller_begin(const char *address, u64 timeout_ns, struct caller 
     return code;
 }
 
+enum error_code caller_begin_local(const char *path, u64 timeout_ns, struct caller **result,
+                                   struct error *error)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    ASSERT(strlen(path) < sizeof(address.sun_path));
+    memcpy(address.sun_path, path, strlen(path));
+    struct caller *caller = memory_alloc_zero(1, sizeof(*caller));
+    caller->timeout_ns = timeout_ns;
+    caller->socket = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    caller->connected =
+        caller->socket >= 0 &&
+        connect(caller->socket, (const struct sockaddr *)&address, sizeof(address)) == 0;
+    *result = caller->connected ? caller : NULL;
+    if (caller->connected)
+        return ERROR_NONE;
+    (void)error_set_errno(error, ERROR_UNAVAILABLE, errno, "%s", path);
+    caller_end(caller);
+    return ERROR_UNAVAILABLE;
+}
+
 void caller_end(struct caller *caller)
 {
     if (caller == NULL)
@@ -124,6 +147,12 @@ void caller_secure(struct caller *caller, struct tls *tls)
 {
     if (tls != NULL)
         caller->tls = tls_stream_create(tls, TLS_CLIENT, caller->host);
+}
+
+void caller_skip_verification(struct caller *caller)
+{
+    tls_skip_verification(caller->tls);
+    caller->skips_verification = true;
 }
 
 void caller_secure_if_told(struct caller *caller, struct tls *tls)
@@ -268,7 +297,7 @@ static enum error_code go_on_greeting(struct caller *caller, struct error *error
     enum error_code code = tls_shake_hands(caller->tls, &shaken, error);
     if (code != ERROR_NONE || !shaken)
         return code;
-    if (!tls_is_for(caller->tls, caller->host)) {
+    if (!caller->skips_verification && !tls_is_for(caller->tls, caller->host)) {
         char names[TLS_NAMES_SIZE];
         return error_set(error, ERROR_MISMATCH, "its certificate is for %s, not for %s",
                          tls_names(caller->tls, names), caller->host);

@@ -37,11 +37,17 @@ struct caller;
 WARN_UNUSED enum error_code caller_begin(const char *address, u64 timeout_ns,
                                          struct caller **caller, struct error *error);
 
+/* The same for a Unix socket. Errors: ERROR_UNAVAILABLE. */
+WARN_UNUSED enum error_code caller_begin_local(const char *path, u64 timeout_ns,
+                                               struct caller **caller, struct error *error);
+
 /* Talks with TLS, from the first byte on: to be said before anything else. The server's certificate
  * must be signed by an authority of `tls`, and for the host that was called. `tls` is only read
  * now.
  */
 void caller_secure(struct caller *caller, struct tls *tls);
+/* Directly after caller_secure: accepts any certificate. */
+void caller_skip_verification(struct caller *caller);
 
 /* Talks with TLS as well, but only when the server refuses to talk without: then whatever was sent
  * is sent again, and the server has done nothing of it. To be said before anything else; `tls` must

@@ -15,6 +15,7 @@
 #include "common/memory.h"
 #include "common/permissions.h"
 #include "common/sync.h"
+#include "common/tls_client.h"
 #include "common/tls_inside.h"
 
 #define LOOK_NS (5 * NS_PER_S) /* between two looks at the files */
@@ -393,6 +394,26 @@ void tls_set_role(struct tls *tls, enum tls_role role, bool active)
                         : atomic_fetch_and(&tls->roles, ~(u32)role);
     if (before != tls->roles)
         tls_look(tls);
+}
+
+enum error_code tls_refresh(struct tls *tls, struct error *error)
+{
+    SSL_CTX *context = NULL;
+    u64 expires_s = 0;
+    ASSERT(tls->report == NULL);
+    if (!have_changed(tls))
+        return ERROR_NONE;
+    if (load(tls, &context, &expires_s, error) != ERROR_NONE) {
+        memset(tls->stamps, 0, sizeof(tls->stamps)); /* so that the next call tries again */
+        return error->code;
+    }
+    mutex_lock(&tls->lock);
+    SSL_CTX *old = tls->context;
+    tls->context = context;
+    tls->expires_s = expires_s;
+    mutex_unlock(&tls->lock);
+    release_certificates(old, NULL);
+    return ERROR_NONE;
 }
 
 void tls_look(struct tls *tls)

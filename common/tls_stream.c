@@ -11,6 +11,7 @@
 
 #include "common/memory.h"
 #include "common/tls.h"
+#include "common/tls_client.h"
 #include "common/tls_inside.h"
 
 enum {
@@ -92,6 +93,11 @@ struct tls_stream *tls_stream_create(struct tls *tls, enum tls_side side, const 
     if (name != NULL)
         (void)SSL_set_tlsext_host_name(stream->ssl, (char *)(uintptr_t)name);
     return stream;
+}
+
+void tls_skip_verification(struct tls_stream *stream)
+{
+    SSL_set_verify(stream->ssl, SSL_VERIFY_NONE, NULL);
 }
 
 void tls_stream_destroy(struct tls_stream *stream)

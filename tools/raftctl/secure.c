@@ -1,6 +1,11 @@
 /* secure.c - see secure.h. */
 #include "tools/raftctl/secure.h"
 
+#include <pthread.h>
+#include <string.h>
+
+#include "common/tls_client.h"
+
 enum { OPTION_CACERT = 1024, OPTION_CERT, OPTION_KEY };
 
 static struct tool_tls chosen;
@@ -43,8 +48,26 @@ enum error_code secure_begin(const struct raftctl *raftctl, bool has_password, s
                              &chosen, error);
 }
 
+/* The archiver runs for longer than a certificate is valid. It connects from two threads. */
+static void reload_certificates(void)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static struct error last;
+    struct error error = {0};
+    pthread_mutex_lock(&lock);
+    if (tls_refresh(chosen.tls, &error) != ERROR_NONE) {
+        (void)error_add(&error, "certificate reload failed; the old certificates stay in use");
+        if (strcmp(error.text, last.text) != 0)
+            error_print("raftctl", &error);
+    }
+    last = error;
+    pthread_mutex_unlock(&lock);
+}
+
 void secure_caller(struct caller *caller)
 {
+    if (chosen.tls != NULL)
+        reload_certificates();
     if (chosen.at_once)
         caller_secure(caller, chosen.tls);
     else
