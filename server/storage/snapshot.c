@@ -284,11 +284,10 @@ enum error_code snapshot_explain_foreign(struct vfs *vfs, const char *path, stru
     vfs_close(file);
     if (strcmp(magic, "REDIS0") != 0 && strcmp(magic, "VALKEY") != 0)
         return error->code;
-    return error_set(
-        error, ERROR_FORMAT,
-        "%s is a Redis RDB file, not a mailraft backup: start redis-server on it, start "
-        "an empty cluster, and run \"raftctl import redis://HOST:PORT\"",
-        path);
+    return error_set(error, ERROR_FORMAT,
+                     "%s is a Redis RDB file, not a mailraft backup: start an empty cluster, and "
+                     "run \"raftctl import FILE\"",
+                     path);
 }
 
 /* A taker that asks for one entry's snapshot before another gets to see anything. */

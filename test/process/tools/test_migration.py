@@ -102,7 +102,7 @@ class Import(Migration):
     def test_bad_sources_get_clear_errors(self):
         closed, = free_ports(1)
         for url, code, text in [
-            ("dump.rdb", 64, "start redis-server on it"), ("redis://", 64, "invalid host"),
+            ("dump.rdb", 64, "no such file"), ("redis://", 64, "invalid host"),
             ("redis://:secret@127.0.0.1:99999", 64, "invalid host or port"), ("redis://:secret%@127.0.0.1", 64, "%25"),
             ("redis://127.0.0.1/16", 64, "from 0 to 15"), (f"redis://:secret@127.0.0.1:{closed}", 69, "refused"),
             (f"redis://127.0.0.1:{self.one.port}", 64, "belongs to the destination cluster"),

@@ -21,7 +21,7 @@ void endpoint_close(struct endpoint *endpoint)
     *endpoint = (struct endpoint){0};
 }
 
-static void read_machine(struct endpoint *endpoint, const struct kv_argument *words, u32 count)
+static void execute(struct endpoint *endpoint, const struct kv_argument *words, u32 count)
 {
     static const struct kv_limits limits = {1 << 29, 1 << 29, 1 << 29};
     const struct kv_command_info *info = kv_command_find(words[0].data, words[0].size);
@@ -34,8 +34,13 @@ static void read_machine(struct endpoint *endpoint, const struct kv_argument *wo
     size_t size = kv_origin_encoded_size(&origin, words + 1, count - 1);
     u8 *encoded = buffer_reserve(&endpoint->command, size);
     kv_origin_encode(&limits, &origin, info->command, words + 1, count - 1, encoded);
-    endpoint->machine->ops->read(endpoint->machine, &endpoint->context, encoded, size,
-                                 &endpoint->replies);
+    endpoint->context.id.index += info->writes;
+    if (info->writes)
+        endpoint->machine->ops->apply(endpoint->machine, &endpoint->context, encoded, size,
+                                      &endpoint->replies);
+    else
+        endpoint->machine->ops->read(endpoint->machine, &endpoint->context, encoded, size,
+                                     &endpoint->replies);
 }
 
 void endpoint_put(struct endpoint *endpoint, const struct kv_argument *words, u32 count)
@@ -50,7 +55,7 @@ void endpoint_put(struct endpoint *endpoint, const struct kv_argument *words, u3
     size_t at = endpoint->replies.size;
     size_t size = 0;
     buffer_append(&endpoint->replies, &size, sizeof(size));
-    read_machine(endpoint, words, count);
+    execute(endpoint, words, count);
     size = endpoint->replies.size - at - sizeof(size);
     memcpy(endpoint->replies.data + at, &size, sizeof(size));
 }
@@ -88,7 +93,8 @@ static enum error_code fail_with(const struct endpoint *endpoint, struct answer 
     return code;
 }
 
-enum error_code endpoint_take(struct endpoint *endpoint, struct answer **reply, struct error *error)
+enum error_code endpoint_take_optional(struct endpoint *endpoint, struct answer **reply,
+                                       struct error *error)
 {
     if (endpoint->machine != NULL) {
         *reply = take_from_machine(endpoint);
@@ -99,9 +105,17 @@ enum error_code endpoint_take(struct endpoint *endpoint, struct answer **reply, 
         return error_add(error, "%s", endpoint->name);
     }
     if ((*reply)->kind != VALUE_ERROR || has_code(*reply, "ERR") || has_code(*reply, "WRONGTYPE") ||
-        has_code(*reply, "NOGROUP"))
+        has_code(*reply, "NOGROUP") || has_code(*reply, "NOPERM"))
         return ERROR_NONE;
     return fail_with(endpoint, reply, error);
+}
+
+enum error_code endpoint_take(struct endpoint *endpoint, struct answer **reply, struct error *error)
+{
+    enum error_code code = endpoint_take_optional(endpoint, reply, error);
+    if (code == ERROR_NONE && (*reply)->kind == VALUE_ERROR && has_code(*reply, "NOPERM"))
+        return fail_with(endpoint, reply, error);
+    return code;
 }
 
 enum error_code endpoint_expect(struct endpoint *endpoint, struct answer **reply,

@@ -11,12 +11,16 @@
 #include "server/kv/kv.h"
 #include "server/rules/membership/configuration.h"
 
+struct pace;
+
 /* All zeros: closed. */
 struct endpoint {
     char name[ADDRESS_SIZE]; /* for messages */
     struct caller *caller;
     struct machine *machine; /* instead of a server; borrowed */
     struct machine_context context;
+    struct pace *pace; /* limits the replies in flight; borrowed; NULL: a fixed limit */
+    enum { FIELD_TTLS_UNKNOWN, FIELD_TTLS_SUPPORTED, FIELD_TTLS_UNSUPPORTED } field_ttls;
     u8 database;           /* of the machine */
     struct buffer command; /* scratch */
     struct buffer replies; /* of the machine */
@@ -38,7 +42,7 @@ void command_encode(struct buffer *to, const struct kv_argument *words, u32 coun
 
 void endpoint_close(struct endpoint *endpoint);
 
-/* Queues a command. A backup takes only reads. */
+/* Queues a command. A machine executes it at once. */
 void endpoint_put(struct endpoint *endpoint, const struct kv_argument *words, u32 count);
 
 /* The next reply, which the caller frees; NULL after an error. It may be -ERR, -WRONGTYPE or
@@ -46,6 +50,9 @@ void endpoint_put(struct endpoint *endpoint, const struct kv_argument *words, u3
  * below. */
 WARN_UNUSED enum error_code endpoint_take(struct endpoint *endpoint, struct answer **reply,
                                           struct error *error);
+/* The same for a command that the user may not be allowed to run: it may also be -NOPERM. */
+WARN_UNUSED enum error_code endpoint_take_optional(struct endpoint *endpoint, struct answer **reply,
+                                                   struct error *error);
 /* The same, but every error reply is an error. `reply` may be NULL. */
 WARN_UNUSED enum error_code endpoint_expect(struct endpoint *endpoint, struct answer **reply,
                                             struct error *error);

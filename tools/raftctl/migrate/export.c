@@ -20,6 +20,8 @@ struct export
     struct key_writer writer;
     struct progress_bar progress;
     u64 keys;
+    u64 expiring_fields;
+    struct buffer alias;
     u64 bound_keys; /* left out: without its session, a lock would never be released */
     enum error_code code;
     struct error *error;
@@ -47,6 +49,31 @@ static enum error_code write_out(void *context, const struct buffer *commands, u
     return ERROR_NONE;
 }
 
+/* A stream is built under another name, so that its readers see no placeholder entries. The name
+ * has the key's hash slot, unless the key has a brace but no hash tag. */
+static struct kv_argument alias_of(struct export *export, const struct key *key)
+{
+    bool adds_tag = memchr(key->name.data, '}', key->name.size) == NULL;
+    buffer_clear(&export->alias);
+    buffer_append_format(&export->alias, "%s", adds_tag ? "{" : "");
+    buffer_append(&export->alias, key->name.data, key->name.size);
+    buffer_append_format(&export->alias, "%s:raftctl-export", adds_tag ? "}" : "");
+    return (struct kv_argument){export->alias.data, (u32) export->alias.size};
+}
+
+static void publish_stream(struct key_writer *writer, const struct key *key)
+{
+    u8 digits[VALUE_NUMBER_SIZE];
+    i64 expiry_ms = key->date_ms != 0 ? (i64)key->date_ms : key->ttl_ms;
+    const struct kv_argument rename[] = {word_of("RENAME"), writer->alias, key->name};
+    const struct kv_argument expire[] = {word_of(key->date_ms != 0 ? "PEXPIREAT" : "PEXPIRE"),
+                                         key->name,
+                                         {digits, value_format_number(expiry_ms, digits)}};
+    key_writer_put(writer, rename, ARRAY_LENGTH(rename));
+    if (expiry_ms >= 0)
+        key_writer_put(writer, expire, ARRAY_LENGTH(expire));
+}
+
 static enum error_code export_key(struct export *export, const struct kv_exported *exported,
                                   struct error *error)
 {
@@ -58,11 +85,22 @@ static enum error_code export_key(struct export *export, const struct kv_exporte
     export->backup.database = exported->database;
     enum error_code code = keys_describe(&export->backup, &key, 1, error);
     key.date_ms = exported->date_ms;
+    /* An expiry before the RENAME would make that fail, so it is set afterwards. */
+    const struct key described = key;
+    export->writer.alias = (struct kv_argument){0};
+    if (key.type == KEY_STREAM) {
+        export->writer.alias = alias_of(export, &key);
+        key.ttl_ms = -1;
+        key.date_ms = 0;
+    }
     if (code == ERROR_NONE)
         code = keys_read(&export->backup, &key, 1, true, &visitor, error);
     if (code == ERROR_NONE && key.problem[0] != '\0')
         code = error_set(error, ERROR_FORMAT, "key \"%.*s\": %s", (int)u64_min(key.name.size, 100),
                          (const char *)key.name.data, key.problem);
+    if (code == ERROR_NONE && key.type == KEY_STREAM)
+        publish_stream(&export->writer, &described);
+    export->expiring_fields += key.expiring_fields;
     progress_bar_note(&export->progress, ++export->keys);
     return code;
 }
@@ -80,7 +118,10 @@ static enum error_code export_all(const struct loaded_backup *loaded, struct err
 {
     struct export export = {
         .backup = {.name = "backup", .machine = loaded->machine},
-        .writer = {.send = write_out, .command_bytes_max = UINT64_MAX},
+        .writer = {.send = write_out,
+                   .command_bytes_max = UINT64_MAX,
+                   .lacks_stream_counters = true,
+                   .guards_field_ttls = true},
         .error = error,
     };
     export.backup.context = (struct machine_context){
@@ -98,6 +139,12 @@ static enum error_code export_all(const struct loaded_backup *loaded, struct err
     if (code == ERROR_NONE && export.bound_keys > 0)
         (void)fprintf(stderr, "left out %" PRIu64 " keys that are bound to sessions\n",
                       export.bound_keys);
+    if (code == ERROR_NONE && export.expiring_fields > 0)
+        (void)fprintf(stderr,
+                      "%" PRIu64 " hash fields have a TTL: a server before Redis 7.4 or Valkey 9 "
+                      "will reject their hashes\n",
+                      export.expiring_fields);
+    buffer_deinit(&export.alias);
     key_writer_reset(&export.writer);
     endpoint_close(&export.backup);
     return code;

@@ -106,6 +106,10 @@ static bool read_pending_page(struct group_reading *reading, struct kv_stream_id
                                         .consumer = word_of_reply(&row->items[1]),
                                         .idle_ms = row->items[2].integer,
                                         .count = row->items[3].integer};
+        if (part.idle_ms < 0 && part.consumer.size == 0)
+            key_set_problem(reading->key,
+                            "XNACK has released its entry %s: claim or acknowledge that first",
+                            row->items[0].text);
         visit(reading, part);
         has_more = kv_stream_id_parse(&part.id, next, NULL) && kv_stream_id_increment(next);
     }

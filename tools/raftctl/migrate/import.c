@@ -4,12 +4,15 @@
  * format and works with hosted Redis. Three passes follow each other: copy, compare, and find keys
  * that only the cluster has. Each works on pages of keys, and repeats a page after a failover.
  * import_follow.h describes --follow. */
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <unistd.h>
 
-#include "common/quantity.h"
+#include "tools/raftctl/migrate/file_server.h"
 #include "tools/raftctl/migrate/import_follow.h"
 #include "tools/raftctl/migrate/key_compare.h"
+#include "tools/raftctl/migrate/rehearsal.h"
 #include "tools/raftctl/subcommand.h"
 
 static struct import_options options;
@@ -19,6 +22,9 @@ static struct import_options options;
 enum {
     OPTION_PRUNE = 512,
     OPTION_FOLLOW,
+    OPTION_INSECURE,
+    OPTION_REDIS_SERVER,
+    OPTION_SKIP_FUNCTIONS,
     OPTION_SOURCE_CACERT,
     OPTION_SOURCE_CERT,
     OPTION_SOURCE_KEY
@@ -31,6 +37,11 @@ static const struct argp_option option_table[] = {
     {"follow", OPTION_FOLLOW, NULL, 0,
      "copy while the application writes, and keep copying its changes until the cutover", 0},
     {"prune", OPTION_PRUNE, NULL, 0, "delete the cluster's keys that the source does not have", 0},
+    {"insecure", OPTION_INSECURE, NULL, 0, "do not verify the source's TLS certificate", 0},
+    {"redis-server", OPTION_REDIS_SERVER, "PROGRAM", 0,
+     "server that loads FILE (default: redis-server, then valkey-server)", 0},
+    {"skip-functions", OPTION_SKIP_FUNCTIONS, NULL, 0,
+     "accept that the source's functions are not copied", 0},
     {"source-cacert", OPTION_SOURCE_CACERT, "FILE", 0,
      "CA of the source, for rediss:// (default: the system's CAs)", 0},
     {"source-cert", OPTION_SOURCE_CERT, "FILE", 0, "client certificate for the source", 0},
@@ -47,6 +58,12 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         options.follows_source = true;
     else if (key == OPTION_PRUNE)
         options.prune = true;
+    else if (key == OPTION_INSECURE)
+        options.insecure = true;
+    else if (key == OPTION_REDIS_SERVER)
+        options.server_program = value;
+    else if (key == OPTION_SKIP_FUNCTIONS)
+        options.skips_functions = true;
     else if (key == OPTION_SOURCE_CACERT)
         options.source_tls.authorities = value;
     else if (key == OPTION_SOURCE_CERT)
@@ -56,7 +73,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     else if (key == ARGP_KEY_ARG && options.source == NULL)
         options.source = value;
     else if (key == ARGP_KEY_ARG || key == ARGP_KEY_NO_ARGS)
-        argp_error(state, "expected one URL, such as redis://localhost:6379");
+        argp_error(state, "expected one URL, such as redis://localhost:6379, or one file");
     else
         return ARGP_ERR_UNKNOWN;
     return 0;
@@ -69,14 +86,17 @@ static enum error_code copy_page(struct import *import, struct key_page *page, s
     const struct key_visitor visitor = key_writer_visitor(&import->writer);
     import->writer.bytes = 0;
     enum error_code code = import_describe_source(import, page, error);
-    if (code == ERROR_NONE)
+    if (code == ERROR_NONE && import->rehearsal != NULL)
+        code = rehearsal_run(import->rehearsal, page, error);
+    else if (code == ERROR_NONE)
         code =
             keys_read(&import->source, page->keys, page->count, import->retrying, &visitor, error);
     if (code == ERROR_NONE)
         code = key_writer_flush(&import->writer, error);
     if (code != ERROR_NONE)
         return code;
-    import->bytes += import->writer.bytes;
+    import->bytes +=
+        import->rehearsal != NULL ? import->rehearsal->writer.bytes : import->writer.bytes;
     for (const struct key *key = page->keys; key < page->keys + page->count; key++) {
         if (key->problem[0] != '\0') {
             import_print_key(import, "does not fit", key, key->problem);
@@ -122,10 +142,20 @@ static enum error_code run_extra_pass(struct import *import, struct error *error
     return code;
 }
 
+/* With --follow, evictions are changes like any other. */
+static enum error_code check_evictions(struct import *import, struct error *error)
+{
+    enum error_code code = pace_measure(&import->source, error);
+    if (code != ERROR_NONE || import->pace.evictions == 0 || import->options->follows_source)
+        return code;
+    return error_set(
+        error, ERROR_FORMAT,
+        "the source is evicting keys: raise its maxmemory, or import from a replica or a file");
+}
+
 static enum error_code check(struct import *import, struct error *error)
 {
     static const struct pass pass = {"check", false, copy_page};
-    char size[QUANTITY_TEXT_SIZE];
     u32 missing = 0;
     enum error_code code =
         source_list_missing_commands(&import->source, &import->cluster, &missing, error);
@@ -140,35 +170,54 @@ static enum error_code check(struct import *import, struct error *error)
     printf("dry run: would copy %" PRIu64 " keys, %" PRIu64 " bytes; %" PRIu64
            " keys do not fit; %u commands in use are unsupported\n",
            import->copied, import->bytes, import->unfit, missing);
-    if (!import->options->follows_source)
+    if (!import->options->follows_source && import->url.socket_path == NULL)
         printf("Stop all writers to %s before the import.\n", import->source.name);
-    if (import->maxmemory != 0 && import->bytes > import->maxmemory)
-        return error_set(error, ERROR_FORMAT, "the data exceeds the cluster's maxmemory of %s",
-                         quantity_format_bytes(import->maxmemory, size));
-    if (import->unfit > 0 || missing > 0)
+    if (import->functions.code != ERROR_NONE)
+        printf("does not fit: %s\n", import->functions.text);
+    if (rehearsal_check_quotas(import->rehearsal, error) != ERROR_NONE ||
+        check_evictions(import, error) != ERROR_NONE)
+        return error->code;
+    if (import->unfit > 0 || missing > 0 || import->functions.code != ERROR_NONE)
         return error_set(error, ERROR_FORMAT, "some keys or commands need attention, see above");
     return ERROR_NONE;
+}
+
+static enum error_code rehearse(struct import *import, struct error *error)
+{
+    struct rehearsal rehearsal;
+    rehearsal_init(&rehearsal, import);
+    import->rehearsal = &rehearsal;
+    enum error_code code = check(import, error);
+    import->rehearsal = NULL;
+    rehearsal_deinit(&rehearsal);
+    return code;
 }
 
 static enum error_code copy(struct import *import, struct error *error)
 {
     static const struct pass copying = {"copy", false, copy_page};
     static const struct pass comparing = {"compare", false, compare_page};
-    printf("Copying from %s. All writers must be stopped: later changes are not copied.\n",
-           import->source.name);
+    if (import->url.socket_path == NULL)
+        printf("Copying from %s. All writers must be stopped: later changes are not copied.\n",
+               import->source.name);
     enum error_code code = import_run_pass(import, &copying, error);
     if (code != ERROR_NONE)
         return error_add(error, "incomplete after %" PRIu64 " keys, run it again", import->copied);
     printf("copied %" PRIu64 " keys, %" PRIu64 " bytes\n", import->copied, import->bytes);
     code = import_run_pass(import, &comparing, error);
     if (code == ERROR_NONE)
+        code = check_evictions(import, error);
+    if (code == ERROR_NONE)
         code = survey_confirm(&import->survey, &import->source, false, error);
     if (code == ERROR_NONE)
         code = run_extra_pass(import, error);
     if (code != ERROR_NONE)
         return error_add(error, "comparison");
+    bool has_functions = import->functions.code != ERROR_NONE;
+    if (has_functions)
+        printf("differs: %s\n", import->functions.text);
     printf("compared: %" PRIu64 " keys are equal, %" PRIu64 " differ\n", import->equal,
-           import->different);
+           import->different + import->survey.unfit + has_functions);
     if (import->unfit > 0)
         return error_set(error, ERROR_FORMAT, "%" PRIu64 " keys do not fit, see above",
                          import->unfit);
@@ -176,28 +225,56 @@ static enum error_code copy(struct import *import, struct error *error)
         return error_set(error, ERROR_FORMAT,
                          "%" PRIu64 " keys differ: stop all writers on both sides and run it again",
                          import->different);
-    return ERROR_NONE;
+    return has_functions
+               ? error_set(error, ERROR_FORMAT, "the functions were not copied, see above")
+               : ERROR_NONE;
+}
+
+static enum error_code open_source(struct source *source, struct file_server *server,
+                                   struct error *error)
+{
+    const struct tls_files *files = &options.source_tls;
+    bool is_file = access(options.source, F_OK) == 0 ||
+                   (errno == EACCES && strchr(options.source, ':') == NULL);
+    if (!is_file && source_parse(options.source, source, error) != ERROR_NONE)
+        return error->code;
+    if (!source->uses_tls &&
+        (files->authorities || files->certificate || files->key || options.insecure))
+        return error_set(error, ERROR_USAGE,
+                         "--insecure and the --source options need a rediss:// URL");
+    if (is_file && options.follows_source)
+        return error_set(error, ERROR_USAGE, "--follow needs a running server, not a file");
+    if (is_file)
+        return file_server_start(server, options.source, options.server_program, source, error);
+    if (options.server_program != NULL)
+        return error_set(error, ERROR_USAGE, "--redis-server needs a file, not a URL");
+    /* A CA on the command line overrides a pasted URL. */
+    source->insecure =
+        source->uses_tls && (options.insecure || (source->insecure && files->authorities == NULL));
+    if (source->insecure)
+        (void)fputs("raftctl: warning: the source's certificate is not verified\n", stderr);
+    return source->uses_tls ? tls_create(files, NULL, &source->tls, error) : ERROR_NONE;
 }
 
 static enum error_code import_run(struct raftctl *raftctl, struct error *error)
 {
-    const struct tls_files *files = &options.source_tls;
     struct import import = {.raftctl = raftctl, .options = &options};
+    struct file_server server = {0};
     if (options.follows_source)
         import_follow_catch_signal();
-    enum error_code code = source_parse(options.source, &import.url, error);
-    if (code == ERROR_NONE && import.url.uses_tls)
-        code = tls_create(files, NULL, &import.url.tls, error);
-    else if (code == ERROR_NONE && (files->authorities || files->certificate || files->key))
-        code = error_set(error, ERROR_USAGE, "the --source options need a rediss:// URL");
+    enum error_code code = open_source(&import.url, &server, error);
     if (code == ERROR_NONE)
         code = import_survey(&import, error);
     if (code == ERROR_NONE && options.follows_source)
         code = import_follow_check(&import, error);
     if (code == ERROR_NONE)
-        code = options.dry_run          ? check(&import, error)
+        code = options.dry_run          ? rehearse(&import, error)
                : options.follows_source ? import_follow(&import, error)
                                         : copy(&import, error);
+    if (import.pace.evictions > 0)
+        printf("warning: the source evicted %" PRIu64 " keys during this run\n",
+               import.pace.evictions);
+    file_server_stop(&server);
     key_writer_reset(&import.writer);
     endpoint_close(&import.source);
     endpoint_close(&import.cluster);
@@ -209,11 +286,11 @@ static enum error_code import_run(struct raftctl *raftctl, struct error *error)
 
 const struct subcommand import_command = {
     .name = "import",
-    .summary = "copy the data of a Redis server into the cluster",
+    .summary = "copy the data of a Redis server or file into the cluster",
     .run = import_run,
     .argp = {.options = option_table,
              .parser = parse_option,
-             .args_doc = "URL",
+             .args_doc = "URL\nFILE",
              .doc =
                  "Copy all keys of a Redis server into the cluster, then compare the two.\v"
                  "WARNING: stop all writers first, or use --follow. The copy is not atomic, and "
@@ -226,8 +303,11 @@ const struct subcommand import_command = {
                  "Without DB, all "
                  "databases are copied. MAILRAFT_SOURCE_PASSWORD keeps the password off the "
                  "command line.\n\n"
+                 "FILE is an RDB file, an AOF file or an AOF directory. A private redis-server "
+                 "loads a copy of it, in TMPDIR.\n\n"
                  "Examples:\n"
                  "  $ raftctl import --dry-run redis://10.0.0.9\n"
+                 "  $ raftctl import dump.rdb\n"
                  "  $ raftctl import --follow redis://10.0.0.9\n"
                  "  $ raftctl import redis://10.0.0.9:6379/2\n\n"
                  "Exit status: 0 success; 65 some keys do not fit or differ, or --dry-run found an "

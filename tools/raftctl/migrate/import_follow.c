@@ -333,6 +333,8 @@ static enum error_code collect_changes(struct follow *follow, struct error *erro
     const struct import *import = follow->import;
     if (tracker_sync(&follow->tracker, error) != ERROR_NONE)
         return error->code;
+    if (import_check_functions(import, follow->tracker.info, error) != ERROR_NONE)
+        return error->code;
     if (import->survey.unfit == 0 &&
         (import->url.database >= 0 ||
          survey_counts(follow->tracker.info, KV_DATABASES, UINT64_MAX).all == 0))
@@ -374,7 +376,9 @@ static enum error_code compare_counts(struct import *import, void *context, stru
         u64 found = survey_counts(info, database, database).persistent;
         bool is_counted = expected[database].all > 0 || !import->follow->is_active[database];
         if (import_is_wanted(import, database) && is_counted &&
-            found != expected[database].persistent)
+            u64_max(found, expected[database].persistent) -
+                    u64_min(found, expected[database].persistent) >
+                expected[database].with_field_ttls)
             code = error_set(error, ERROR_FORMAT,
                              "db %u has %" PRIu64 " keys without a TTL in the source and %" PRIu64
                              " in the cluster: check that no client writes to the cluster, and "

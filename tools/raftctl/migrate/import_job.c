@@ -7,6 +7,7 @@
 
 #include "common/clock.h"
 #include "tools/lib/explain/judge.h"
+#include "tools/raftctl/migrate/field_ttls.h"
 #include "tools/raftctl/permanent.h"
 
 enum { NAME_SHOWN_MAX = 100 };
@@ -47,14 +48,25 @@ static enum error_code attend(const struct import *import, struct error *error)
     return import->attend != NULL ? import->attend(import->follow, error) : ERROR_NONE;
 }
 
+static bool has_server(const struct import *import)
+{
+    return import->source.machine == NULL;
+}
+
+static enum error_code connect_source(struct import *import, struct error *error)
+{
+    endpoint_close(&import->source);
+    import->source.pace = &import->pace;
+    return source_connect(&import->url, import_patience_ns(import), &import->source, error);
+}
+
 static enum error_code connect_both(struct import *import, struct error *error)
 {
     u64 timeout_ns = import_patience_ns(import);
-    endpoint_close(&import->source);
     endpoint_close(&import->cluster);
     key_writer_reset(&import->writer);
     import->is_selected = false;
-    enum error_code code = source_connect(&import->url, timeout_ns, &import->source, error);
+    enum error_code code = has_server(import) ? connect_source(import, error) : ERROR_NONE;
     if (code != ERROR_NONE)
         return code;
     const struct target *leader = ask_for_leader(import->raftctl);
@@ -120,6 +132,42 @@ static enum error_code accept_shard(struct import *import, const struct answer *
     return ERROR_NONE;
 }
 
+static enum error_code take_destination(struct import *import, const struct answer *info,
+                                        struct error *error)
+{
+    const char *quota = survey_field(info, "raft_memory_quota_source");
+    import->limits = (struct kv_limits){(u32)survey_number(info, "max_key_bytes"),
+                                        (u32)survey_number(info, "max_value_bytes"), UINT32_MAX};
+    import->destination = (struct destination){
+        .level = survey_number(info, "raft_feature_level"),
+        .used_bytes = survey_number(info, "raft_state_bytes"),
+        .maxmemory = survey_number(info, "maxmemory"),
+        .is_quota_derived = strncmp(quota, "derived", 7) == 0,
+        .disk_quota_bytes =
+            strncmp(quota, "advisory", 8) == 0 ? 0 : survey_number(info, "raft_disk_quota_bytes")};
+    if (import->limits.key_bytes_max == 0)
+        return error_set(error, ERROR_UNAVAILABLE, "%s does not report its limits: upgrade it",
+                         import->cluster.name);
+    enum error_code code = field_ttls_probe(&import->cluster, word_of(""), error);
+    import->writer.command_bytes_max = survey_number(info, "max_command_bytes");
+    import->writer.lacks_field_ttls = import->cluster.field_ttls != FIELD_TTLS_SUPPORTED;
+    import->writer.lacks_stream_counters = import->destination.level < FEATURE_REFUSALS;
+    return code;
+}
+
+enum error_code import_check_functions(const struct import *import, const struct answer *info,
+                                       struct error *error)
+{
+    u64 count = survey_number(info, "number_of_functions");
+    if (count == 0 || import->options->skips_functions)
+        return ERROR_NONE;
+    return error_set(error, ERROR_FORMAT,
+                     "the source has %" PRIu64
+                     " functions, which mailraft lacks: replace FCALL with EVAL in the "
+                     "application, and add --skip-functions",
+                     count);
+}
+
 static enum error_code take_info(struct import *import, const struct answer *source,
                                  const struct answer *cluster, struct error *error)
 {
@@ -128,19 +176,13 @@ static enum error_code take_info(struct import *import, const struct answer *sou
     if (size > 0 && strncmp(uuid, survey_field(cluster, "raft_incarnation"), size) == 0)
         return error_set(error, ERROR_USAGE, "%s belongs to the destination cluster",
                          import->source.name);
-    import->limits = (struct kv_limits){(u32)survey_number(cluster, "max_key_bytes"),
-                                        (u32)survey_number(cluster, "max_value_bytes"), UINT32_MAX};
-    import->writer.command_bytes_max = survey_number(cluster, "max_command_bytes");
-    import->maxmemory = survey_number(cluster, "maxmemory");
-    if (import->limits.key_bytes_max == 0)
-        return error_set(error, ERROR_UNAVAILABLE, "%s does not report its limits: upgrade it",
-                         import->cluster.name);
     if (size == 0 && survey_number(source, "cluster_enabled") != 0 &&
         accept_shard(import, source, error) != ERROR_NONE)
         return error->code;
     enum error_code code =
         survey_begin(&import->survey, &import->source, source, import->url.database, error);
     import->unfit = import->survey.unfit;
+    (void)!import_check_functions(import, source, &import->functions);
     return code;
 }
 
@@ -152,11 +194,16 @@ enum error_code import_survey(struct import *import, struct error *error)
     import->writer.context = import;
     import->writer.limits = &import->limits;
     enum error_code code = connect_both(import, error);
-    if (code == ERROR_NONE)
+    bool surveys_source = has_server(import);
+    if (code == ERROR_NONE && surveys_source)
         code = endpoint_ask(&import->source, "INFO", "all", &source, error);
+    if (code == ERROR_NONE && surveys_source)
+        code = pace_measure(&import->source, error);
     if (code == ERROR_NONE)
         code = endpoint_ask(&import->cluster, "INFO", "all", &cluster, error);
     if (code == ERROR_NONE)
+        code = take_destination(import, cluster, error);
+    if (code == ERROR_NONE && surveys_source)
         code = take_info(import, source, cluster, error);
     answer_free(source);
     answer_free(cluster);
@@ -213,11 +260,16 @@ static enum error_code try_step(struct import *import, import_step step, void *c
     enum error_code code = attend(import, error);
     if (code == ERROR_NONE && import->retrying)
         code = connect_both(import, error);
-    if (code == ERROR_NONE && import->retrying)
+    if (code == ERROR_NONE && import->retrying && has_server(import))
         code = survey_resume(&import->survey, &import->source, error);
     if (code == ERROR_NONE && !import->is_selected)
         code = select_database(import, error);
-    return code == ERROR_NONE ? step(import, context, error) : code;
+    if (code != ERROR_NONE)
+        return code;
+    code = step(import, context, error);
+    if (code == ERROR_BUSY) /* the source may have a limit on replies that it does not reveal */
+        pace_slow_down(&import->pace);
+    return code;
 }
 
 enum error_code import_retry(struct import *import, u32 database, import_step step, void *context,

@@ -8,6 +8,7 @@
 #include "tools/raftctl/migrate/import_source.h"
 #include "tools/raftctl/migrate/import_survey.h"
 #include "tools/raftctl/migrate/key_writer.h"
+#include "tools/raftctl/migrate/pace.h"
 
 enum {
     IMPORT_RETRY_MS = 200,
@@ -15,23 +16,39 @@ enum {
 };
 
 struct follow;
+struct rehearsal;
 
 struct import_options {
-    const char *source; /* the URL */
+    const char *source;         /* a URL or a path */
+    const char *server_program; /* that loads a file; NULL: any that is installed */
     struct tls_files source_tls;
     bool dry_run;
     bool prune;
     bool follows_source;
+    bool insecure;
+    bool skips_functions;
+};
+
+/* What the cluster reported at the start. A quota of 0 is none. */
+struct destination {
+    u64 level;
+    u64 used_bytes;
+    u64 maxmemory;
+    bool is_quota_derived;
+    u64 disk_quota_bytes;
 };
 
 struct import {
     struct raftctl *raftctl;
     const struct import_options *options;
     struct source url;
-    struct endpoint source;
+    struct endpoint source; /* for raftctl undelete, a machine */
+    struct pace pace;
     struct endpoint cluster;
     struct kv_limits limits; /* the cluster's */
-    u64 maxmemory;
+    struct destination destination;
+    struct rehearsal *rehearsal; /* of a dry run */
+    struct error functions;      /* from import_check_functions, at the start */
     struct survey survey;
     struct key_writer writer;
     struct progress_bar progress;
@@ -64,6 +81,10 @@ bool import_is_wanted(const struct import *import, u64 database);
 
 /* Opens both connections, and fills in the limits and the survey. Errors: also ERROR_USAGE. */
 WARN_UNUSED enum error_code import_survey(struct import *import, struct error *error);
+
+/* Errors: ERROR_FORMAT if this INFO of the source counts functions, and they may not be skipped. */
+WARN_UNUSED enum error_code import_check_functions(const struct import *import,
+                                                   const struct answer *info, struct error *error);
 
 /* Runs the step with the database selected, and again on new connections while it returns
  * ERROR_BUSY. */

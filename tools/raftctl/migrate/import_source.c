@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/memory.h"
 #include "common/quantity.h"
 
 #define URL_FORM "redis[s]://[[USER]:PASSWORD@]HOST[:PORT][/DB]"
@@ -66,46 +67,125 @@ static bool parse_address(const char *from, size_t size, char address[ADDRESS_SI
     return host_end != NULL;
 }
 
-enum error_code source_parse(const char *url, struct source *source, struct error *error)
+/* `words` is a list such as "|a|b|". */
+static bool is_one_of(const char *word, const char *words)
 {
-    *source = (struct source){.database = -1, .uses_tls = strncmp(url, "rediss://", 9) == 0};
-    if (!source->uses_tls && strncmp(url, "redis://", 8) != 0)
-        return error_set(error, ERROR_USAGE,
-                         "expected " URL_FORM "; to import an RDB file, start redis-server on it");
-    const char *rest = strstr(url, "//") + 2;
-    const char *at = strrchr(rest, '@');
-    const char *host = at != NULL ? at + 1 : rest;
-    if (!parse_credentials(rest, at != NULL ? at : rest, &source->credentials))
-        return error_set(error, ERROR_USAGE,
-                         "invalid user or password: at most %d bytes each, and %% in a URL is "
-                         "written %%25",
-                         CREDENTIAL_SIZE - 1);
-    size_t size = strcspn(host, "/?");
-    if (!parse_address(host, size, source->address))
-        return error_set(error, ERROR_USAGE, "invalid host or port: expected " URL_FORM);
-    const char *path = host + size + (host[size] == '/');
+    char wanted[64];
+    return snprintf(wanted, sizeof(wanted), "|%s|", word) < (int)sizeof(wanted) &&
+           strcasestr(words, wanted) != NULL;
+}
+
+static enum error_code invalid_credentials(struct error *error)
+{
+    return error_set(
+        error, ERROR_USAGE,
+        "invalid user or password: at most %d bytes each, and %% in a URL is written %%25",
+        CREDENTIAL_SIZE - 1);
+}
+
+static enum error_code set_database(struct source *source, const char *text, struct error *error)
+{
     u64 database = 0;
-    if (*path == '\0')
-        return ERROR_NONE;
-    if (!quantity_parse_u64(path, &database) || database >= KV_DATABASES)
-        return error_set(error, ERROR_USAGE,
-                         "the URL may only end with a database number from 0 to %d",
+    if (!quantity_parse_u64(text, &database) || database >= KV_DATABASES)
+        return error_set(error, ERROR_USAGE, "the URL's database must be a number from 0 to %d",
                          KV_DATABASES - 1);
     source->database = (i64)database;
     return ERROR_NONE;
+}
+
+/* The names are those of the common client libraries. Others, such as timeouts, are ignored. */
+static enum error_code set_parameter(struct source *source, const char *name, const char *value,
+                                     bool is_encoded, struct error *error)
+{
+    bool is_off = is_one_of(value, "|false|no|0|none|cert_none|");
+    if (is_one_of(name, "|db|database|defaultdatabase|"))
+        return set_database(source, value, error);
+    if (is_one_of(name, "|ssl|tls|")) {
+        source->uses_tls |= !is_off;
+    } else if (is_one_of(name, "|ssl_cert_reqs|verifypeer|")) {
+        source->insecure = is_off;
+    } else if (is_one_of(name, "|insecure|skip_verify|")) {
+        source->insecure = is_one_of(value, "||true|yes|1|");
+    } else if (is_one_of(name, "|ssl_ca_certs|ssl_certfile|ssl_keyfile|")) {
+        return error_set(error, ERROR_USAGE,
+                         "replace the URL's %s with --source-cacert, --source-cert or --source-key",
+                         name);
+    } else if (is_one_of(name, "|password|user|username|")) {
+        struct credentials *credentials = &source->credentials;
+        char *to = is_one_of(name, "|password|") ? credentials->password : credentials->user;
+        credentials->are_given = true;
+        if (is_encoded ? !decode(value, strchr(value, '\0'), to)
+                       : snprintf(to, CREDENTIAL_SIZE, "%s", value) >= CREDENTIAL_SIZE)
+            return invalid_credentials(error);
+    }
+    return ERROR_NONE;
+}
+
+/* `text` follows the scheme, if there is one. */
+static enum error_code parse_location(char *text, bool is_url, struct source *source,
+                                      struct error *error)
+{
+    char *at = is_url ? strrchr(text, '@') : NULL;
+    if (!parse_credentials(text, at != NULL ? at : text, &source->credentials))
+        return invalid_credentials(error);
+    char *parameters = at != NULL ? at + 1 : text;
+    char *path = strsep(&parameters, is_url ? "?#" : ",");
+    const char *host = strsep(&path, "/");
+    if (strchr(host, '@') != NULL || !parse_address(host, strlen(host), source->address))
+        return error_set(error, ERROR_USAGE, "invalid host or port: expected " URL_FORM);
+    enum error_code code =
+        path != NULL && *path != '\0' ? set_database(source, path, error) : ERROR_NONE;
+    while (code == ERROR_NONE && parameters != NULL) {
+        char *value = strsep(&parameters, is_url ? "&#" : ",");
+        const char *name = strsep(&value, "=");
+        code = set_parameter(source, name + strspn(name, " "), value != NULL ? value : "", is_url,
+                             error);
+    }
+    return code;
+}
+
+enum error_code source_parse(const char *url, struct source *source, struct error *error)
+{
+    char *text = memory_copy_string(url + strspn(url, " \t\r\n"));
+    for (size_t size = strlen(text); size > 0 && isspace((u8)text[size - 1]);)
+        text[--size] = '\0';
+    char *separator = strstr(text, "://");
+    enum error_code code;
+    *source = (struct source){.database = -1};
+    if (separator != NULL) {
+        *separator = '\0';
+        source->uses_tls = is_one_of(text, "|rediss|valkeys|tls|");
+        code = source->uses_tls || is_one_of(text, "|redis|valkey|tcp|")
+                   ? parse_location(separator + 3, true, source, error)
+                   : error_set(error, ERROR_USAGE, "unknown scheme: expected " URL_FORM);
+    } else if (text[strcspn(text, ":/")] == ':') {
+        code = parse_location(text, false, source, error);
+    } else {
+        code = error_set(error, ERROR_USAGE,
+                         "no such file: expected an RDB file, an AOF directory or " URL_FORM);
+    }
+    memory_free(text);
+    return code;
 }
 
 enum error_code source_connect(const struct source *source, u64 timeout_ns,
                                struct endpoint *endpoint, struct error *error)
 {
     memcpy(endpoint->name, source->address, ADDRESS_SIZE);
-    enum error_code code = caller_begin(source->address, timeout_ns, &endpoint->caller, error);
+    enum error_code code =
+        source->socket_path != NULL
+            ? caller_begin_local(source->socket_path, timeout_ns, &endpoint->caller, error)
+            : caller_begin(source->address, timeout_ns, &endpoint->caller, error);
     if (code == ERROR_NONE) {
         caller_secure(endpoint->caller, source->tls);
+        if (source->insecure)
+            caller_skip_verification(endpoint->caller);
         code = caller_connect(endpoint->caller, timeout_ns, error);
     }
     if (code != ERROR_NONE) {
         error->code = code == ERROR_UNAVAILABLE ? ERROR_BUSY : ERROR_UNAVAILABLE;
+        if (!source->insecure && strstr(error->text, "certificate") != NULL)
+            return error_add(error, "%s (see --source-cacert and --insecure)", source->address);
         return error_add(error, "%s", source->address);
     }
     const struct credentials *credentials = &source->credentials;
@@ -124,7 +204,7 @@ enum error_code source_connect(const struct source *source, u64 timeout_ns,
 /* Sent by replicas and by import itself, not by applications. */
 static bool is_ignored(const char *name)
 {
-    static const char *const names[] = {"psync", "sync", "replconf", "xinfo|stream"};
+    static const char *const names[] = {"psync", "sync", "replconf", "xinfo|stream", "hpttl"};
     for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
         if (strcmp(names[i], name) == 0)
             return true;

@@ -8,12 +8,15 @@
 struct source {
     char address[ADDRESS_SIZE];
     struct credentials credentials; /* an empty user: AUTH with the password alone */
+    const char *socket_path;        /* replaces the address, which is then only a name; or NULL */
     bool uses_tls;
+    bool insecure;   /* accept any certificate */
     i64 database;    /* -1: all */
     struct tls *tls; /* borrowed; set by the caller if uses_tls */
 };
 
-/* No message quotes the URL, which may hold a password. Errors: ERROR_USAGE. */
+/* Takes a URL, HOST:PORT, or HOST:PORT,NAME=VALUE,... No message quotes the URL, which may hold a
+ * password. Errors: ERROR_USAGE. */
 WARN_UNUSED enum error_code source_parse(const char *url, struct source *source,
                                          struct error *error);
 

@@ -55,6 +55,12 @@ static struct key_counts parse_counts(const char *text)
     counts.all = strtoull(text + 5, &rest, 10);
     if (strncmp(rest, ",expires=", 9) == 0)
         counts.persistent = counts.all - u64_min(counts.all, strtoull(rest + 9, NULL, 10));
+    static const char *const names[] = {",subexpiry=", ",keys_with_volatile_items="};
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
+        const char *found = memmem(rest, strcspn(rest, "\n"), names[i], strlen(names[i]));
+        if (found != NULL)
+            counts.with_field_ttls = strtoull(found + strlen(names[i]), NULL, 10);
+    }
     return counts;
 }
 
@@ -69,6 +75,7 @@ struct key_counts survey_counts(const struct answer *info, u64 first, u64 last)
         const struct key_counts counts = parse_counts(rest + 1);
         sum.all += counts.all;
         sum.persistent += counts.persistent;
+        sum.with_field_ttls += counts.with_field_ttls;
     }
     return sum;
 }
@@ -76,6 +83,12 @@ struct key_counts survey_counts(const struct answer *info, u64 first, u64 last)
 static struct key_counts counts_of(const struct answer *info, u32 database)
 {
     return survey_counts(info, database, database);
+}
+
+/* At least so many keys cannot expire. */
+static u64 lasting_keys(struct key_counts counts)
+{
+    return counts.persistent - u64_min(counts.persistent, counts.with_field_ttls);
 }
 
 static enum error_code check_holds_data(const char *name, const struct answer *info,
@@ -206,7 +219,7 @@ static enum error_code survey_database(struct survey *survey, struct endpoint *s
     survey->databases[database].exists = selection == SELECTED;
     survey->databases[database].is_read =
         selection == SELECTED && (is_expected || !traits.has_counts);
-    survey->databases[database].persistent = counts.persistent;
+    survey->databases[database].persistent = lasting_keys(counts);
     survey->keys += counts.all;
     return ERROR_NONE;
 }
@@ -287,7 +300,7 @@ static enum error_code confirm_count(const struct survey *survey, const struct a
 {
     u64 scanned = survey->databases[database].scanned;
     u64 expected =
-        u64_max(survey->databases[database].persistent, counts_of(info, database).persistent);
+        u64_max(survey->databases[database].persistent, lasting_keys(counts_of(info, database)));
     if (scanned >= expected)
         return ERROR_NONE;
     return error_set(error, ERROR_FORMAT,

@@ -26,7 +26,8 @@ u64 survey_number(const struct answer *info, const char *name);
 
 struct key_counts {
     u64 all;
-    u64 persistent; /* without a TTL */
+    u64 persistent;      /* without a TTL */
+    u64 with_field_ttls; /* hashes that may expire although they have no TTL */
 };
 /* What a reply to INFO counts in these databases, both inclusive. */
 struct key_counts survey_counts(const struct answer *info, u64 first, u64 last);

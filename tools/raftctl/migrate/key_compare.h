@@ -9,7 +9,7 @@ enum { TTL_TOLERANCE_MS = 30 * 1000 };
 
 enum comparison {
     COMPARE_COPIED, /* the keys that the source has */
-    COMPARE_EXACT,  /* also those that it lacks, and streams' counters and idle times */
+    COMPARE_EXACT,  /* also those that it lacks, and the idle times of pending entries */
     COMPARE_RECENT, /* also that no copy has expired, or will, before its original */
     COMPARE_GROUPS  /* of streams, all that COMPARE_EXACT covers but their entries */
 };

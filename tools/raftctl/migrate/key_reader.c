@@ -9,14 +9,15 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/text.h"
+#include "tools/raftctl/migrate/field_ttls.h"
 #include "tools/raftctl/migrate/group_reader.h"
+#include "tools/raftctl/migrate/pace.h"
 
 enum {
     PART_ELEMENTS = 512,
-    /* Limits on the first parts that are requested together. Element sizes are not known yet. */
-    GROUP_KEYS = 1024,
-    GROUP_BYTES = 8 * 1024 * 1024,
-    GUESSED_ELEMENT_BYTES = 1024
+    PAGE_KEYS = 1000,
+    GUESSED_ELEMENT_BYTES = 1024, /* without MEMORY USAGE */
+    FRAMING_BYTES = 32            /* of an element in a reply */
 };
 
 static const struct {
@@ -37,12 +38,79 @@ void key_set_problem(struct key *key, const char *format, ...)
     text_mask_controls(key->problem);
 }
 
+u64 key_age_ms(const struct key *key)
+{
+    return key->described_ns == 0 ? 0 : (clock_monotonic_ns() - key->described_ns) / NS_PER_MS;
+}
+
+static i64 remaining_ms(const struct key *key, i64 ttl_ms)
+{
+    return ttl_ms < 0 ? ttl_ms : ttl_ms - (i64)u64_min(key_age_ms(key), (u64)ttl_ms);
+}
+
 i64 key_ttl_ms(const struct key *key)
 {
-    if (key->ttl_ms < 0 || key->described_ns == 0)
-        return key->ttl_ms;
-    u64 elapsed_ms = (clock_monotonic_ns() - key->described_ns) / NS_PER_MS;
-    return key->ttl_ms - (i64)u64_min(elapsed_ms, (u64)key->ttl_ms);
+    return remaining_ms(key, key->ttl_ms);
+}
+
+i64 key_field_ttl_ms(const struct key *key)
+{
+    return remaining_ms(key, key->field_ttl_ms);
+}
+
+/* ---- sizes of requests ---- */
+
+static bool is_collection(const struct key *key)
+{
+    return key->type != KEY_MISSING && key->type != KEY_STRING;
+}
+
+/* Of a reply with so many of the key's elements. */
+static u64 estimate_bytes(const struct key *key, u64 elements)
+{
+    if (!is_collection(key))
+        return key->size + FRAMING_BYTES;
+    u64 each =
+        key->memory_bytes != 0 ? key->memory_bytes / u64_max(key->size, 1) : GUESSED_ELEMENT_BYTES;
+    return u64_max(u64_min(elements, key->size), 1) * (each + FRAMING_BYTES);
+}
+
+/* Whether the source has not given the key's size, and may lack the memory for a wrong guess. */
+static bool needs_caution(const struct pace *pace, const struct key *key)
+{
+    return is_collection(key) && key->memory_bytes == 0 &&
+           pace_items_max(pace) < (u64)PAGE_KEYS * PART_ELEMENTS;
+}
+
+static u32 elements_in_part(const struct pace *pace, const struct key *key)
+{
+    u64 window = pace_window_bytes(pace);
+    bool is_cautious = needs_caution(pace, key);
+    if (!is_cautious && key->size < PART_ELEMENTS && estimate_bytes(key, key->size) <= window)
+        return PART_ELEMENTS;
+    /* The large elements may all be in one part. */
+    u64 count = u64_min(window / estimate_bytes(key, 1), pace_items_max(pace));
+    if (is_cautious)
+        count = u64_min(count, 4 * (key->elements + 1));
+    return (u32)u64_max(u64_min(count, PART_ELEMENTS), 1);
+}
+
+/* How many of the keys can have their first part in flight together. At least 1. */
+static u32 keys_in_window(const struct pace *pace, const struct key *keys, u32 count)
+{
+    u64 bytes = 0;
+    u64 unknown = 0;
+    u32 taken = 0;
+    for (; taken < count && taken < pace_keys_max(pace); taken++) {
+        const struct key *key = &keys[taken];
+        u32 elements = elements_in_part(pace, key);
+        bytes += estimate_bytes(key, elements);
+        if (is_collection(key) && (key->memory_bytes == 0 || key->size > elements))
+            unknown += u64_min(elements, key->size);
+        if (taken > 0 && (bytes > pace_window_bytes(pace) || unknown > pace_items_max(pace)))
+            break;
+    }
+    return taken;
 }
 
 /* ---- replies ---- */
@@ -56,7 +124,7 @@ static enum error_code malformed(const struct endpoint *endpoint, const char *co
 
 static bool is_list_of_strings(const struct answer *list)
 {
-    bool good = list->kind == VALUE_ARRAY;
+    bool good = list->kind == VALUE_ARRAY || list->kind == VALUE_OTHER; /* a machine gives maps */
     for (u32 i = 0; good && i < list->count; i++)
         good = list->items[i].kind == VALUE_BYTES;
     return good;
@@ -77,10 +145,21 @@ static const struct answer *scanned(const struct answer *reply, char cursor[CURS
 enum error_code key_page_scan(struct endpoint *endpoint, const char *cursor, struct key_page *page,
                               struct error *error)
 {
-    const struct kv_argument words[] = {word_of("SCAN"), word_of(cursor), word_of("COUNT"),
-                                        word_of("1000")};
+    return key_page_scan_matching(endpoint, cursor, NULL, page, error);
+}
+
+enum error_code key_page_scan_matching(struct endpoint *endpoint, const char *cursor,
+                                       const char *pattern, struct key_page *page,
+                                       struct error *error)
+{
+    u8 digits[VALUE_NUMBER_SIZE];
+    u64 names_max = u64_min(10 * u64_min(pace_items_max(endpoint->pace), PAGE_KEYS), PAGE_KEYS);
+    const struct kv_argument words[] = {
+        word_of("SCAN"),  word_of(cursor),
+        word_of("COUNT"), {digits, value_format_number((i64)names_max, digits)},
+        word_of("MATCH"), word_of(pattern != NULL ? pattern : "")};
     *page = (struct key_page){0};
-    endpoint_put(endpoint, words, ARRAY_LENGTH(words));
+    endpoint_put(endpoint, words, pattern != NULL ? 6 : 4);
     enum error_code code = endpoint_expect(endpoint, &page->names, error);
     if (code != ERROR_NONE)
         return code;
@@ -117,7 +196,8 @@ static void take_type(struct key *key, const struct answer *type, const struct a
         key_set_problem(key, "its type, %.40s, is not supported", type->text);
     else if (ttl->integer >= -1)
         key->type = (enum key_type)found;
-    key->ttl_ms = ttl->integer;
+    key->ttl_ms = ttl->integer < 0 ? ttl->integer : (i64)u64_min((u64)ttl->integer, KEY_TTL_MS_MAX);
+    key->field_ttl_ms = -1;
 }
 
 /* From XINFO STREAM, which a source may lack. These fields precede the nested entries. */
@@ -136,6 +216,9 @@ static void take_stream_info(struct key *key, const struct answer *info)
             key->entries_added = (u64)value->integer;
         if (strcmp(info->items[i].text, "groups") == 0)
             key->has_groups = value->integer > 0;
+        if (strcmp(info->items[i].text, "iids-tracked") == 0 && value->integer > 0)
+            key_set_problem(key,
+                            "it tracks idempotent producers (XADD IDMP), which mailraft lacks");
     }
 }
 
@@ -143,27 +226,62 @@ static enum error_code describe_sizes(struct endpoint *endpoint, struct key *key
                                       struct error *error)
 {
     enum error_code code = ERROR_NONE;
+    bool asks_usage = endpoint->pace != NULL && !endpoint->pace->lacks_usage;
     for (const struct key *key = keys; key < keys + count; key++) {
-        const struct kv_argument info[] = {word_of("XINFO"), word_of("STREAM"), key->name};
+        const struct kv_argument usage[] = {word_of("MEMORY"), word_of("USAGE"), key->name,
+                                            word_of("SAMPLES"), word_of("512")};
         if (key->type != KEY_MISSING)
             put_about(endpoint, types[key->type].size_command, key);
-        if (key->type == KEY_STREAM)
-            endpoint_put(endpoint, info, ARRAY_LENGTH(info));
+        if (asks_usage && is_collection(key))
+            endpoint_put(endpoint, usage, ARRAY_LENGTH(usage));
     }
     for (struct key *key = keys; key < keys + count && code == ERROR_NONE; key++) {
         struct answer *size = NULL;
-        struct answer *info = NULL;
+        struct answer *usage = NULL;
         if (key->type != KEY_MISSING)
             code = endpoint_take(endpoint, &size, error);
-        if (key->type == KEY_STREAM && code == ERROR_NONE)
-            code = endpoint_take(endpoint, &info, error);
+        if (asks_usage && is_collection(key) && code == ERROR_NONE)
+            code = endpoint_take_optional(endpoint, &usage, error);
         if (size != NULL)
             key->size = (u64)size->integer;
+        if (usage != NULL) {
+            key->memory_bytes = usage->kind == VALUE_INTEGER ? (u64)usage->integer : 0;
+            endpoint->pace->lacks_usage = usage->kind == VALUE_ERROR;
+        }
+        answer_free(size);
+        answer_free(usage);
+    }
+    return code;
+}
+
+/* Each reply contains two entries, so it counts against the window. */
+static enum error_code describe_streams(struct endpoint *endpoint, struct key *keys, u32 count,
+                                        struct error *error)
+{
+    enum error_code code = ERROR_NONE;
+    for (const struct key *key = keys; key < keys + count; key++) {
+        const struct kv_argument words[] = {word_of("XINFO"), word_of("STREAM"), key->name};
+        if (key->type == KEY_STREAM)
+            endpoint_put(endpoint, words, ARRAY_LENGTH(words));
+    }
+    for (struct key *key = keys; key < keys + count && code == ERROR_NONE; key++) {
+        struct answer *info = NULL;
+        if (key->type == KEY_STREAM)
+            code = endpoint_take(endpoint, &info, error);
         if (info != NULL)
             take_stream_info(key, info);
-        answer_free(size);
         answer_free(info);
     }
+    return code;
+}
+
+static enum error_code describe_hash(struct endpoint *endpoint, struct key *key,
+                                     struct error *error)
+{
+    enum error_code code = field_ttls_probe(endpoint, key->name, error);
+    if (endpoint->field_ttls == FIELD_TTLS_UNSUPPORTED && endpoint->pace != NULL &&
+        endpoint->pace->has_field_ttls)
+        key_set_problem(key, "its fields may have TTLs, but the source refuses HPTTL");
     return code;
 }
 
@@ -189,7 +307,17 @@ enum error_code keys_describe(struct endpoint *endpoint, struct key *keys, u32 c
         answer_free(type);
         answer_free(ttl);
     }
-    return code == ERROR_NONE ? describe_sizes(endpoint, keys, count, error) : code;
+    if (code == ERROR_NONE)
+        code = describe_sizes(endpoint, keys, count, error);
+    for (u32 first = 0, taken; first < count && code == ERROR_NONE; first += taken) {
+        taken = keys_in_window(endpoint->pace, keys + first, count - first);
+        code = describe_streams(endpoint, keys + first, taken, error);
+    }
+    for (struct key *key = keys; key < keys + count && code == ERROR_NONE; key++) {
+        if (key->type == KEY_HASH)
+            code = describe_hash(endpoint, key, error);
+    }
+    return code;
 }
 
 /* ---- values ---- */
@@ -200,19 +328,28 @@ struct reading {
     const struct key_visitor *visitor;
     struct key *key;
     char cursor[CURSOR_SIZE]; /* of a scan, or the next stream ID */
-    u32 part_elements;
+    u32 elements_max;         /* of a part; falls when a reply is refused */
     bool done;
+    /* The current part: */
+    u32 part_elements;
+    bool is_whole_hash;
+    struct answer *reply;
+    const struct answer *list; /* its elements; NULL: a string, a stream or an error */
+    i64 *field_ttls_ms;        /* for each of them; NULL: they have none */
 };
 
-static struct reading begin_reading(struct endpoint *endpoint, const struct key_visitor *visitor,
-                                    struct key *key)
-{
-    return (struct reading){endpoint, visitor, key, "0", PART_ELEMENTS, false};
-}
-
-static void request_part(const struct reading *reading)
+static void request_part(struct reading *reading)
 {
     const struct key *key = reading->key;
+    reading->part_elements =
+        (u32)u64_min(elements_in_part(reading->endpoint->pace, key), reading->elements_max);
+    /* HSCAN need not keep the order of the fields. */
+    reading->is_whole_hash = key->type == KEY_HASH && strcmp(reading->cursor, "0") == 0 &&
+                             key->size <= reading->part_elements;
+    if (reading->is_whole_hash) {
+        put_about(reading->endpoint, "HGETALL", key);
+        return;
+    }
     char first[24];
     char last[24];
     char limit[24];
@@ -242,6 +379,7 @@ static enum error_code visit(const struct reading *reading, const struct kv_argu
     const struct key_visitor *visitor = reading->visitor;
     enum error_code code = visitor->element(visitor->context, reading->key, words, count, error);
     reading->key->elements++;
+    reading->key->expiring_fields += reading->key->field_ttl_ms >= 0;
     return code;
 }
 
@@ -255,7 +393,10 @@ static enum error_code visit_list(const struct reading *reading, const struct an
         struct kv_argument words[2];
         for (u32 j = 0; j < step; j++)
             words[type == KEY_ZSET ? 1 - j : j] = word_of_reply(&list->items[i + j]);
-        code = visit(reading, words, step, error);
+        reading->key->field_ttl_ms =
+            reading->field_ttls_ms != NULL ? reading->field_ttls_ms[i / 2] : -1;
+        if (reading->key->field_ttl_ms >= -1)
+            code = visit(reading, words, step, error);
     }
     return code;
 }
@@ -294,79 +435,129 @@ static enum error_code visit_entries(struct reading *reading, const struct answe
     return code;
 }
 
-static enum error_code take_part(struct reading *reading, const struct answer *reply,
-                                 struct error *error)
+static u64 reply_bytes(const struct answer *reply)
+{
+    u64 bytes = reply->size;
+    for (u64 i = 0, count = reply->count; i < count; i++) {
+        bytes += reply->items[i].size;
+        count += reply->items[i].count;
+    }
+    return bytes;
+}
+
+static enum error_code receive_part(struct reading *reading, struct error *error)
+{
+    const struct key *key = reading->key;
+    enum error_code code = endpoint_take(reading->endpoint, &reading->reply, error);
+    const struct answer *reply = reading->reply;
+    if (code != ERROR_NONE || reply->kind == VALUE_ERROR)
+        return code;
+    pace_note_reply(reading->endpoint->pace, estimate_bytes(key, reading->part_elements),
+                    reply_bytes(reply));
+    if (key->type == KEY_STRING || key->type == KEY_STREAM)
+        return ERROR_NONE;
+    reading->list =
+        key->type == KEY_LIST || reading->is_whole_hash ? reply : scanned(reply, reading->cursor);
+    if (reading->list == NULL || !is_list_of_strings(reading->list))
+        return malformed(reading->endpoint, types[key->type].read_command, error);
+    if (key->type == KEY_HASH && reading->endpoint->field_ttls == FIELD_TTLS_SUPPORTED)
+        reading->field_ttls_ms = memory_alloc_zero(reading->list->count / 2 + 1, sizeof(i64));
+    return ERROR_NONE;
+}
+
+/* Fetches the next part of each key. The caller calls drop_part on each, also after an error. */
+static enum error_code fetch_parts(struct endpoint *endpoint, struct reading *readings, u32 count,
+                                   struct error *error)
+{
+    enum error_code code = ERROR_NONE;
+    const struct reading *end = readings + count;
+    for (struct reading *reading = readings; reading < end; reading++)
+        request_part(reading);
+    for (struct reading *reading = readings; reading < end && code == ERROR_NONE; reading++)
+        code = receive_part(reading, error);
+    for (struct reading *reading = readings; reading < end && code == ERROR_NONE; reading++) {
+        if (reading->field_ttls_ms != NULL)
+            field_ttls_request(endpoint, reading->key, reading->list);
+    }
+    for (struct reading *reading = readings; reading < end && code == ERROR_NONE; reading++) {
+        if (reading->field_ttls_ms != NULL)
+            code = field_ttls_take(endpoint, reading->key, reading->list, reading->field_ttls_ms,
+                                   error);
+    }
+    return code == ERROR_NONE ? pace_refresh(endpoint, error) : code;
+}
+
+static void drop_part(struct reading *reading)
+{
+    answer_free(reading->reply);
+    memory_free(reading->field_ttls_ms);
+    reading->reply = NULL;
+    reading->list = NULL;
+    reading->field_ttls_ms = NULL;
+}
+
+static enum error_code visit_part(struct reading *reading, struct error *error)
 {
     struct key *key = reading->key;
+    const struct answer *reply = reading->reply;
     if (reply->kind == VALUE_ERROR) { /* the part may exceed mailraft's max-answer-bytes */
-        reading->part_elements /= 8;
-        key->is_unreadable = reading->part_elements == 0;
+        reading->elements_max /= 8;
+        key->is_unreadable = reading->elements_max == 0;
         if (key->is_unreadable)
             key_set_problem(key, "%s", reply->text);
         return ERROR_NONE;
     }
-    if (key->type == KEY_STRING) {
+    if (key->type == KEY_STREAM)
+        return visit_entries(reading, reply, error);
+    if (reading->list == NULL) {
         const struct kv_argument value = word_of_reply(reply);
         reading->done = true;
         return reply->kind == VALUE_BYTES ? visit(reading, &value, 1, error) : ERROR_NONE;
     }
-    if (key->type == KEY_STREAM)
-        return visit_entries(reading, reply, error);
-    const struct answer *list = key->type == KEY_LIST ? reply : scanned(reply, reading->cursor);
-    if (list == NULL || !is_list_of_strings(list))
-        return malformed(reading->endpoint, types[key->type].read_command, error);
-    reading->done = key->type == KEY_LIST ? list->count < reading->part_elements
+    reading->done = key->type == KEY_LIST ? reading->list->count < reading->part_elements
                                           : strcmp(reading->cursor, "0") == 0;
-    return visit_list(reading, list, error);
+    return visit_list(reading, reading->list, error);
 }
 
-static enum error_code read_key(struct reading *reading, const struct answer *first,
-                                struct error *error)
+/* The first part has been fetched. */
+static enum error_code read_key(struct reading *reading, struct error *error)
 {
     enum error_code code = ERROR_NONE;
     if (reading->key->has_groups)
         code = groups_read(reading->endpoint, reading->key, reading->visitor, error);
     if (code == ERROR_NONE)
-        code = take_part(reading, first, error);
+        code = visit_part(reading, error);
     while (code == ERROR_NONE && !reading->done && reading->key->problem[0] == '\0') {
-        struct answer *reply;
-        request_part(reading);
-        code = endpoint_take(reading->endpoint, &reply, error);
+        drop_part(reading);
+        code = fetch_parts(reading->endpoint, reading, 1, error);
         if (code == ERROR_NONE)
-            code = take_part(reading, reply, error);
-        answer_free(reply);
+            code = visit_part(reading, error);
     }
     if (code != ERROR_NONE || reading->visitor->end == NULL)
         return code;
     return reading->visitor->end(reading->visitor->context, reading->key, error);
 }
 
-static bool is_readable(const struct key *key)
+static enum error_code read_together(struct endpoint *endpoint, struct key *keys, u32 count,
+                                     const struct key_visitor *visitor, struct error *error)
 {
-    return key->type != KEY_MISSING && key->problem[0] == '\0';
-}
-
-static enum error_code read_group(struct endpoint *endpoint, struct key *keys, u32 count,
-                                  const struct key_visitor *visitor, struct error *error)
-{
-    struct answer **first = memory_alloc_zero(count, sizeof(struct answer *));
-    enum error_code code = ERROR_NONE;
-    for (u32 i = 0; i < count; i++) {
-        const struct reading reading = begin_reading(endpoint, visitor, &keys[i]);
-        if (is_readable(&keys[i]))
-            request_part(&reading);
+    struct reading *readings = memory_alloc_zero(count, sizeof(*readings));
+    u32 readable = 0;
+    for (struct key *key = keys; key < keys + count; key++) {
+        if (key->type != KEY_MISSING && key->problem[0] == '\0')
+            readings[readable++] = (struct reading){.endpoint = endpoint,
+                                                    .visitor = visitor,
+                                                    .key = key,
+                                                    .cursor = "0",
+                                                    .elements_max = PART_ELEMENTS};
     }
-    for (u32 i = 0; i < count && code == ERROR_NONE; i++) {
-        if (is_readable(&keys[i]))
-            code = endpoint_take(endpoint, &first[i], error);
+    enum error_code code = fetch_parts(endpoint, readings, readable, error);
+    for (u32 i = 0; i < readable; i++) {
+        if (code == ERROR_NONE)
+            code = read_key(&readings[i], error);
+        drop_part(&readings[i]);
     }
-    for (u32 i = 0; i < count; i++) {
-        struct reading reading = begin_reading(endpoint, visitor, &keys[i]);
-        if (first[i] != NULL && code == ERROR_NONE)
-            code = read_key(&reading, first[i], error);
-        answer_free(first[i]);
-    }
-    memory_free(first);
+    memory_free(readings);
     return code;
 }
 
@@ -374,14 +565,9 @@ enum error_code keys_read(struct endpoint *endpoint, struct key *keys, u32 count
                           const struct key_visitor *visitor, struct error *error)
 {
     enum error_code code = ERROR_NONE;
-    u32 keys_max = one_by_one ? 1 : GROUP_KEYS;
-    for (u32 first = 0, end = 0; first < count && code == ERROR_NONE; first = end) {
-        for (u64 bytes = 0; end < count && end - first < keys_max && bytes < GROUP_BYTES; end++) {
-            u64 size = keys[end].size;
-            bool is_string = keys[end].type == KEY_STRING;
-            bytes += is_string ? size : u64_min(size, PART_ELEMENTS) * GUESSED_ELEMENT_BYTES;
-        }
-        code = read_group(endpoint, keys + first, end - first, visitor, error);
+    for (u32 first = 0, taken; first < count && code == ERROR_NONE; first += taken) {
+        taken = one_by_one ? 1 : keys_in_window(endpoint->pace, keys + first, count - first);
+        code = read_together(endpoint, keys + first, taken, visitor, error);
     }
     return code;
 }

@@ -10,16 +10,24 @@ enum {
     KEY_PROBLEM_SIZE = 160
 };
 
+/* Longer TTLs are cut to these, which every server accepts: 146 million and 1,100 years. */
+#define KEY_TTL_MS_MAX   ((u64)1 << 62)
+#define FIELD_TTL_MS_MAX ((u64)1 << 45)
+
 enum key_type { KEY_MISSING, KEY_STRING, KEY_LIST, KEY_HASH, KEY_SET, KEY_ZSET, KEY_STREAM };
 
 struct key {
     struct kv_argument name; /* borrowed */
     enum key_type type;
     u64 size;                       /* bytes of a string, otherwise elements */
+    u64 memory_bytes;               /* of a collection, by MEMORY USAGE; 0: unknown */
     i64 ttl_ms;                     /* at described_ns; -1: none */
     u64 described_ns;               /* 0: it is in a backup, where no time passes */
     u64 date_ms;                    /* an expiry date that replaces ttl_ms; 0: none */
     u64 elements;                   /* read so far */
+    i64 field_ttl_ms;               /* of the element being visited, as ttl_ms */
+    u64 expiring_fields;            /* of the elements read so far */
+    size_t first_field;             /* for the visitor */
     u64 digest;                     /* for the visitor */
     u64 group_digest;               /* likewise */
     char last_id[CURSOR_SIZE];      /* the highest that a stream has had; "": unknown */
@@ -65,6 +73,10 @@ struct key_visitor {
 /* Fetches the names. The caller frees the page, also after an error. */
 WARN_UNUSED enum error_code key_page_scan(struct endpoint *endpoint, const char *cursor,
                                           struct key_page *page, struct error *error);
+/* The same for the names that match a glob pattern; NULL: all. */
+WARN_UNUSED enum error_code key_page_scan_matching(struct endpoint *endpoint, const char *cursor,
+                                                   const char *pattern, struct key_page *page,
+                                                   struct error *error);
 void key_page_free(struct key_page *page);
 
 /* Fills in all but the names. */
@@ -79,6 +91,10 @@ WARN_UNUSED enum error_code keys_read(struct endpoint *endpoint, struct key *key
 
 /* What is left of its TTL now, at least 0; -1: it has none. */
 i64 key_ttl_ms(const struct key *key);
+/* The same for the element that is being visited. */
+i64 key_field_ttl_ms(const struct key *key);
+/* The time since the key was described. */
+u64 key_age_ms(const struct key *key);
 
 void key_set_problem(struct key *key, const char *format, ...) PRINTF_LIKE(2, 3);
 

@@ -17,10 +17,35 @@ static const char *const add_commands[] = {
     [KEY_STRING] = "SET", [KEY_LIST] = "RPUSH", [KEY_HASH] = "HSET",
     [KEY_SET] = "SADD",   [KEY_ZSET] = "ZADD",  [KEY_STREAM] = "XADD"};
 
-static void put(struct key_writer *writer, const struct kv_argument *words, u32 count)
+static struct kv_argument number_word(i64 number, u8 digits[VALUE_NUMBER_SIZE])
+{
+    return (struct kv_argument){digits, value_format_number(number, digits)};
+}
+
+void key_writer_put(struct key_writer *writer, const struct kv_argument *words, u32 count)
 {
     command_encode(&writer->commands, words, count);
     writer->command_count++;
+}
+
+static void defer(struct key_writer *writer, const struct kv_argument *words, u32 count)
+{
+    command_encode(&writer->deferred, words, count);
+    writer->deferred_count++;
+}
+
+static void put_deferred(struct key_writer *writer)
+{
+    if (writer->deferred_count > 0)
+        buffer_append(&writer->commands, writer->deferred.data, writer->deferred.size);
+    writer->command_count += writer->deferred_count;
+    buffer_clear(&writer->deferred);
+    writer->deferred_count = 0;
+}
+
+static struct kv_argument name_of(const struct key_writer *writer, const struct key *key)
+{
+    return writer->alias.size > 0 ? writer->alias : key->name;
 }
 
 void key_writer_select(struct key_writer *writer, u32 database)
@@ -28,13 +53,13 @@ void key_writer_select(struct key_writer *writer, u32 database)
     u8 digits[VALUE_NUMBER_SIZE];
     const struct kv_argument words[] = {word_of("SELECT"),
                                         {digits, value_format_number(database, digits)}};
-    put(writer, words, ARRAY_LENGTH(words));
+    key_writer_put(writer, words, ARRAY_LENGTH(words));
 }
 
 void key_writer_delete(struct key_writer *writer, const struct key *key)
 {
-    const struct kv_argument words[] = {word_of("DEL"), key->name};
-    put(writer, words, ARRAY_LENGTH(words));
+    const struct kv_argument words[] = {word_of("DEL"), name_of(writer, key)};
+    key_writer_put(writer, words, ARRAY_LENGTH(words));
 }
 
 enum error_code key_writer_flush(struct key_writer *writer, struct error *error)
@@ -52,7 +77,8 @@ void key_writer_reset(struct key_writer *writer)
 {
     buffer_deinit(&writer->commands);
     buffer_deinit(&writer->arguments);
-    writer->command_count = writer->argument_count = 0;
+    buffer_deinit(&writer->deferred);
+    writer->command_count = writer->argument_count = writer->deferred_count = 0;
 }
 
 static enum error_code flush_if_full(struct key_writer *writer, struct error *error)
@@ -73,13 +99,36 @@ static void put_gathered(struct key_writer *writer, const struct key *key)
 {
     if (writer->argument_count == 0)
         return;
+    const struct kv_argument multi = word_of("MULTI");
+    const struct kv_argument exec = word_of("EXEC");
+    bool has_ttls = key->type == KEY_HASH && writer->deferred_count > 0;
+    if (has_ttls && writer->guards_field_ttls)
+        key_writer_put(writer, &multi, 1);
     value_array(&writer->commands, writer->argument_count + 2U);
     value_string(&writer->commands, add_commands[key->type]);
-    value_bytes(&writer->commands, key->name.data, key->name.size);
+    value_bytes(&writer->commands, name_of(writer, key).data, name_of(writer, key).size);
     buffer_append(&writer->commands, writer->arguments.data, writer->arguments.size);
     writer->command_count++;
     buffer_clear(&writer->arguments);
     writer->argument_count = 0;
+    if (has_ttls)
+        put_deferred(writer);
+    if (has_ttls && writer->guards_field_ttls)
+        key_writer_put(writer, &exec, 1);
+}
+
+static void expire_field(struct key_writer *writer, struct key *key, struct kv_argument field)
+{
+    u8 digits[VALUE_NUMBER_SIZE];
+    const struct kv_argument words[] = {
+        word_of("HPEXPIRE"), name_of(writer, key), number_word(key_field_ttl_ms(key), digits),
+        word_of("FIELDS"),   word_of("1"),         field};
+    if (writer->lacks_field_ttls)
+        key_set_problem(key,
+                        "its fields have TTLs, which need feature level %d: upgrade the cluster",
+                        FEATURE_VOLUME);
+    else
+        defer(writer, words, ARRAY_LENGTH(words));
 }
 
 /* Applies the checks of the destination's client port to a command with this one element. */
@@ -93,7 +142,7 @@ static bool fits(const struct key_writer *writer, struct key *key, const struct 
     struct kv_argument *arguments = memory_alloc((count + 1U) * sizeof(*arguments));
     struct buffer refusal;
     buffer_init(&refusal);
-    arguments[0] = key->name;
+    arguments[0] = name_of(writer, key);
     memcpy(arguments + 1, words, count * sizeof(*words));
     if (!kv_command_check(writer->limits, info, arguments, count + 1, &refusal))
         key_set_problem(key, "%.*s", (int)refusal.size - 3, (const char *)refusal.data + 1);
@@ -113,17 +162,21 @@ static enum error_code write_element(void *context, struct key *key,
     u64 bytes = 0;
     for (u32 i = 0; i < count; i++)
         bytes += words[i].size;
-    u64 command_bytes = FRAMING_BYTES + key->name.size + bytes + (u64)count * VALUE_AROUND_SIZE;
+    u64 command_bytes =
+        FRAMING_BYTES + name_of(writer, key).size + bytes + (u64)count * VALUE_AROUND_SIZE;
     if (!fits(writer, key, words, count, command_bytes))
         return ERROR_NONE;
     writer->bytes += bytes;
     if (key->elements == 0 && key->group_parts == 0 && key->type != KEY_STRING)
         key_writer_delete(writer, key);
-    u64 bytes_max = u64_min(writer->command_bytes_max, (u64)COMMAND_BYTES + key->name.size);
+    u64 bytes_max =
+        u64_min(writer->command_bytes_max, (u64)COMMAND_BYTES + name_of(writer, key).size);
     if (key->type == KEY_STREAM || writer->argument_count >= COMMAND_ARGUMENTS ||
         writer->arguments.size + command_bytes > bytes_max)
         put_gathered(writer, key);
     gather(writer, words, count);
+    if (key->field_ttl_ms >= 0)
+        expire_field(writer, key, words[0]);
     if (key->type == KEY_STREAM)
         (void)snprintf(writer->newest_id, CURSOR_SIZE, "%.*s", (int)words[0].size,
                        (const char *)words[0].data);
@@ -132,26 +185,25 @@ static enum error_code write_element(void *context, struct key *key,
 
 /* ---- consumer groups ---- */
 
-static struct kv_argument number_word(i64 number, u8 digits[VALUE_NUMBER_SIZE])
-{
-    return (struct kv_argument){digits, value_format_number(number, digits)};
-}
-
+/* Current servers cap ENTRIESREAD at the entries added so far, so it is set after them. */
 static void create_group(struct key_writer *writer, const struct key *key,
                          const struct group_part *part)
 {
     u8 digits[VALUE_NUMBER_SIZE];
-    const struct kv_argument words[] = {word_of("XGROUP"),
-                                        word_of("CREATE"),
-                                        key->name,
-                                        part->group,
-                                        part->id,
-                                        word_of("MKSTREAM"),
-                                        word_of("ENTRIESREAD"),
-                                        number_word(part->count, digits)};
+    const struct kv_argument create[] = {word_of("XGROUP"), word_of("CREATE"), name_of(writer, key),
+                                         part->group,       part->id,          word_of("MKSTREAM")};
+    const struct kv_argument position[] = {word_of("XGROUP"),
+                                           word_of("SETID"),
+                                           name_of(writer, key),
+                                           part->group,
+                                           part->id,
+                                           word_of("ENTRIESREAD"),
+                                           number_word(part->count, digits)};
     if (key->group_parts == 0)
         key_writer_delete(writer, key);
-    put(writer, words, part->count >= 0 ? 8 : 6);
+    key_writer_put(writer, create, ARRAY_LENGTH(create));
+    if (part->count >= 0)
+        defer(writer, position, ARRAY_LENGTH(position));
 }
 
 /* XCLAIM needs the entry, but a pending one may have been deleted. So each is claimed on a
@@ -160,29 +212,29 @@ static void claim_placeholder(struct key_writer *writer, const struct key *key,
                               const struct group_part *part)
 {
     u8 digits[2][VALUE_NUMBER_SIZE];
-    const struct kv_argument add[] = {word_of("XADD"), key->name, word_of("MAXLEN"),
-                                      word_of("1"),    part->id,  word_of("x"),
-                                      word_of("x")};
+    const struct kv_argument add[] = {
+        word_of("XADD"), name_of(writer, key), word_of("MAXLEN"), word_of("1"),
+        part->id,        word_of("x"),         word_of("x")};
     const struct kv_argument claim[] = {
-        word_of("XCLAIM"),     key->name,
+        word_of("XCLAIM"),     name_of(writer, key),
         part->group,           part->consumer,
         word_of("0"),          part->id,
         word_of("IDLE"),       number_word(part->idle_ms, digits[0]),
         word_of("RETRYCOUNT"), number_word(part->count, digits[1]),
         word_of("FORCE"),      word_of("JUSTID")};
-    put(writer, add, ARRAY_LENGTH(add));
-    put(writer, claim, ARRAY_LENGTH(claim));
+    key_writer_put(writer, add, ARRAY_LENGTH(add));
+    key_writer_put(writer, claim, ARRAY_LENGTH(claim));
 }
 
 static enum error_code write_group_part(void *context, struct key *key,
                                         const struct group_part *part, struct error *error)
 {
     struct key_writer *writer = context;
-    const struct kv_argument create[] = {word_of("XGROUP"), word_of("CREATECONSUMER"), key->name,
-                                         part->group, part->consumer};
-    const struct kv_argument trim[] = {word_of("XTRIM"), key->name, word_of("MAXLEN"),
+    const struct kv_argument create[] = {word_of("XGROUP"), word_of("CREATECONSUMER"),
+                                         name_of(writer, key), part->group, part->consumer};
+    const struct kv_argument trim[] = {word_of("XTRIM"), name_of(writer, key), word_of("MAXLEN"),
                                        word_of("0")};
-    const struct kv_argument reset[] = {word_of("XSETID"), key->name, word_of("0-0")};
+    const struct kv_argument reset[] = {word_of("XSETID"), name_of(writer, key), word_of("0-0")};
     u64 name_bytes = u64_max(part->group.size, part->consumer.size);
     if (writer->limits != NULL && name_bytes > writer->limits->value_bytes_max) {
         key_set_problem(key,
@@ -191,12 +243,12 @@ static enum error_code write_group_part(void *context, struct key *key,
     } else if (part->kind == GROUP_BEGIN) {
         create_group(writer, key, part);
     } else if (part->kind == GROUP_CONSUMER) {
-        put(writer, create, ARRAY_LENGTH(create));
+        key_writer_put(writer, create, ARRAY_LENGTH(create));
     } else if (part->kind == GROUP_PENDING) {
         claim_placeholder(writer, key, part);
     } else {
-        put(writer, trim, ARRAY_LENGTH(trim));
-        put(writer, reset, ARRAY_LENGTH(reset));
+        key_writer_put(writer, trim, ARRAY_LENGTH(trim));
+        key_writer_put(writer, reset, ARRAY_LENGTH(reset));
     }
     return flush_if_full(writer, error);
 }
@@ -217,13 +269,14 @@ static void restore_last_id(struct key_writer *writer, const struct key *key)
     if (key->elements > 0 && (!is_known || !stream_id_is_after(key->last_id, newest)))
         return;
     const struct kv_argument id = word_of(is_known ? key->last_id : "0-1");
-    const struct kv_argument add[] = {word_of("XADD"), key->name, id, word_of("x"), word_of("x")};
-    const struct kv_argument remove[] = {word_of("XDEL"), key->name, id};
-    put(writer, add, ARRAY_LENGTH(add));
-    put(writer, remove, ARRAY_LENGTH(remove));
+    const struct kv_argument add[] = {word_of("XADD"), name_of(writer, key), id, word_of("x"),
+                                      word_of("x")};
+    const struct kv_argument remove[] = {word_of("XDEL"), name_of(writer, key), id};
+    key_writer_put(writer, add, ARRAY_LENGTH(add));
+    key_writer_put(writer, remove, ARRAY_LENGTH(remove));
 }
 
-/* A group's lag depends on these. Streams without groups do without, since they need Redis 7.0. */
+/* A group's lag depends on these. They need Redis 7.0. */
 static void restore_counters(struct key_writer *writer, const struct key *key)
 {
     u8 digits[VALUE_NUMBER_SIZE];
@@ -232,14 +285,20 @@ static void restore_counters(struct key_writer *writer, const struct key *key)
         last = key->last_id;
     const struct kv_argument words[] = {
         word_of("XSETID"),
-        key->name,
+        name_of(writer, key),
         word_of(last),
         word_of("ENTRIESADDED"),
         number_word((i64)u64_max(key->entries_added, key->elements), digits),
         word_of("MAXDELETEDID"),
         word_of(key->deleted_id)};
     bool has_deleted = key->deleted_id[0] != '\0' && !stream_id_is_after(key->deleted_id, last);
-    put(writer, words, has_deleted ? 7 : 5);
+    const struct kv_argument create[] = {word_of("XADD"), name_of(writer, key), word_of("MAXLEN"),
+                                         word_of("0"),    word_of("0-1"),       word_of("x"),
+                                         word_of("x")};
+    if (key->elements == 0 && key->group_parts == 0)
+        key_writer_put(writer, create, ARRAY_LENGTH(create));
+    key_writer_put(writer, words, has_deleted ? 7 : 5);
+    put_deferred(writer);
 }
 
 static enum error_code end_key(void *context, struct key *key, struct error *error)
@@ -249,13 +308,14 @@ static enum error_code end_key(void *context, struct key *key, struct error *err
     i64 expiry_ms = is_dated ? (i64)key->date_ms : key_ttl_ms(key);
     u8 digits[VALUE_NUMBER_SIZE];
     const struct kv_argument ttl = {digits, value_format_number(expiry_ms, digits)};
-    const struct kv_argument expire[] = {word_of(is_dated ? "PEXPIREAT" : "PEXPIRE"), key->name,
-                                         ttl};
+    const struct kv_argument expire[] = {word_of(is_dated ? "PEXPIREAT" : "PEXPIRE"),
+                                         name_of(writer, key), ttl};
     const struct kv_argument option[] = {word_of(is_dated ? "PXAT" : "PX"), ttl};
     bool is_gone = key->elements == 0 && key->type != KEY_STREAM;
     if (key->problem[0] != '\0' || expiry_ms == 0 || is_gone) {
         buffer_clear(&writer->arguments);
-        writer->argument_count = 0;
+        buffer_clear(&writer->deferred);
+        writer->argument_count = writer->deferred_count = 0;
         key_writer_delete(writer, key);
         return flush_if_full(writer, error);
     }
@@ -264,12 +324,12 @@ static enum error_code end_key(void *context, struct key *key, struct error *err
     if (key->type == KEY_STRING && expiry_ms > 0)
         gather(writer, option, ARRAY_LENGTH(option));
     put_gathered(writer, key);
-    if (key->group_parts > 0)
+    if (key->group_parts > 0 || (key->deleted_id[0] != '\0' && !writer->lacks_stream_counters))
         restore_counters(writer, key);
     else if (key->type == KEY_STREAM)
         restore_last_id(writer, key);
     if (key->type != KEY_STRING && expiry_ms > 0)
-        put(writer, expire, ARRAY_LENGTH(expire));
+        key_writer_put(writer, expire, ARRAY_LENGTH(expire));
     return flush_if_full(writer, error);
 }
 

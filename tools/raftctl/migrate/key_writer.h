@@ -15,16 +15,25 @@ struct key_writer {
      */
     const struct kv_limits *limits;
     u64 command_bytes_max;
-    u64 bytes; /* of all elements so far */
+    bool lacks_field_ttls;      /* the destination; a key that has one gets a problem */
+    bool lacks_stream_counters; /* it may: then only streams with groups keep theirs */
+    /* Add fields and their TTLs in one transaction, so that an unknown destination takes both or
+     * neither. */
+    bool guards_field_ttls;
+    struct kv_argument alias; /* write the key under this name; borrowed; size 0: under its own */
+    u64 bytes;                /* of all elements so far */
 
     struct buffer commands; /* not sent yet */
     u32 command_count;
     struct buffer arguments; /* encoded elements of the command that is being gathered */
     u32 argument_count;
+    struct buffer deferred; /* TTLs of the gathered fields, or positions of the stream's groups */
+    u32 deferred_count;
     char newest_id[CURSOR_SIZE]; /* of the stream that is being written */
 };
 
 struct key_visitor key_writer_visitor(struct key_writer *writer);
+void key_writer_put(struct key_writer *writer, const struct kv_argument *words, u32 count);
 void key_writer_select(struct key_writer *writer, u32 database);
 void key_writer_delete(struct key_writer *writer, const struct key *key);
 WARN_UNUSED enum error_code key_writer_flush(struct key_writer *writer, struct error *error);

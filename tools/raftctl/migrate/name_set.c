@@ -31,6 +31,11 @@ bool name_set_add(struct name_set *set, struct kv_argument name)
     return true;
 }
 
+bool name_set_has(const struct name_set *set, struct kv_argument name)
+{
+    return tfind(&name, &set->root, compare) != NULL;
+}
+
 /* A node of the tree begins with the pointer to its name. */
 static struct kv_argument *detach(struct name_set *set, struct kv_argument **node)
 {

@@ -12,6 +12,7 @@ struct name_set {
 
 /* Copies the name. Returns whether it is new. */
 bool name_set_add(struct name_set *set, struct kv_argument name);
+bool name_set_has(const struct name_set *set, struct kv_argument name);
 void name_set_remove(struct name_set *set, struct kv_argument name);
 /* Removes any one name. The caller frees it, with its bytes, by memory_free. NULL: none is left. */
 struct kv_argument *name_set_take(struct name_set *set);
