@@ -33,6 +33,7 @@ const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
     X(upgrade_command)    \
     X(backup_command)     \
     X(writes_command)     \
+    X(undelete_command)   \
     X(import_command)     \
     X(export_command)     \
     X(fault_command)      \

@@ -188,6 +188,30 @@ enum error_code archive_file_scan(struct vfs *vfs, const struct archive_file *fi
     return code;
 }
 
+void archive_file_read_start(struct vfs *vfs, const struct archive_file *file,
+                             struct log_mark *start)
+{
+    struct vfs_file *handle = NULL;
+    struct error ignored;
+    struct buffer record = {0};
+    struct entry entry;
+    u8 header[RECORD_HEADER_SIZE] = {0};
+    size_t got = 0;
+    bool valid = vfs_open(vfs, file->name, VFS_READ, &handle, &ignored) == ERROR_NONE &&
+                 vfs_read_at(handle, header, sizeof(header), ARCHIVE_HEADER_SIZE, &got, &ignored) ==
+                     ERROR_NONE;
+    u32 size = load_u32(header + 4);
+    valid = valid && size >= RECORD_HEADER_SIZE && size <= RECORD_SIZE_MAX &&
+            vfs_read_at(handle, buffer_reserve(&record, size), size, ARCHIVE_HEADER_SIZE, &got,
+                        &ignored) == ERROR_NONE &&
+            record_decode(record.data, got, &entry) != 0;
+    *start = valid ? log_mark_of(&entry) : (struct log_mark){0};
+    if (valid && start->date_ms == 0 && file->mark.date_ms != 0 && file->mark.term == start->term)
+        start->date_ms = file->mark.date_ms + (start->time_ns - file->mark.time_ns) / NS_PER_MS;
+    buffer_deinit(&record);
+    vfs_close(handle);
+}
+
 void archive_file_warn_incomplete(const struct vfs *vfs, const struct archive_file *file,
                                   const struct archive_end *end)
 {

@@ -54,6 +54,10 @@ WARN_UNUSED enum error_code archive_file_read_header(struct vfs *vfs, const char
                                                      struct archive_file *file,
                                                      struct error *error);
 
+/* Reads the first entry's term, log time and date. The date is 0 if it is unknown. */
+void archive_file_read_start(struct vfs *vfs, const struct archive_file *file,
+                             struct log_mark *start);
+
 /* Visits the entries in order. After an error, `end` describes the intact ones before it.
  * Errors: ERROR_MISSING, ERROR_CORRUPT, ERROR_IO. */
 WARN_UNUSED enum error_code archive_file_scan(struct vfs *vfs, const struct archive_file *file,

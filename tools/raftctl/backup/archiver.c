@@ -12,6 +12,7 @@
 #include "tools/raftctl/backup/archive_bases.h"
 #include "tools/raftctl/backup/archive_feed.h"
 #include "tools/raftctl/backup/archive_holds.h"
+#include "tools/raftctl/backup/archive_space.h"
 #include "tools/raftctl/permanent.h"
 
 #define POLL_NS    (100 * NS_PER_MS)
@@ -19,6 +20,7 @@
 #define REPEAT_NS  (10 * NS_PER_S) /* before the same error is printed again */
 #define MEMBERS_NS (5 * NS_PER_S)
 #define METRICS_NS NS_PER_S
+#define RECLAIM_NS NS_PER_S
 
 static const char lock_name[] = "archive.lock";
 
@@ -36,6 +38,8 @@ struct archiver {
     u64 current_wall_ns; /* writes acknowledged before this time are archived */
     bool started;        /* a server has accepted the archiver */
     server_id failed;    /* whose feed failed last */
+    bool is_log_full;    /* the last append lacked space */
+    u64 reclaim_due_ns;
     u64 members_due_ns;
     u64 metrics_due_ns;
     struct error printed; /* the last transient error, */
@@ -150,6 +154,23 @@ static enum error_code bridge_or_skip(struct archiver *archiver, struct error *e
     return ERROR_NONE;
 }
 
+static enum error_code append_records(struct archiver *archiver, struct error *error)
+{
+    const struct backup_job *job = archiver->job;
+    const struct buffer *records = &archiver->records;
+    u64 state_bytes = info_number(&archiver->feed.server, "raft_state_bytes");
+    enum error_code code = archive_space_check(job, state_bytes, records->size, error);
+    if (code == ERROR_NONE)
+        code = archive_writer_append(&archiver->writer, records->data, records->size, error);
+    archiver->is_log_full = code == ERROR_NO_SPACE && archive_space_is_managed(job);
+    if (!archiver->is_log_full)
+        return code;
+    /* Bases continue, since only they make old files dispensable. */
+    archiver->started = true;
+    (void)!archive_bases_start(&archiver->bases, job, archiver->writer.incarnation, error);
+    return error->code;
+}
+
 /* Copies one chunk. Sets `*idle` if the server had no more. */
 static enum error_code copy_entries(struct archiver *archiver, bool *idle, struct error *error)
 {
@@ -174,7 +195,7 @@ static enum error_code copy_entries(struct archiver *archiver, bool *idle, struc
         if (feed->unverified && archiver->next == writer->end.last.index + 1)
             archiver->base_needed = archiver->next;
         feed->unverified = false;
-        if (archive_writer_append(writer, records->data, records->size, error) != ERROR_NONE)
+        if (append_records(archiver, error) != ERROR_NONE)
             return error->code;
         archiver->next = writer->end.last.index + 1;
     }
@@ -223,6 +244,29 @@ static void write_metrics(struct archiver *archiver)
     }
 }
 
+static void reclaim_space(struct archiver *archiver)
+{
+    struct archive_bases *bases = &archiver->bases;
+    struct error error = {0};
+    bool freed = false;
+    if (bases->running || !archive_space_is_managed(archiver->job) ||
+        clock_monotonic_ns() < archiver->reclaim_due_ns)
+        return;
+    bool base_lacked_space = bases->error.code == ERROR_NO_SPACE;
+    if (!base_lacked_space && !archiver->is_log_full)
+        return;
+    bool failed = archive_space_reclaim(archiver->job, &archiver->writer, &archiver->next, &freed,
+                                        &error) != ERROR_NONE;
+    if (failed)
+        error_print("raftctl", &error);
+    if (freed && base_lacked_space) {
+        bases->due_ns = 0;
+        error_clear(&bases->error);
+    }
+    archiver->is_log_full = false;
+    archiver->reclaim_due_ns = clock_monotonic_ns() + (failed ? REPEAT_NS : RECLAIM_NS);
+}
+
 static enum error_code maintain(struct archiver *archiver, struct error *error)
 {
     bool saved;
@@ -230,6 +274,7 @@ static enum error_code maintain(struct archiver *archiver, struct error *error)
         (saved && note_base(archiver, error) != ERROR_NONE &&
          tolerate(archiver, error) != ERROR_NONE))
         return error->code;
+    reclaim_space(archiver);
     if (archiver->base_needed != 0 && !archiver->bases.running)
         archive_bases_hurry(&archiver->bases);
     if (clock_monotonic_ns() >= archiver->members_due_ns) {

@@ -57,6 +57,9 @@ struct loaded_backup {
 WARN_UNUSED enum error_code backup_load(const char *path, struct loaded_backup *loaded,
                                         struct error *error);
 
+/* series.c: checks the file without holding its data in memory. Blocks. */
+WARN_UNUSED enum error_code backup_check(const char *path, struct error *error);
+
 /* series.c: one backup; or one after the other in the directory job->file; or none, but a look
  * at all of that file (job->verify). Errors: as above. Blocks, with job->every_ns until a
  * permanent error.

@@ -37,19 +37,6 @@ static const struct argp_option option_table[] = {
 
 static struct backup_job job;
 
-static void set_point(bool before, const char *text, struct argp_state *state)
-{
-    struct log_point *point = &job.point;
-    if (point->text != NULL)
-        argp_error(state, "expected only one of --before and --through");
-    point->text = text;
-    job.excludes_point = before;
-    if (quantity_parse_u64(text, &point->index) ? point->index == 0
-                                                : !date_parse(text, &point->date_ms))
-        argp_error(state, "%s %s: expected a log index, or a time with a zone such as %s",
-                   before ? "--before" : "--through", text, DATE_EXAMPLE);
-}
-
 static void check_backup_options(const struct raftctl *raftctl, struct argp_state *state)
 {
     if (job.point.text != NULL && job.from == NULL)
@@ -73,7 +60,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         return 0;
     }
     if (key == OPTION_BEFORE || key == OPTION_THROUGH) {
-        set_point(key == OPTION_BEFORE, value, state);
+        recover_set_point(&job, key == OPTION_BEFORE, value, state);
         return 0;
     }
     if (key == ARGP_KEY_END)

@@ -16,6 +16,7 @@ struct backup_job {
     const char *from;         /* an archive or a data directory; NULL: the running cluster */
     struct log_point point;   /* where recovery ends */
     bool excludes_point;      /* --before, not --through */
+    bool needs_point;         /* a time after the last entry is an error, not a warning */
 };
 
 #endif

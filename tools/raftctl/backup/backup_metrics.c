@@ -57,6 +57,9 @@ enum error_code backup_metrics_write(const struct backup_job *job,
     add_gauge(&text, metrics, "mailraft_backup_last_success_timestamp_seconds",
               "Unix time before which every acknowledged write is in a backup.",
               metrics->backup_wall_ns / NS_PER_S);
+    if (job->every_ns != 0)
+        add_gauge(&text, metrics, "mailraft_backup_interval_seconds",
+                  "Time between scheduled backups.", job->every_ns / NS_PER_S);
     if (metrics->archive_wall_ns != 0)
         add_gauge(&text, metrics, "mailraft_archive_last_success_timestamp_seconds",
                   "Unix time before which every acknowledged write can be recovered.",

@@ -6,7 +6,7 @@
 #include "tools/raftctl/backup/backup_job.h"
 
 /* Checks the directory job->file. A gap is printed, and is no error. Errors: ERROR_CORRUPT,
- * ERROR_MISSING (nothing can be recovered), and those of log_source.h. Blocks. */
+ * ERROR_MISSING (nothing can be recovered), and those of a recovery of the latest state. Blocks. */
 enum error_code coverage_run(struct backup_job *job, struct error *error);
 
 #endif

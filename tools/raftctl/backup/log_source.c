@@ -166,8 +166,54 @@ static void take_mark(void *context, const struct entry *entry)
     log_dates_add(context, log_mark_of(entry));
 }
 
-enum error_code log_source_read_dates(struct log_source *source, struct error *error)
+enum error_code log_source_read_dates(struct log_source *source, struct log_range range,
+                                      struct error *error)
 {
     const struct entry_visitor visitor = {take_mark, &source->dates};
-    return log_source_scan(source, (struct log_range){0}, &visitor, error);
+    log_dates_deinit(&source->dates);
+    enum error_code code = log_source_scan(source, range, &visitor, error);
+    /* A term's first mark can follow the range, if the feature level rose in that term. */
+    for (size_t i = 0; i < source->archive.file_count; i++)
+        log_dates_add(&source->dates, source->archive.files[i].mark);
+    return code;
+}
+
+/* A file begins at `start` and ends before `next`. A date of 0 is unknown. The clock may have been
+ * set within the file, so the log time between the two counts from both ends. */
+static bool may_overlap(struct log_mark start, struct log_mark next, u64 first_ms, u64 last_ms)
+{
+    enum { SLACK_MS = 500 }; /* between the dates that different marks give to one entry */
+    u64 earliest_ms = start.date_ms;
+    u64 latest_ms = next.date_ms;
+    if (start.date_ms != 0 && next.date_ms != 0) {
+        u64 span_ms = (next.time_ns - start.time_ns) / NS_PER_MS;
+        earliest_ms = u64_min(earliest_ms, next.date_ms - u64_min(next.date_ms, span_ms));
+        latest_ms = u64_max(latest_ms, start.date_ms + span_ms);
+    }
+    return earliest_ms <= last_ms + SLACK_MS &&
+           (latest_ms == 0 || latest_ms + SLACK_MS >= first_ms);
+}
+
+void log_source_narrow(const struct log_source *source, u64 first_ms, u64 last_ms,
+                       struct log_range *range)
+{
+    const struct archive *archive = &source->archive;
+    struct log_range found = {0};
+    struct log_mark next = {0};
+    for (size_t i = archive->file_count; i-- > 0;) {
+        const struct archive_file *file = &archive->files[i];
+        struct log_mark start;
+        archive_file_read_start(source->vfs, file, &start);
+        /* Before the archive's start, the first file stands in for none. */
+        if (may_overlap(start, next, first_ms, last_ms) || (i == 0 && found.first == 0)) {
+            /* After a gap, the next file is read too, so that the visitor notices the gap. */
+            if (found.first == 0 && i + 1 < archive->file_count)
+                found.last = file[1].first == file->last + 1 ? file->last : file[1].first;
+            found.first = file->first;
+        }
+        next = start;
+    }
+    range->first = u64_max(range->first, found.first);
+    if (found.last != 0)
+        range->last = range->last != 0 ? u64_min(range->last, found.last) : found.last;
 }

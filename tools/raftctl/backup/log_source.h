@@ -36,7 +36,13 @@ WARN_UNUSED enum error_code log_source_scan(struct log_source *source, struct lo
                                             const struct entry_visitor *visitor,
                                             struct error *error);
 
-/* Scans all entries for date marks. Errors: as above. */
-WARN_UNUSED enum error_code log_source_read_dates(struct log_source *source, struct error *error);
+/* Scans for the marks that date the entries of `range`. Errors: as above. */
+WARN_UNUSED enum error_code log_source_read_dates(struct log_source *source, struct log_range range,
+                                                  struct error *error);
+
+/* Limits `range` to the files that can have entries between these dates. It reads one entry of
+ * each. */
+void log_source_narrow(const struct log_source *source, u64 first_ms, u64 last_ms,
+                       struct log_range *range);
 
 #endif

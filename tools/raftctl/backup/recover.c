@@ -22,6 +22,20 @@ static enum error_code not_covered(const struct log_source *source)
     return source->corrupt ? ERROR_CORRUPT : ERROR_MISSING;
 }
 
+void recover_set_point(struct backup_job *job, bool before, const char *text,
+                       struct argp_state *state)
+{
+    struct log_point *point = &job->point;
+    if (point->text != NULL)
+        argp_error(state, "expected only one of --before and --through");
+    point->text = text;
+    job->excludes_point = before;
+    if (quantity_parse_u64(text, &point->index) ? point->index == 0
+                                                : !date_parse(text, &point->date_ms))
+        argp_error(state, "%s %s: expected a log index, or a time with a zone such as %s",
+                   before ? "--before" : "--through", text, DATE_EXAMPLE);
+}
+
 /* ---- from a date to an index ---- */
 
 struct search {
@@ -55,15 +69,15 @@ static void search_entry(void *context, const struct entry *entry)
     }
 }
 
-static enum error_code find_date(struct log_source *source, u64 through_ms, u64 *index,
-                                 struct error *error)
+static enum error_code find_date(struct log_source *source, u64 through_ms, bool needs_point,
+                                 u64 *index, struct error *error)
 {
     const struct archive *archive = &source->archive;
     const char *directory = source->vfs->root;
     struct search search = {.dates = &source->dates, .through_ms = through_ms};
     const struct entry_visitor visitor = {search_entry, &search};
     char date[DATE_TEXT_SIZE];
-    if (log_source_read_dates(source, error) != ERROR_NONE ||
+    if (log_source_read_dates(source, (struct log_range){0}, error) != ERROR_NONE ||
         log_source_scan(source, (struct log_range){0}, &visitor, error) != ERROR_NONE)
         return error->code;
     if (source->dates.count == 0)
@@ -79,6 +93,11 @@ static enum error_code find_date(struct log_source *source, u64 through_ms, u64 
                          "the writes after entry %" PRIu64 " (%s) are missing or undated: give an "
                          "index; " SEE_VERIFY,
                          search.found, date_format(search.found_ms, date), directory);
+    if (!search.passed && needs_point)
+        return error_set(error, not_covered(source),
+                         "%s ends at %s, before the requested time: check the time's zone and the "
+                         "archiver, or give --through %" PRIu64,
+                         directory, date_format(search.found_ms, date), search.found);
     if (!search.passed)
         (void)fprintf(stderr, "raftctl: warning: %s ends at %s, before the requested time\n",
                       directory, date_format(search.found_ms, date));
@@ -103,7 +122,7 @@ static enum error_code find_index(const struct backup_job *job, struct log_sourc
         return ERROR_NONE;
     }
     if (point->text != NULL)
-        return find_date(source, point->date_ms - excluded, index, error);
+        return find_date(source, point->date_ms - excluded, job->needs_point, index, error);
     const struct entry_visitor visitor = {note_index, index};
     *index = archive->base_count > 0 ? archive->bases[archive->base_count - 1].last.index : 0;
     if (log_source_scan(source, (struct log_range){.first = *index}, &visitor, error) != ERROR_NONE)
@@ -192,10 +211,29 @@ static enum error_code replay_log(struct log_source *source, struct replay *repl
                       "raftctl: warning: this server did not record that the entries after %" PRIu64
                       " were committed; they are included\n",
                       source->committed);
-    /* The log holds scripts, not their results. */
     const struct quota_usage usage = salvage->machine->ops->usage(salvage->machine);
-    return lua_build_check(&usage.quota.lua, salvage->head.configuration.incarnation,
-                           script_fingerprint(SCRIPT_FINGERPRINT_LEVEL), error);
+    return recover_check_lua(&usage.quota, salvage->head.configuration.incarnation, error);
+}
+
+enum error_code recover_check_lua(const struct quota *quota, u64 incarnation, struct error *error)
+{
+    return lua_build_check(&quota->lua, incarnation, script_fingerprint(SCRIPT_FINGERPRINT_LEVEL),
+                           error);
+}
+
+enum error_code recover_state(const struct backup_job *job, struct log_source *source,
+                              struct salvage *state, struct error *error)
+{
+    struct machine *empty = kv_create();
+    struct replay replay = {0};
+    enum error_code code = find_index(job, source, &replay.last, error);
+    if (code == ERROR_NONE)
+        code = load_base(source, empty, &replay, error);
+    if (code == ERROR_NONE)
+        code = replay_log(source, &replay, error);
+    empty->ops->destroy(empty);
+    *state = replay.salvage;
+    return code;
 }
 
 /* ---- the file ---- */
@@ -237,27 +275,20 @@ static enum error_code write_in(const struct backup_job *job, const char *scratc
 static enum error_code recover(const struct backup_job *job, const char *scratch,
                                struct error *error)
 {
-    struct machine *empty = kv_create();
     struct log_source source;
-    struct replay replay = {0};
-    const struct salvage *salvage = &replay.salvage;
+    struct salvage state = {0};
     enum error_code code = log_source_open(&source, job->from, error);
     if (code == ERROR_NONE)
-        code = find_index(job, &source, &replay.last, error);
+        code = recover_state(job, &source, &state, error);
     if (code == ERROR_NONE)
-        code = load_base(&source, empty, &replay, error);
-    if (code == ERROR_NONE)
-        code = replay_log(&source, &replay, error);
-    if (code == ERROR_NONE)
-        code = write_in(job, scratch, salvage, error);
+        code = write_in(job, scratch, &state, error);
     if (code == ERROR_NONE)
         printf("%s: the state of cluster %s through entry %" PRIu64 ", %" PRIu64
                " keys, digest %016" PRIx64 "\n",
-               job->file, salvage->head.cluster_id, replay.last, kv_key_count(salvage->machine),
-               salvage->machine->ops->digest(salvage->machine));
-    salvage_deinit(&replay.salvage);
+               job->file, state.head.cluster_id, state.head.last.index, kv_key_count(state.machine),
+               state.machine->ops->digest(state.machine));
+    salvage_deinit(&state);
     log_source_close(&source);
-    empty->ops->destroy(empty);
     return code;
 }
 

@@ -133,6 +133,14 @@ enum error_code backup_load(const char *path, struct loaded_backup *loaded, stru
     return read_backup(path, loaded, error);
 }
 
+enum error_code backup_check(const char *path, struct error *error)
+{
+    struct loaded_backup loaded = {.machine = kv_create_verifier()};
+    enum error_code code = read_backup(path, &loaded, error);
+    loaded.machine->ops->destroy(loaded.machine);
+    return code;
+}
+
 static enum error_code look_at(const char *path, struct snapshot_info *info, u64 *keys,
                                char cluster_id[CLUSTER_ID_SIZE], struct error *error)
 {

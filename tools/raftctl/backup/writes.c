@@ -2,13 +2,13 @@
  * command and keys. It prints no values. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <strings.h>
 
 #include "common/memory.h"
-#include "server/kv/kv_store.h"
-#include "server/kv/kv_transaction.h"
 #include "tools/lib/explain/entries.h"
 #include "tools/lib/explain/json.h"
 #include "tools/raftctl/backup/log_source.h"
+#include "tools/raftctl/backup/logged_write.h"
 #include "tools/raftctl/log.h"
 #include "tools/raftctl/subcommand.h"
 
@@ -18,9 +18,12 @@ static struct {
     struct log_range range;
     struct log_point point; /* the centre of the listing */
     u64 window_ns;          /* on each side of it */
+    const char *commands[WORDS_MAX];
+    u32 command_count;        /* 0: any command */
+    struct key_patterns keys; /* none: any key */
 } options;
 
-enum { OPTION_AROUND = 256, OPTION_WINDOW };
+enum { OPTION_AROUND = 256, OPTION_WINDOW, OPTION_COMMAND, OPTION_MATCH };
 enum { KEYS_SHOWN = 8, KEY_BYTES_SHOWN = 100 }; /* in text; JSON has all */
 
 #define WINDOW_NS (60 * NS_PER_S)
@@ -28,14 +31,37 @@ enum { KEYS_SHOWN = 8, KEY_BYTES_SHOWN = 100 }; /* in text; JSON has all */
 static const struct argp_option option_table[] = {
     {"around", OPTION_AROUND, "TIME", 0, "list only writes near TIME, such as " DATE_EXAMPLE, 0},
     {"window", OPTION_WINDOW, "DURATION", 0, "how far before and after TIME (default: 1m)", 0},
+    {"command", OPTION_COMMAND, "NAME,...", 0, "list only these commands", 0},
+    {"key", OPTION_MATCH, "PATTERN", 0,
+     "list only writes to keys that match this glob pattern, and flushes; may be repeated", 0},
+    {"match", 0, NULL, OPTION_ALIAS, NULL, 0},
     {"json", 'j', NULL, 0, "print one JSON object per line", 0},
     {0}};
+
+static void add_commands(char *names, struct argp_state *state)
+{
+    argument_add_words(options.commands, &options.command_count, names, state);
+    for (u32 i = 0; i < options.command_count; i++) {
+        const struct kv_argument name = {(const u8 *)options.commands[i],
+                                         (u32)strlen(options.commands[i])};
+        const struct kv_command_info *info = kv_command_find_nested(&name);
+        if (info == NULL || !info->writes)
+            argp_error(state, "--command %s: expected a logged write, such as del or flushall",
+                       options.commands[i]);
+    }
+}
 
 static error_t parse_option(int key, char *value, struct argp_state *state)
 {
     switch (key) {
     case 'j':
         options.json = true;
+        return 0;
+    case OPTION_COMMAND:
+        add_commands(value, state);
+        return 0;
+    case OPTION_MATCH:
+        key_patterns_add(&options.keys, value, state);
         return 0;
     case OPTION_AROUND:
         options.point.text = value;
@@ -70,38 +96,30 @@ struct listing {
     u64 undated; /* commands that --around could not place */
 };
 
-/* One command of an entry. */
-struct write {
+/* Of the entry that contains a write. */
+struct position {
     u64 index;
     u64 date_ms;
-    u8 database;
-    bool in_transaction;
     bool committed;
-    struct kv_do call;
 };
 
-static bool is_key(const struct kv_do *call, u32 position)
-{
-    return kv_command_is_key(call->info, call->arguments, call->count, position);
-}
-
-static void print_text(const struct write *write)
+static void print_text(const struct position *position, const struct logged_write *write)
 {
     const struct kv_do *call = &write->call;
     char date[DATE_TEXT_SIZE];
     u32 keys = 0;
-    printf("%" PRIu64 " %s db %u %s%s", write->index, date_format(write->date_ms, date),
+    printf("%" PRIu64 " %s db %u %s%s", position->index, date_format(position->date_ms, date),
            write->database, write->in_transaction ? "multi " : "", call->info->name);
     for (u32 i = 0; i < call->count; i++) {
         const struct kv_argument *key = &call->arguments[i];
         char text[KEY_BYTES_SHOWN * TEXT_ESCAPE_FACTOR + 1];
-        if (is_key(call, i) && ++keys <= KEYS_SHOWN)
+        if (logged_write_is_key(write, i) && ++keys <= KEYS_SHOWN)
             printf(" \"%s\"%s", escaped(key->data, key->size, text, sizeof(text)),
                    key->size > KEY_BYTES_SHOWN ? "..." : "");
     }
     if (keys > KEYS_SHOWN)
         printf(" and %u more", keys - KEYS_SHOWN);
-    printf("%s\n", write->committed ? "" : " (possibly uncommitted)");
+    printf("%s\n", position->committed ? "" : " (possibly uncommitted)");
 }
 
 /* A key that is not UTF-8 is given in its escaped form. */
@@ -117,52 +135,58 @@ static json_t *json_key(const struct kv_argument *key)
     return value;
 }
 
-static void print_json(const struct write *write)
+static void print_json(const struct position *position, const struct logged_write *write)
 {
     const struct kv_do *call = &write->call;
     char date[DATE_TEXT_SIZE];
     json_t *keys = json_array();
     for (u32 i = 0; i < call->count; i++) {
-        if (is_key(call, i))
+        if (logged_write_is_key(write, i))
             (void)json_array_append_new(keys, json_key(&call->arguments[i]));
     }
-    json_t *when = write->date_ms != 0 ? json_text(date_format(write->date_ms, date)) : json_null();
-    json_print(JSON_FIELDS({"index", json_u64(write->index)}, {"date", when},
+    json_t *when =
+        position->date_ms != 0 ? json_text(date_format(position->date_ms, date)) : json_null();
+    json_print(JSON_FIELDS({"index", json_u64(position->index)}, {"date", when},
                            {"db", json_u64(write->database)},
                            {"command", json_text(call->info->name)}, {"keys", keys},
                            {"multi", json_boolean(write->in_transaction)},
-                           {"committed", json_boolean(write->committed)}));
+                           {"committed", json_boolean(position->committed)}));
 }
 
-static void list_command(struct write write, const u8 *data, size_t size)
+static bool is_selected(const struct logged_write *write)
 {
-    if (size < KV_ENCODING_HEADER_SIZE || data[0] == KV_ANSWERED)
+    bool has_command = options.command_count == 0;
+    bool has_key = options.keys.count == 0 || logged_write_is_flush(write);
+    for (u32 i = 0; i < options.command_count; i++)
+        has_command |= strcasecmp(options.commands[i], write->call.info->name) == 0;
+    for (u32 i = 0; i < write->call.count && has_command && !has_key; i++)
+        has_key = logged_write_is_key(write, i) &&
+                  key_patterns_match(&options.keys, &write->call.arguments[i]);
+    return has_command && has_key;
+}
+
+static void list_write(void *context, const struct logged_write *write)
+{
+    if (!is_selected(write))
         return;
-    u32 capacity = (u32)u64_min(kv_command_count(data), size / sizeof(u32));
-    struct kv_argument *arguments = memory_alloc_zero(capacity + 1, sizeof(arguments[0]));
-    enum kv_command command = KV_NONE;
-    int count = kv_command_decode(data, size, &command, arguments, capacity);
-    if (count >= 0 && kv_command_info(command)->writes) {
-        write.database = kv_origin_of(data).database;
-        if (command != KV_RAFT_DO || kv_do_parse(arguments, (u32)count, &write.call) != NULL)
-            write.call = (struct kv_do){
-                .info = kv_command_info(command), .arguments = arguments, .count = (u32)count};
-        if (options.json)
-            print_json(&write);
-        else
-            print_text(&write);
-    }
-    memory_free(arguments);
+    if (options.json)
+        print_json(context, write);
+    else
+        print_text(context, write);
+}
+
+static u64 window_ms(void)
+{
+    return (options.window_ns != 0 ? options.window_ns : WINDOW_NS) / NS_PER_MS;
 }
 
 static bool is_near(struct listing *listing, u64 date_ms)
 {
-    u64 window_ms = (options.window_ns != 0 ? options.window_ns : WINDOW_NS) / NS_PER_MS;
     if (options.point.text == NULL)
         return true;
     listing->undated += date_ms == 0;
-    return date_ms != 0 && date_ms + window_ms >= options.point.date_ms &&
-           date_ms <= options.point.date_ms + window_ms;
+    return date_ms != 0 && date_ms + window_ms() >= options.point.date_ms &&
+           date_ms <= options.point.date_ms + window_ms();
 }
 
 static void list_entry(void *context, const struct entry *entry)
@@ -177,21 +201,12 @@ static void list_entry(void *context, const struct entry *entry)
     if (entry->type != ENTRY_COMMAND || index < range->first ||
         (range->last != 0 && index > range->last))
         return;
-    const struct write write = {
+    struct position position = {
         .index = index,
         .date_ms = log_dates_find(&listing->source->dates, entry->id.term, entry->time_ns),
-        .in_transaction = kv_transaction_is(entry->payload, entry->payload_size),
         .committed = index <= listing->source->committed};
-    if (!is_near(listing, write.date_ms))
-        return;
-    if (!write.in_transaction) {
-        list_command(write, entry->payload, entry->payload_size);
-        return;
-    }
-    struct kv_argument part;
-    size_t at = kv_transaction_first(entry->payload, entry->payload_size);
-    while (kv_transaction_next(entry->payload, entry->payload_size, &at, &part))
-        list_command(write, part.data, part.size);
+    if (is_near(listing, position.date_ms))
+        logged_writes_visit(entry, list_write, &position);
 }
 
 static enum error_code writes_run(struct raftctl *raftctl, struct error *error)
@@ -201,10 +216,15 @@ static enum error_code writes_run(struct raftctl *raftctl, struct error *error)
     struct listing listing = {.source = &source};
     const struct entry_visitor visitor = {list_entry, &listing};
     enum error_code code = log_source_open(&source, options.from, error);
+    struct log_range range = options.range;
+    u64 centre_ms = options.point.date_ms;
+    if (code == ERROR_NONE && options.point.text != NULL)
+        log_source_narrow(&source, centre_ms - u64_min(centre_ms, window_ms()),
+                          centre_ms + window_ms(), &range);
     if (code == ERROR_NONE)
-        code = log_source_read_dates(&source, error);
+        code = log_source_read_dates(&source, range, error);
     if (code == ERROR_NONE)
-        code = log_source_scan(&source, options.range, &visitor, error);
+        code = log_source_scan(&source, range, &visitor, error);
     if (listing.undated > 0)
         (void)fprintf(stderr,
                       "raftctl: %" PRIu64 " commands have no date; omit --around to list them\n",
@@ -230,7 +250,8 @@ const struct subcommand writes_command = {
                     "It is only read, and no server is contacted. Commands that failed are listed "
                     "too. A script "
                     "is listed with its declared keys.\n\n"
-                    "Example:\n"
+                    "Examples:\n"
+                    "  $ raftctl writes archive --command del,unlink --key 'user:*'\n"
                     "  $ raftctl writes archive --around " DATE_EXAMPLE "\n\n"
                     "Exit status: 0 success; 65 corrupt data; 66 no such directory; 75 a server is "
                     "running on "

@@ -1,0 +1,230 @@
+"""raftctl undelete beside a running application, the filters of raftctl writes, and an archiver left to itself."""
+import os
+import re
+import select
+import socket
+import subprocess
+import threading
+import time
+from pathlib import Path
+
+import pytest
+
+from cluster import CALM, RAFTCTL, run, wait_until
+from mailraft.harness.authority import Authority
+from test_disk_full import see_mounts_alone
+from test_migration import HOUR_MS, connect, contents
+from test_migration import fill as fill_all_types
+from test_point_in_time import Archives, fill, now
+
+
+@pytest.mark.extended
+class Undelete(Archives):
+    def setUp(self):
+        super().setUp()
+        self.one = self.cluster(1, "").start()[1]
+        self.client = connect(self.one.port)
+
+    def raftctl(self, *words):
+        return run(RAFTCTL, "-c", self.one.cluster.config, *map(str, words))
+
+    def undelete(self, *words):
+        code, text = self.raftctl("undelete", *words)
+        self.assertEqual(code, 0, text)
+        return text
+
+    def back_up_and_flush(self):
+        self.assertEqual(self.raftctl("backup", self.output)[0], 0)
+        self.client.flushall()
+
+    def send(self, *commands):
+        for command in commands:
+            self.client.execute_command(command)
+
+    def undelete_with_event(self, marker, event):
+        """Calls `event` when raftctl first sends `marker`. If it returns a function, the command's reply is lost,
+        and that function runs before raftctl reconnects."""
+        listener = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(listener.close)
+        events = [event]
+
+        def relay(near):
+            afterwards = None
+            with near, socket.create_connection(("127.0.0.1", self.one.port)) as far:
+                while data := (ready := select.select([near, far], [], [])[0][0]).recv(65536):
+                    if ready is near and marker in data and events:
+                        afterwards = events.pop()()
+                    if ready is far and afterwards:
+                        afterwards()
+                        break
+                    (far if ready is near else near).sendall(data)
+
+        def serve():
+            while True:
+                threading.Thread(target=relay, args=listener.accept()[:1], daemon=True).start()
+        threading.Thread(target=serve, daemon=True).start()
+        result = run(RAFTCTL, "-s", f"127.0.0.1:{listener.getsockname()[1]}", "undelete", self.output)
+        self.assertEqual(events, [], result)
+        return result
+
+    def test_later_writes_survive(self):
+        self.follow(self.one.cluster)
+        session = self.client.execute_command("RAFT.SESSION OPEN")
+        self.send("SET size large", "RPUSH jobs before", "RPUSH polled job", "SET lock first PX 600000", "SET same 1",
+                  "SET released first", "HSET login user ann", f"SET bound 1 SESSION {session}", "FLUSHALL",
+                  "RPUSH jobs after", "RPOP polled", "SET lock second NX PX 600000", "SET same 1",
+                  "SET released second", "GETDEL released", "DEL login")
+        self.archived(self.one)
+        point = self.archive, "--before", self.writes("--command", "FLUSHALL")[0]["index"]
+        before = contents(self.one.port)
+        self.assertIn("would restore 2 keys; 4 conflicts, 1 unchanged", self.undelete(*point, "--dry-run"))
+        self.assertEqual(contents(self.one.port), before)
+        self.assertCountEqual(re.findall(r'conflict: db 0, key "(\w+)"', self.undelete(*point)),
+                              ["jobs", "lock", "released", "login"])
+        self.assertEqual(contents(self.one.port), {**before, (0, b"size"): (b"large", 0), (0, b"polled"): ([b"job"], 0)})
+        self.client.rpop("polled")
+        self.archived(self.one)
+        self.assertIn("restored 0 keys", self.undelete(*point, "--suffix", ":old", "--exclude", "l*"))
+        self.assertCountEqual(self.client.keys("*:*"), [b"jobs:old", b"released:old", b"polled:old"])
+        self.assertEqual(self.client.lrange("jobs:old", 0, -1), [b"before"])
+        self.assertIn("restored 1 keys", self.undelete(*point, "--all-missing", "--match", "login"))
+
+    def test_a_series_of_deletes_is_found_and_undone(self):
+        self.follow(self.one.cluster)
+        self.send("MSET user:1 a user:2 b other c", "DEL user:1", "UNLINK user:2", "DEL other")
+        index, _ = self.archived(self.one)
+        found = self.writes("--command", "del,unlink", "--key", "user:*")
+        self.assertEqual([write["keys"] for write in found], [["user:1"], ["user:2"]])
+        for words, code, text in [
+            (["--before", "2200-01-01T00:00:00Z"], 66, "before the requested time"), ([], 64, "--before is missing"),
+            (["--before", index + 1000], 66, "lacks entry"), (["--before", index, "--key", "user:*"], 64, "--match"),
+        ]:
+            self.assert_fails(self.raftctl("undelete", self.archive, *words), code, text)
+        self.assert_fails(run(RAFTCTL, "writes", self.archive, "--command", "flush"), 64, "expected a logged write")
+        self.undelete(self.archive, "--before", found[0]["index"], "--match", "user:*")
+        self.assertEqual(self.client.mget("user:1", "user:2", "other"), [b"a", b"b", None])
+
+    def test_all_types_appear_only_when_they_are_whole(self):
+        count = fill_all_types(self.one.port)
+        expected = contents(self.one.port)
+        self.back_up_and_flush()
+        self.client.set("raftctl-undelete:of-a-killed-run", 1)
+        self.follow(self.one.cluster)
+        start, _ = self.archived(self.one)
+        self.assertIn(f"restored {count} keys", self.undelete(self.output))
+        self.archived(self.one)
+        self.client.delete("marker")
+        self.assertEqual(contents(self.one.port), expected)
+        self.assertEqual({write["command"] for write in self.writes(f"{start}..")
+                          if not write["keys"][-1].startswith(("raftctl-undelete:", "marker"))}, {"renamenx"})
+        self.assertIn(f"0 conflicts, {count} unchanged", self.undelete(self.output))
+
+    def test_ttls_continue_from_the_time_of_the_state(self):
+        date = int(time.time()) + 600
+        self.send("SET short 1 EX 600", "SET long 1 EX 7200", f"SET dated 1 EXAT {date}")
+        self.back_up_and_flush()
+        os.utime(self.output, (0, time.time() - 3600))
+        self.assertIn("1 expired", self.undelete(self.output))
+        self.assertAlmostEqual(self.client.ttl("long"), 3600, delta=300)
+        self.assertEqual(self.client.execute_command("EXPIRETIME dated"), date)
+
+    def test_field_ttls_are_restored_and_compared(self):
+        self.send("HSET h z 1 short 2 long 3 a 4", "HEXPIRE h 600 FIELDS 1 short", "HEXPIRE h 7200 FIELDS 1 long")
+        self.back_up_and_flush()
+        words = self.output, "--subtract-age", "1h"
+        self.undelete(*words)
+        self.assertEqual(self.client.hkeys("h"), [b"z", b"long", b"a"])
+        self.assertEqual(round(self.client.execute_command("HPTTL h FIELDS 1 long")[0] / HOUR_MS), 1)
+        self.assertIn("1 unchanged", self.undelete(*words))
+        for change in "HEXPIRE h 600 FIELDS 1 long", "HPERSIST h FIELDS 1 long", "HDEL h long":
+            self.send(change)
+            self.assertIn("1 conflicts", self.undelete(*words))
+
+    def test_races_with_the_application(self):
+        self.client.rpush("jobs", *[b"x" * 10000] * 150, "last")
+        self.back_up_and_flush()
+        self.assert_fails(self.undelete_with_event(b"\nlast", lambda: self.send("FLUSHALL")), 65, "temporary key")
+        self.assertEqual(self.client.keys(), [])
+        self.assertIn("created during", self.undelete_with_event(b"RENAMENX", lambda: self.send("RPUSH jobs new"))[1])
+        self.assertEqual(contents(self.one.port), {(0, b"jobs"): ([b"new"], 0)})
+
+    def test_lost_replies_restore_nothing_twice(self):
+        self.client.rpush("jobs", "a", "b")
+        self.back_up_and_flush()
+        self.assertIn("restored 1 keys", self.undelete_with_event(b"RPUSH", lambda: self.client.ping)[1])
+        self.assertEqual(contents(self.one.port), {(0, b"jobs"): ([b"a", b"b"], 0)})
+        self.client.flushall()
+        self.assertIn("restored 1", self.undelete_with_event(b"RENAMENX", lambda: lambda: self.send("LPOP jobs 2"))[1])
+        self.assertEqual(self.client.keys(), [])
+
+    def test_a_full_cluster_gets_no_part_of_a_key(self):
+        self.client.rpush("jobs", *[b"x" * 10000] * 150)
+        self.back_up_and_flush()
+        self.client.config_set("maxmemory", "500kb")
+        self.assert_fails(self.raftctl("undelete", self.output), 69, "OOM")
+        self.assertEqual(self.client.keys(), [])
+
+
+@pytest.mark.extended
+class Archiver(Archives):
+    def test_writes_reads_only_the_files_that_it_needs(self):
+        server = self.cluster(1).start()[1]
+        self.follow(server.cluster, "--every", "1s")
+        wait_until("four files", lambda: self.archived(server) and len(self.logs()) >= 4)
+        oldest = self.logs()[0]
+        oldest.write_bytes(oldest.read_bytes()[:-1])
+        server.client().flushall()
+        index, _ = self.archived(server)
+        flush, = self.writes(f"{index - 2}..", "--key", "any")
+        self.assertIn(flush, self.writes("--around", flush["date"], "--window", "100ms"))
+        self.assert_fails(run(RAFTCTL, "writes", self.archive, "--around", now().isoformat()), 65, oldest.name)
+
+    def test_verify_refuses_another_build_of_lua(self):
+        server = self.cluster(1).start()[1]
+        other = self.top / "other-raftctl"
+        other.write_bytes(Path(RAFTCTL).read_bytes().replace(b"x * 1103515245", b"x * 1103515243"))
+        other.chmod(0o700)
+        self.follow(server.cluster)
+        server.client().eval("redis.call('set', 'a', 1)", 0)
+        wait_until("--from refuses", lambda: run(other, "backup", "-f", "--from", self.archive, self.output)[0] == 78)
+        self.assert_fails(run(other, "backup", "--verify", self.archive), 78, "build of Lua")
+
+    def test_a_full_disk_recovers_even_after_a_restart(self):
+        if not see_mounts_alone():
+            self.skipTest("only root can mount a small filesystem")
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=3m", "tmpfs", self.archive], check=True)
+        self.addCleanup(subprocess.run, ["umount", "-l", self.archive], check=True)
+        server = self.cluster(1).start()[1]
+        archiver = self.follow(server.cluster, "--every", "1h", "--keep", "3")
+        early = self.archived(server)
+        fill(server, 8 * 1024)
+        wait_until("the report", lambda: "No space left" in self.printed())
+        archiver.kill()
+        archiver.wait()
+        self.follow(server.cluster, "--every", "1h", "--keep", "3")
+        wait_until("a second base", lambda: len(self.bases()) == 2)
+        self.assert_recovers(early)
+        for base in self.bases():
+            os.utime(base, (0, time.time() - 4 * 3600))
+        wait_until("the old files expire", lambda: not (self.archive / f"{1:020}.log").exists())
+        self.assert_recovers(self.archived(server))
+        self.assertEqual(run(RAFTCTL, "backup", "--verify", self.archive)[0], 0)
+
+    def test_certificates_are_reloaded(self):
+        def issue():
+            authority = Authority(str(self.top / "tls"))
+            authority.sign("server", "IP:127.0.0.1")
+            authority.sign("client", "DNS:archiver")
+            return authority.path
+        path = issue()
+        server = self.cluster(1, CALM + f"client-tls offer\ntls-cert-file {path('server.crt')}\n"
+                              f"tls-key-file {path('server.key')}\ntls-ca-cert-file {path('authority.crt')}\n"
+                              "tls-auth-clients yes\n").start()[1]
+        self.follow(server.cluster, "--cacert", path("authority.crt"), "--cert", path("client.crt"),
+                    "--key", path("client.key"))
+        self.archived(server)
+        server.kill()
+        issue()
+        server.start()
+        server.cluster.wait_for_leader()
+        self.assert_recovers(self.archived(server))

@@ -1,0 +1,31 @@
+/* later_writes.h - finds the keys that the application has used since they were lost.
+ *
+ * Such a key can be missing on purpose: a lock was taken and released, or a user has logged out. A
+ * key counts as lost from the first flush, DEL or UNLINK that covers it. */
+#ifndef MAILRAFT_TOOLS_RAFTCTL_LATER_WRITES_H
+#define MAILRAFT_TOOLS_RAFTCTL_LATER_WRITES_H
+
+#include "tools/raftctl/backup/log_source.h"
+#include "tools/raftctl/migrate/key_reader.h"
+#include "tools/raftctl/migrate/name_set.h"
+
+/* All zeros: none. */
+struct later_writes {
+    struct later_database {
+        bool is_flushed;
+        struct name_set lost;    /* before any flush */
+        struct name_set written; /* after the loss */
+        struct name_set settled; /* after the loss: deleted again, or restored */
+    } databases[KV_DATABASES];
+};
+
+/* Reads the entries after `index`. Errors: as log_source_scan. Blocks. */
+WARN_UNUSED enum error_code later_writes_read(struct later_writes *later, struct log_source *source,
+                                              u64 index, struct error *error);
+void later_writes_deinit(struct later_writes *later);
+
+/* Whether restoring this described key could undo a later write. A collection without a TTL, such
+ * as a queue, is restored although workers have used it. */
+bool later_writes_supersede(const struct later_writes *later, u32 database, const struct key *key);
+
+#endif
