@@ -51,6 +51,19 @@ class Unit(machine.Case):
         wait_until("the start is logged", lambda: "event=started" in self.journal())
         self.assertIn(f"peers at {self.host.address}:7001", self.journal())
 
+    def test_the_archiver(self) -> None:
+        unit, home = "mailraft-archiver.service", "/var/lib/mailraft-archiver/"
+        self.host.copy(os.path.join(PACKAGE, unit), "/lib/systemd/system/" + unit)
+        self.install()
+        self.host.put("/etc/mailraft/archiver.env", "EVERY=2h\n")
+        self.host.must("systemctl", "start", "mailraft@1")
+        self.host.must("raftctl", "status", "-s", "127.0.0.1:6001", "--wait=60s")
+        self.host.must("systemctl", "enable", "--now", unit)
+        other_user = "runuser", "-u", "nobody", "--"
+        wait_until("its metrics", lambda: "} 7200" in self.host.run(*other_user, "cat", home + "archive.prom")[1])
+        self.assertNotEqual(self.host.run(*other_user, "ls", home + "archive")[0], 0)
+        self.assertIn("recoverable", self.host.must("raftctl", "backup", "--verify", home + "archive"))
+
     def test_hidden_interfaces_are_an_error(self) -> None:
         self.install("RestrictAddressFamilies=\nRestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX\nRestart=no\n")
         self.assertNotEqual(self.host.run("systemctl", "start", "mailraft@1")[0], 0)

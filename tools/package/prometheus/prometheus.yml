@@ -3,6 +3,7 @@ global:
   scrape_interval: 15s
 rule_files:
   - mailraft.rules.yml
+  - mailraft-backup.rules.yml
 scrape_configs:
   - job_name: mailraft
     static_configs:

@@ -1,0 +1,33 @@
+# Alerts on the file that "raftctl backup --metrics" writes for node_exporter's textfile collector.
+groups:
+  - name: mailraft-backup
+    rules:
+      # Without --every, as under cron, a backup is expected daily.
+      - alert: MailraftBackupOld
+        expr: >-
+          time() - mailraft_backup_last_success_timestamp_seconds
+          > (2 * mailraft_backup_interval_seconds or 0 * mailraft_backup_last_success_timestamp_seconds + 26 * 3600)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The newest backup of {{ $labels.cluster_id }} is overdue"
+          description: "Read the output of raftctl backup on {{ $labels.instance }}, and check its disk."
+
+      - alert: MailraftArchiveBehind
+        expr: time() - mailraft_archive_last_success_timestamp_seconds > 120
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "Recent writes to {{ $labels.cluster_id }} are not archived"
+          description: "Check the archiver on {{ $labels.instance }} and its disk. Servers keep its log for 10 minutes."
+
+      - alert: MailraftNoBackup
+        expr: >-
+          count by (cluster_id) (label_replace(label_replace(mailraft_info,
+            "cluster_id", "$1", "cluster", "(.+)"), "cluster_id", "$1", "exported_cluster", "(.+)"))
+          unless on (cluster_id) mailraft_backup_last_success_timestamp_seconds
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "No backup of {{ $labels.cluster_id }} is reported"
+          description: "Run raftctl backup with --metrics, and scrape that file. See Take a backup in backup-recovery.md."
