@@ -130,11 +130,13 @@ class Undelete(Archives):
 
     def test_field_ttls_are_restored_and_compared(self):
         self.send("HSET h z 1 short 2 long 3 a 4", "HEXPIRE h 600 FIELDS 1 short", "HEXPIRE h 7200 FIELDS 1 long")
+        self.send("HPEXPIREAT h 9000000000123 FIELDS 1 a")
         self.back_up_and_flush()
         words = self.output, "--subtract-age", "1h"
         self.undelete(*words)
         self.assertEqual(self.client.hkeys("h"), [b"z", b"long", b"a"])
         self.assertEqual(round(self.client.execute_command("HPTTL h FIELDS 1 long")[0] / HOUR_MS), 1)
+        self.assertEqual(self.client.execute_command("HPEXPIRETIME h FIELDS 1 a"), [9000000000123])
         self.assertIn("1 unchanged", self.undelete(*words))
         for change in "HEXPIRE h 600 FIELDS 1 long", "HPERSIST h FIELDS 1 long", "HDEL h long":
             self.send(change)
@@ -163,6 +165,25 @@ class Undelete(Archives):
         self.client.config_set("maxmemory", "500kb")
         self.assert_fails(self.raftctl("undelete", self.output), 69, "OOM")
         self.assertEqual(self.client.keys(), [])
+
+
+@pytest.mark.nightly
+class Failover(Archives):
+    def test_a_large_state_is_restored_through_a_leader_kill(self):
+        cluster = self.cluster().start()
+        client = cluster.wait_for_leader().client()
+        for first in range(0, 50000, 5000):
+            client.mset({i: i for i in range(first, first + 5000)})
+            client.rpush("list", *[f"{i:0800}" for i in range(first, first + 5000)])  # above a transaction's limit
+        self.assertEqual(run(RAFTCTL, "-c", cluster.config, "backup", self.output)[0], 0)
+        client.flushall()
+        process = subprocess.Popen([RAFTCTL, "-c", cluster.config, "undelete", self.output], stdout=subprocess.PIPE)
+        self.addCleanup(process.kill)
+        wait_until("it has begun", lambda: client.dbsize() > 2000)
+        cluster.wait_for_leader().kill()
+        self.assertIn(b"restored 50001 keys; 0 conflicts", process.communicate()[0])
+        self.assertEqual(cluster.wait_for_leader().client().dbsize(), 50001)
+        self.assertIn("50001 unchanged", run(RAFTCTL, "-c", cluster.config, "undelete", "-n", self.output)[1])
 
 
 @pytest.mark.extended

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from cluster import PATIENCE, RAFTCTL, TOP, free_ports, run, wait_until
+from fixtures import FIXTURES, fixture_cluster
 from mailraft.harness.authority import Authority
 from test_migration import HOUR_MS, Migration, connect, contents, fill
 
@@ -197,7 +198,12 @@ class DebiansRedis(AnyVersion, Source):
         self.ours.hset("user", mapping={"z": 1, "token": 2, "a": 3})
         self.ours.execute_command("HPEXPIRE user", HOUR_MS, "FIELDS", 1, "token")
         url = f"redis://127.0.0.1:{self.one.port}"
-        held = self.cluster(1, "max-feature-level 9\n", name="held").start()
+        held = fixture_cluster(self.cluster(name="held"), 9)
+        subprocess.run(["tar", "--no-same-owner", "-xf", Path(FIXTURES, "level-9.tar.xz")],
+                       cwd=held.directory, check=True)
+        for server in held.servers:
+            server.start("--hold-feature-level=yes")
+        held.wait_until_joined()
         for option in "--dry-run", "--prune":
             self.assert_result(self.run_import(option, url=url, cluster=held), 65, '"user": .*feature level 10')
         other = self.cluster(1, name="other").start()

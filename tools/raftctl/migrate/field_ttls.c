@@ -78,3 +78,23 @@ enum error_code field_ttls_take(struct endpoint *endpoint, struct key *key,
     }
     return ERROR_NONE;
 }
+
+/* No command tells the two apart, but only a TTL depends on the log's clock. */
+u64 field_ttls_date(struct endpoint *endpoint, const struct key *key, struct kv_argument field)
+{
+    const struct kv_argument words[] = {word_of("HPEXPIRETIME"), key->name, word_of("FIELDS"),
+                                        word_of("1"), field};
+    u64 time_ns = endpoint->context.time_ns;
+    i64 dates_ms[2] = {0};
+    for (size_t i = 0; i < ARRAY_LENGTH(dates_ms); i++) {
+        struct answer *reply = NULL;
+        struct error ignored;
+        endpoint->context.time_ns = time_ns + i * 3600 * NS_PER_S;
+        endpoint_put(endpoint, words, ARRAY_LENGTH(words));
+        if (endpoint_take(endpoint, &reply, &ignored) == ERROR_NONE && reply->count == 1)
+            dates_ms[i] = reply->items[0].integer;
+        answer_free(reply);
+    }
+    endpoint->context.time_ns = time_ns;
+    return dates_ms[0] > 0 && dates_ms[0] == dates_ms[1] ? (u64)dates_ms[0] : 0;
+}

@@ -20,4 +20,7 @@ WARN_UNUSED enum error_code field_ttls_take(struct endpoint *endpoint, struct ke
                                             const struct answer *fields, i64 *ttls_ms,
                                             struct error *error);
 
+/* For a machine: the field's expiry date, or 0 if it has a TTL instead. */
+u64 field_ttls_date(struct endpoint *endpoint, const struct key *key, struct kv_argument field);
+
 #endif

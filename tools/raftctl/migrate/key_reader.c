@@ -395,6 +395,9 @@ static enum error_code visit_list(const struct reading *reading, const struct an
             words[type == KEY_ZSET ? 1 - j : j] = word_of_reply(&list->items[i + j]);
         reading->key->field_ttl_ms =
             reading->field_ttls_ms != NULL ? reading->field_ttls_ms[i / 2] : -1;
+        if (reading->key->field_ttl_ms >= 0 && reading->endpoint->machine != NULL)
+            reading->key->field_date_ms =
+                field_ttls_date(reading->endpoint, reading->key, words[0]);
         if (reading->key->field_ttl_ms >= -1)
             code = visit(reading, words, step, error);
     }

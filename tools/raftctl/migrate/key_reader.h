@@ -26,6 +26,7 @@ struct key {
     u64 date_ms;                    /* an expiry date that replaces ttl_ms; 0: none */
     u64 elements;                   /* read so far */
     i64 field_ttl_ms;               /* of the element being visited, as ttl_ms */
+    u64 field_date_ms;              /* likewise, as date_ms */
     u64 expiring_fields;            /* of the elements read so far */
     size_t first_field;             /* for the visitor */
     u64 digest;                     /* for the visitor */

@@ -120,9 +120,14 @@ static void put_gathered(struct key_writer *writer, const struct key *key)
 static void expire_field(struct key_writer *writer, struct key *key, struct kv_argument field)
 {
     u8 digits[VALUE_NUMBER_SIZE];
-    const struct kv_argument words[] = {
-        word_of("HPEXPIRE"), name_of(writer, key), number_word(key_field_ttl_ms(key), digits),
-        word_of("FIELDS"),   word_of("1"),         field};
+    bool is_dated = key->field_date_ms != 0;
+    i64 expiry_ms = is_dated ? (i64)key->field_date_ms : key_field_ttl_ms(key);
+    const struct kv_argument words[] = {word_of(is_dated ? "HPEXPIREAT" : "HPEXPIRE"),
+                                        name_of(writer, key),
+                                        number_word(expiry_ms, digits),
+                                        word_of("FIELDS"),
+                                        word_of("1"),
+                                        field};
     if (writer->lacks_field_ttls)
         key_set_problem(key,
                         "its fields have TTLs, which need feature level %d: upgrade the cluster",
