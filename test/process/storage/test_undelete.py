@@ -81,7 +81,8 @@ class Undelete(Archives):
         self.assertEqual(contents(self.one.port), before)
         self.assertCountEqual(re.findall(r'conflict: db 0, key "(\w+)"', self.undelete(*point)),
                               ["jobs", "lock", "released", "login"])
-        self.assertEqual(contents(self.one.port), {**before, (0, b"size"): (b"large", 0), (0, b"polled"): ([b"job"], 0)})
+        self.assertEqual(contents(self.one.port),
+                         {**before, (0, b"size"): (b"large", 0), (0, b"polled"): ([b"job"], 0)})
         self.client.rpop("polled")
         self.archived(self.one)
         self.assertIn("restored 0 keys", self.undelete(*point, "--suffix", ":old", "--exclude", "l*"))

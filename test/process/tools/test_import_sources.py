@@ -198,14 +198,6 @@ class DebiansRedis(AnyVersion, Source):
         self.ours.hset("user", mapping={"z": 1, "token": 2, "a": 3})
         self.ours.execute_command("HPEXPIRE user", HOUR_MS, "FIELDS", 1, "token")
         url = f"redis://127.0.0.1:{self.one.port}"
-        held = fixture_cluster(self.cluster(name="held"), 9)
-        subprocess.run(["tar", "--no-same-owner", "-xf", Path(FIXTURES, "level-9.tar.xz")],
-                       cwd=held.directory, check=True)
-        for server in held.servers:
-            server.start("--hold-feature-level=yes")
-        held.wait_until_joined()
-        for option in "--dry-run", "--prune":
-            self.assert_result(self.run_import(option, url=url, cluster=held), 65, '"user": .*feature level 10')
         other = self.cluster(1, name="other").start()
         self.assert_result(self.run_import(url=url, cluster=other), 0, "1 keys are equal")
         self.assertEqual(field_hours(other[1].port, "user"), [(b"z", 0), (b"token", 1), (b"a", 0)])
@@ -254,12 +246,24 @@ class NewerVersion(AnyVersion):
             self.ours.xadd("jobs", {"n": i})
         self.ours.xreadgroup("g", "c", {"jobs": ">"}, 7)
         self.assertIn("errors: 0", self.export())
-        self.assertEqual([(group["entries-read"], group["lag"]) for group in self.source.xinfo_groups("jobs")], [(7, 3)])
+        group, = self.source.xinfo_groups("jobs")
+        self.assertEqual((group["entries-read"], group["lag"]), (7, 3))
 
 
 @pytest.mark.nightly
 class CurrentRedis(NewerVersion, Source):
     redis_program = str(REFERENCES / "redis/bin/redis-server")
+
+    def test_field_ttls_need_level_10(self):
+        self.source.execute_command("HSETEX user EX 3600 FIELDS 1 token 1")
+        held = fixture_cluster(self.cluster(name="held"), 9)
+        subprocess.run(["tar", "--no-same-owner", "-xf", Path(FIXTURES, "level-9.tar.xz")],
+                       cwd=held.directory, check=True)
+        for server in held.servers:
+            server.start("--hold-feature-level=yes")
+        held.wait_until_joined()
+        for option in "--dry-run", "--prune":
+            self.assert_result(self.run_import(option, cluster=held), 65, '"user": .*feature level 10')
 
     def test_newer_stream_states_are_named(self):
         for command in ("XADD k 1-1 a 1", "XGROUP CREATE k g 0", "XREADGROUP GROUP g c STREAMS k >",

@@ -113,7 +113,8 @@ enum error_code endpoint_take_optional(struct endpoint *endpoint, struct answer 
 enum error_code endpoint_take(struct endpoint *endpoint, struct answer **reply, struct error *error)
 {
     enum error_code code = endpoint_take_optional(endpoint, reply, error);
-    if (code == ERROR_NONE && (*reply)->kind == VALUE_ERROR && has_code(*reply, "NOPERM"))
+    if (code == ERROR_NONE && *reply != NULL && (*reply)->kind == VALUE_ERROR &&
+        has_code(*reply, "NOPERM"))
         return fail_with(endpoint, reply, error);
     return code;
 }
