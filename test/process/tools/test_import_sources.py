@@ -113,6 +113,13 @@ class DebiansRedis(AnyVersion, Source):
         self.assertNotIn("retrying", result[1])
         self.assert_result(self.run_import(url=f"redis://hosted:pw@127.0.0.1:{self.redis_port}"), 0, "1 keys are equal")
 
+    def test_uneven_and_compressed_lists_stay_within_that_limit(self):
+        self.source.config_set("client-output-buffer-limit", "normal 1mb 0 0")
+        for depth in 0, 1:
+            self.source.pipeline().flushall().config_set("list-compress-depth", depth).execute()
+            self.source.rpush("list", *range(400), *[LARGE] * 30)
+            self.assertRegex(self.run_import("--dry-run")[1], r"\Adry run: would copy 1 keys")
+
     def test_the_dry_run_predicts_the_size(self):
         fill(self.redis_port)
         self.ours.set("already here", LARGE)

@@ -86,7 +86,7 @@ static u32 elements_in_part(const struct pace *pace, const struct key *key)
 {
     u64 window = pace_window_bytes(pace);
     bool is_cautious = needs_caution(pace, key);
-    if (!is_cautious && key->size < PART_ELEMENTS && estimate_bytes(key, key->size) <= window)
+    if (!is_cautious && estimate_bytes(key, key->size) <= window)
         return PART_ELEMENTS;
     /* The large elements may all be in one part. */
     u64 count = u64_min(window / estimate_bytes(key, 1), pace_items_max(pace));
@@ -153,7 +153,7 @@ enum error_code key_page_scan_matching(struct endpoint *endpoint, const char *cu
                                        struct error *error)
 {
     u8 digits[VALUE_NUMBER_SIZE];
-    u64 names_max = u64_min(10 * u64_min(pace_items_max(endpoint->pace), PAGE_KEYS), PAGE_KEYS);
+    u64 names_max = u64_min(25 * u64_min(pace_items_max(endpoint->pace), PAGE_KEYS), PAGE_KEYS);
     const struct kv_argument words[] = {
         word_of("SCAN"),  word_of(cursor),
         word_of("COUNT"), {digits, value_format_number((i64)names_max, digits)},
@@ -245,7 +245,9 @@ static enum error_code describe_sizes(struct endpoint *endpoint, struct key *key
         if (size != NULL)
             key->size = (u64)size->integer;
         if (usage != NULL) {
-            key->memory_bytes = usage->kind == VALUE_INTEGER ? (u64)usage->integer : 0;
+            bool is_compressed = key->type == KEY_LIST && endpoint->pace->compresses_lists;
+            key->memory_bytes =
+                usage->kind == VALUE_INTEGER && !is_compressed ? (u64)usage->integer : 0;
             endpoint->pace->lacks_usage = usage->kind == VALUE_ERROR;
         }
         answer_free(size);

@@ -10,8 +10,8 @@ enum {
     WINDOW_BYTES_MAX = 8 * 1024 * 1024,
     WINDOW_BYTES_MIN = 16 * 1024, /* Redis gives every client a buffer of this size */
     HEADROOM_SHARE = 8,
-    LARGE_ITEM_BYTES = 256 * 1024,
-    ITEMS_MIN = 10,
+    LARGE_ITEM_BYTES = 2 * 1024 * 1024,
+    ITEMS_MIN = 4,
     HALVINGS_MAX = 10,
     REFRESH_MS = 100,
     RECOVERY_MS = 5000
@@ -49,6 +49,19 @@ static enum error_code read_buffer_limit(struct endpoint *endpoint, u64 maxmemor
     return code;
 }
 
+static enum error_code read_compression(struct endpoint *endpoint, struct error *error)
+{
+    const struct kv_argument words[] = {word_of("CONFIG"), word_of("GET"),
+                                        word_of("list-compress-depth")};
+    struct answer *reply = NULL;
+    endpoint_put(endpoint, words, ARRAY_LENGTH(words));
+    enum error_code code = endpoint_take_optional(endpoint, &reply, error);
+    endpoint->pace->compresses_lists =
+        code == ERROR_NONE && reply->count == 2 && strcmp(reply->items[1].text, "0") != 0;
+    answer_free(reply);
+    return code;
+}
+
 static void take_info(struct pace *pace, const struct answer *info)
 {
     u64 now_ns = clock_monotonic_ns();
@@ -76,6 +89,8 @@ enum error_code pace_measure(struct endpoint *endpoint, struct error *error)
     enum error_code code = endpoint_ask(endpoint, "INFO", "default", &info, error);
     if (code == ERROR_NONE && endpoint->pace->measured_ns == 0)
         code = read_buffer_limit(endpoint, survey_number(info, "maxmemory"), error);
+    if (code == ERROR_NONE && endpoint->pace->measured_ns == 0)
+        code = read_compression(endpoint, error);
     if (code == ERROR_NONE)
         take_info(endpoint->pace, info);
     answer_free(info);

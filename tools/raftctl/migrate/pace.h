@@ -12,17 +12,18 @@
 
 /* Starts as zeros, and outlives connections. */
 struct pace {
-    u64 measured_ns;     /* 0: never */
-    u64 headroom_bytes;  /* that the source can spare for replies; UINT64_MAX: no limit */
-    u64 buffer_bytes;    /* its limit on one client's replies; UINT64_MAX: none, or unknown */
-    u32 halvings;        /* of the window */
-    u64 adjusted_ns;     /* when that number changed last */
-    u64 expansion;       /* recent replies were up to this many times their estimate */
-    u64 replies;         /* measured so far */
-    u64 evicted_keys;    /* the source's counter */
-    u64 evictions;       /* since the first measurement */
-    bool lacks_usage;    /* the source refuses MEMORY USAGE */
-    bool has_field_ttls; /* according to INFO */
+    u64 measured_ns;       /* 0: never */
+    u64 headroom_bytes;    /* that the source can spare for replies; UINT64_MAX: no limit */
+    u64 buffer_bytes;      /* its limit on one client's replies; UINT64_MAX: none, or unknown */
+    u32 halvings;          /* of the window */
+    u64 adjusted_ns;       /* when that number changed last */
+    u64 expansion;         /* recent replies were up to this many times their estimate */
+    u64 replies;           /* measured so far */
+    u64 evicted_keys;      /* the source's counter */
+    u64 evictions;         /* since the first measurement */
+    bool lacks_usage;      /* the source refuses MEMORY USAGE */
+    bool compresses_lists; /* so their memory says nothing about their replies */
+    bool has_field_ttls;   /* according to INFO */
 };
 
 /* Reads the source's INFO. No reply may be outstanding. Blocks, and fails as endpoint_take does. */
