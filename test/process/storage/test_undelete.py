@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
+from archives import Archives, fill
 from cluster import CALM, RAFTCTL, run, wait_until
 from mailraft.harness.authority import Authority
-from test_disk_full import see_mounts_alone
-from test_migration import HOUR_MS, connect, contents
-from test_migration import fill as fill_all_types
-from test_point_in_time import Archives, fill, now
+from small_disks import see_mounts_alone
+from migrating import HOUR_MS, connect, contents
+from migrating import fill as fill_all_types
 
 
 @pytest.mark.extended
@@ -199,7 +199,8 @@ class Archiver(Archives):
         index, _ = self.archived(server)
         flush, = self.writes(f"{index - 2}..", "--key", "any")
         self.assertIn(flush, self.writes("--around", flush["date"], "--window", "100ms"))
-        self.assert_fails(run(RAFTCTL, "writes", self.archive, "--around", now().isoformat()), 65, oldest.name)
+        self.assert_fails(run(RAFTCTL, "writes", self.archive, "--around", flush["date"], "--window", "1h"), 65,
+                          oldest.name)
 
     def test_verify_refuses_another_build_of_lua(self):
         server = self.cluster(1).start()[1]

@@ -11,7 +11,7 @@ import pytest
 from cluster import PATIENCE, RAFTCTL, TOP, free_ports, run, wait_until
 from fixtures import FIXTURES, fixture_cluster
 from mailraft.harness.authority import Authority
-from test_migration import HOUR_MS, Migration, connect, contents, fill
+from migrating import HOUR_MS, Migration, connect, contents, fill
 
 REFERENCES = Path(TOP, "build", "references")
 LARGE = "x" * 100000
