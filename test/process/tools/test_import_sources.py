@@ -194,6 +194,14 @@ class DebiansRedis(AnyVersion, Source):
         wait_until("the server has exited", lambda: not Path("/proc", info[1], "exe").exists())
         wait_until("the copy is removed", lambda: not list(scratch.iterdir()))
 
+    def test_readers_of_an_exported_stream_see_no_placeholder(self):
+        self.ours.pipeline().xadd("jobs", {"n": 1}, "1-1").xgroup_create("jobs", "g", "0").execute()
+        self.ours.xreadgroup("g", "c", {"jobs": ">"})
+        reader = self.source.connection_pool.get_connection("XREAD")
+        reader.send_command("XREAD BLOCK 0 STREAMS jobs 0")
+        self.assertIn("errors: 0", self.export())
+        self.assertEqual(reader.read_response(), [[b"jobs", [[b"1-1", [b"n", b"1"]]]]])
+
     def test_field_ttls_are_not_dropped_by_an_export(self):
         self.require_redis_7_0()
         self.ours.hset("user", mapping={"name": "ann", "token": 1})
