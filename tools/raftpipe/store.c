@@ -6,6 +6,7 @@
  * Linked before the rooms, so that the real storage stays out. */
 #include "common/clock.h"
 #include "common/memory.h"
+#include "server/storage/deleted.h"
 #include "server/storage/snapshot.h"
 #include "tools/raftpipe/pipe.h"
 #include "tools/raftpipe/state.h"
@@ -494,4 +495,18 @@ void storage_set_slow_sync(struct storage *storage, u64 limit_ns)
 {
     (void)storage;
     (void)limit_ns;
+}
+
+/* There are no files that another program could delete. */
+bool storage_log_is_deleted(struct storage *storage)
+{
+    (void)storage;
+    return false;
+}
+
+bool storage_snapshot_is_deleted(struct storage *storage, struct entry_id last)
+{
+    (void)storage;
+    (void)last;
+    return false;
 }
