@@ -99,9 +99,9 @@ def run(patterns: list[Pattern], setups: list[Setup], out: Path, at_a_time: int)
               file=sys.stderr, flush=True)
     results = [finished[position] for position in range(len(jobs))]
     columns = [results[first::len(setups)] for first in range(len(setups))]
+    write_report(patterns, setups, columns, out)
     rows = [{"system": setup.target.title, **totals(patterns, column)} for setup, column in zip(setups, columns)]
     print("\n".join(summary.markdown_table(list(rows[0]), [list(row.values()) for row in rows])))
-    write_report(patterns, setups, columns, out)
     print(f"\nThe report is {out / PAGE}")
     if any("failure" in result for result in results):
         return 1

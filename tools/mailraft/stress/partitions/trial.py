@@ -122,9 +122,7 @@ class JudgedTrial(Trial):
     """Also holds mailraft to its guarantees of availability."""
 
     def make_cluster(self, directory: str) -> Any:
-        given = self.target.given
-        if servers.knows(os.path.join(self.target.build, "raftd"), "shed-clients"):
-            given = systems.lines(overridden({"shed-clients": "yes"}, given)).splitlines()
+        given = systems.lines(overridden({"shed-clients": "yes"}, self.target.given)).splitlines()
         self.sheds = "shed-clients yes" in given
         return servers.Cluster(os.path.join(directory, "cluster"), self.target.build, self.pattern.servers,
                                self.setup.design, given, self.setup.network)
