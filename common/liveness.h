@@ -18,23 +18,24 @@
 #include "common/sync.h"
 
 struct liveness {
-    _Atomic u64 round_ns;    /* when the round that goes on began */
-    _Atomic u64 disk_ns;     /* since when it waits for the disk */
-    _Atomic u64 batch_ns;    /* since when the log writer waits for the disk */
-    _Atomic u64 load_ns;     /* disk_ns of the latest wait that loaded a snapshot */
-    _Atomic u64 slow_ns;     /* setting: waiting longer for the disk is worth a line; 0: never */
-    _Atomic u64 patience_ns; /* setting: how long a client waits for an answer from elsewhere */
-    _Atomic u64 stalled_ns;  /* the watcher's: since when it has stalled */
-    _Atomic u64 stale_ns;    /* from then on the applied state counts as stale; 0: never */
-    _Atomic u64 paused_ns;   /* total time that did not count against clients' timeouts */
-    _Atomic bool logs_reads; /* clients may send reads through the log */
-    _Atomic bool on_disk;    /* the watcher's: it is the disk that it waits for */
-    _Atomic bool loading;    /* the watcher's: that wait loads a snapshot */
-    _Atomic bool watched;    /* somebody looks: copies of the status are wanted */
-    struct mutex lock;       /* a leaf */
-    struct buffer status;    /* a copy, as bytes. Guarded by lock. */
-    u64 status_ns;           /* of when that is. Guarded by lock. */
-    bool status_due;         /* the thread's: much has changed since */
+    _Atomic u64 round_ns;     /* when the round that goes on began */
+    _Atomic u64 disk_ns;      /* since when it waits for the disk */
+    _Atomic u64 batch_ns;     /* since when the log writer waits for the disk */
+    _Atomic u64 load_ns;      /* disk_ns of the latest wait that loaded a snapshot */
+    _Atomic u64 slow_ns;      /* setting: waiting longer for the disk is worth a line; 0: never */
+    _Atomic u64 patience_ns;  /* setting: how long a client waits for an answer from elsewhere */
+    _Atomic u64 stalled_ns;   /* the watcher's: since when it has stalled */
+    _Atomic u64 stale_ns;     /* from then on the applied state counts as stale; 0: never */
+    _Atomic u64 paused_ns;    /* total time that did not count against clients' timeouts */
+    _Atomic bool logs_reads;  /* clients may send reads through the log */
+    _Atomic bool has_waiters; /* the port's: clients wait for what others write */
+    _Atomic bool on_disk;     /* the watcher's: it is the disk that it waits for */
+    _Atomic bool loading;     /* the watcher's: that wait loads a snapshot */
+    _Atomic bool watched;     /* somebody looks: copies of the status are wanted */
+    struct mutex lock;        /* a leaf */
+    struct buffer status;     /* a copy, as bytes. Guarded by lock. */
+    u64 status_ns;            /* of when that is. Guarded by lock. */
+    bool status_due;          /* the thread's: much has changed since */
 };
 
 void liveness_init(struct liveness *liveness);

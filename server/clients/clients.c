@@ -18,6 +18,7 @@
 #include "server/clients/commands.h"
 #include "server/clients/fan_out.h"
 #include "server/clients/login.h"
+#include "server/clients/publishing.h"
 
 enum { BACKLOG = 1024 };
 
@@ -165,6 +166,20 @@ static enum error_code open_epoll(struct clients *clients, struct error *error)
     return ERROR_NONE;
 }
 
+static u32 replicated_notify(const struct clients *clients)
+{
+    return clients->options.store != NULL ? clients->options.store->notify : 0;
+}
+
+static void select_keyspace(struct clients *clients, u64 revision)
+{
+    struct keyspace *keyspace = &clients->keyspace;
+    u32 notify = replicated_notify(clients);
+    if (keyspace->history != NULL)
+        keyspace_select(keyspace, notify != 0 ? notify % KV_NOTIFY_IS_SET : keyspace->configured,
+                        revision);
+}
+
 static void init_push(struct clients *clients)
 {
     const struct clients_options *options = &clients->options;
@@ -173,6 +188,7 @@ static void init_push(struct clients *clients)
                                       .may_deliver = login_has_caught_up,
                                       .clients = clients,
                                       .send = options->publish,
+                                      .is_congested = options->is_congested,
                                       .send_context = options->publish_context,
                                       .incoming = options->publications};
     subscribers_init(&clients->pubsub.subscribers);
@@ -182,8 +198,8 @@ static void init_push(struct clients *clients)
     census_init(&clients->census, &clients->pubsub, options->self, options->mode);
     fan_out_init(clients, client_run_for_peer);
     clients->keyspace = (struct keyspace){.history = options->history, .pubsub = &clients->pubsub};
-    if (options->history != NULL)
-        keyspace_select(&clients->keyspace, options->keyspace_classes, options->keyspace_from);
+    clients->keyspace.configured = options->keyspace_classes;
+    select_keyspace(clients, options->keyspace_from);
     clients->watches = (struct watches){.history = options->history,
                                         .push = &clients->push,
                                         .read_state = watch_read_state,
@@ -239,13 +255,26 @@ static void close_descriptor(int fd)
 
 /* ---- notifications from other threads ---- */
 
+static void follow_keyspace(void *context, u64 revision)
+{
+    select_keyspace(context, revision);
+    clients_wake(context);
+}
+
+bool clients_format_replicated_keyspace(const struct clients *clients, struct buffer *to)
+{
+    u32 notify = replicated_notify(clients);
+    keyspace_classes_format(notify % KV_NOTIFY_IS_SET, to);
+    return notify != 0;
+}
+
 void clients_tell_keyspace(struct clients *clients, u32 classes)
 {
     struct keyspace *keyspace = &clients->keyspace;
     if (keyspace->history == NULL)
         return;
-    keyspace_select(keyspace, classes, kv_history_through(keyspace->history));
-    clients_wake(clients);
+    keyspace->configured = classes;
+    follow_keyspace(clients, kv_history_through(keyspace->history));
 }
 
 void clients_tell_event(struct clients *clients, const struct mailraft_event *event)
@@ -277,6 +306,12 @@ static void publish_applied(void *context, const struct kv_argument *channel,
     pubsub_queue(&clients->pubsub, channel, message, sharded);
 }
 
+static void note_skipped_entries(void *context)
+{
+    struct clients *clients = context;
+    publications_put(clients->pubsub.incoming, publication_create_gap(clock_monotonic_ns()));
+}
+
 static void log_script(void *context, u32 level, const struct kv_argument *message)
 {
     static const enum report_level levels[] = {REPORT_DEBUG, REPORT_DEBUG, REPORT_INFO,
@@ -304,6 +339,8 @@ static void free_clients(struct clients *clients)
     buffer_deinit(&clients->watches.changes);
     subscribers_deinit(&clients->pubsub.subscribers);
     subscribers_deinit(&clients->sentinel_pubsub.subscribers);
+    buffer_deinit(&clients->pubsub.batch);
+    publishing_deinit(clients);
     census_deinit(&clients->census);
     waiters_deinit(&clients->waiters);
     tracking_deinit(&clients->tracking);
@@ -342,6 +379,8 @@ enum error_code clients_create(const struct clients_options *options, struct mai
         kv_users_board_serve(options->users, clients_wake, clients);
     if (options->store != NULL) { /* the server thread has not started yet */
         options->store->publish = publish_applied;
+        options->store->skipped = note_skipped_entries;
+        options->store->notify_changed = follow_keyspace;
         options->store->ready = note_key_ready;
         options->store->log = log_script;
         options->store->context = clients;

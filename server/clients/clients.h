@@ -36,6 +36,8 @@ void clients_follow_members(struct clients *clients, const struct configuration 
 /* From now on there are keyspace notifications of these classes (keyspace.h). Thread: the server's.
  */
 void clients_tell_keyspace(struct clients *clients, u32 classes);
+/* Appends the cluster's classes, which override those; false if it has none. Thread: any. */
+bool clients_format_replicated_keyspace(const struct clients *clients, struct buffer *to);
 
 /* All connections together may hold so many bytes from now on. Thread: any. */
 void clients_bound_memory(struct clients *clients, u64 bytes_max);

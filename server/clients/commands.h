@@ -198,6 +198,10 @@ void command_run_ssubscribe(struct call *call);
 void command_run_sunsubscribe(struct call *call);
 void command_run_spublish(struct call *call);
 void command_run_pubsub(struct call *call);
+/* The value of notify-keyspace-events, if this CONFIG command sets it; otherwise NULL. */
+const struct kv_argument *config_find_notify(const struct kv_argument *arguments, u32 count);
+/* Replicates that value of a valid CONFIG SET. Returns whether the handler may continue. */
+bool config_replicate_notify(struct call *call);
 /* watch_commands.c */
 void command_run_raft_watch(struct call *call);
 void command_run_raft_unwatch(struct call *call);

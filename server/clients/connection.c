@@ -79,11 +79,6 @@ void connection_release(struct connection *connection, u32 count)
     memory_free(connection);
 }
 
-static struct place *place_at(struct connection *connection, u64 number)
-{
-    return &connection->places[number & (connection->capacity - 1)];
-}
-
 /* ---- places ---- */
 
 /* Makes room for `more` places behind the last. */
@@ -241,7 +236,8 @@ static void release_refusals_locked(struct connection *connection)
         drain_places_locked(connection);
     }
     /* This precedes the send, so a client that waits for the error cannot have reacted to it. */
-    if (connection->refused_places == 0 && connection->deferred == 0 && !has_input(connection))
+    if (connection->refused_places == 0 && connection->deferred == 0 &&
+        connection->publishes == 0 && !has_input(connection))
         connection->refusal = NULL;
 }
 
@@ -512,6 +508,8 @@ static u32 answer_place_locked(struct connection *connection, const struct comma
         settle_overflow_locked(connection, number, class);
     else
         settle_value_locked(connection, number, value, size);
+    if (connection->publishes > 0) /* the port sends this reply together with theirs */
+        return ask_for_port_locked(connection);
     u32 notice = NOTICE_NONE;
     if (connection->broken || connection->refused_places > 0 || connection->tracked != NULL ||
         connection->deferred > 0 || connection_wait_is_over_locked(connection) ||
@@ -622,49 +620,41 @@ void connection_settle(struct connection *connection, u64 number, const u8 *byte
     mutex_unlock(&connection->lock);
 }
 
-/* ---- deferred reads ---- */
+/* ---- messages in slots ---- */
 
-u64 connection_room_for_deferred(struct connection *connection)
+bool connection_has_places(struct connection *connection)
 {
     mutex_lock(&connection->lock);
-    u64 max = connection_output_max(connection);
-    bool is_due = connection->deferred > 0 && connection->deferred == connection->ordering.reads &&
-                  place_at(connection, connection->first)->state == PLACE_DEFERRED &&
-                  connection->output.size <= max / 2;
-    u64 room = is_due ? max - connection->output.size : 0;
+    bool any = connection->first != connection->end;
     mutex_unlock(&connection->lock);
-    return room;
+    return any;
 }
 
-bool connection_peek_deferred(struct connection *connection, u64 *number, struct place *place)
+void connection_put_publish(struct connection *connection, const struct buffer *message)
 {
     mutex_lock(&connection->lock);
-    bool found = connection->deferred > 0;
+    struct place *place = place_at(connection, give_place_locked(connection));
+    store_locked(connection, place, message->data, message->size);
+    place->state = PLACE_PUBLISH;
+    connection->publishes++;
+    connection_charge_locked(connection, CHARGE_STEP);
+    mutex_unlock(&connection->lock);
+}
+
+bool connection_take_publish(struct connection *connection, u64 *number, struct place *place)
+{
+    mutex_lock(&connection->lock);
+    struct place *first = place_at(connection, connection->first);
+    bool found = connection->publishes > 0 && first->state == PLACE_PUBLISH;
     if (found) {
-        *number = u64_max(connection->deferred_from, connection->first);
-        while (place_at(connection, *number)->state != PLACE_DEFERRED)
-            ++*number;
-        *place = *place_at(connection, *number);
+        *number = connection->first;
+        *place = *first;
+        connection->stored_bytes -= first->size;
+        connection->publishes--;
+        *first = (struct place){.muted = place->muted};
     }
     mutex_unlock(&connection->lock);
     return found;
-}
-
-void connection_retry_deferred(struct connection *connection, u64 number)
-{
-    mutex_lock(&connection->lock);
-    struct place *place = place_at(connection, number);
-    connection->stored_bytes -= place->size;
-    memory_free(place->bytes);
-    place->bytes = NULL;
-    place->size = 0;
-    place->state = PLACE_WAITING;
-    connection->flying_bytes += place->flying;
-    connection->lanes[LANE_READS].awaited++;
-    connection->deferred--;
-    connection->deferred_from = number + 1;
-    mutex_unlock(&connection->lock);
-    connection_hold(connection, 1);
 }
 
 /* ---- sending ---- */

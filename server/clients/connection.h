@@ -108,6 +108,7 @@ enum place_state {
     PLACE_WAITING,   /* not answered */
     PLACE_COMPLETED, /* the port has to resume its continuation */
     PLACE_DEFERRED,  /* a read to be submitted again; `bytes` is its body */
+    PLACE_PUBLISH,   /* a message that leaves when its slot is the first (publishing.h) */
     PLACE_ANSWERED
 };
 
@@ -263,6 +264,9 @@ struct connection {
     bool quiet_this; /* ... which is this one */
     bool no_evict;
     bool no_touch;
+    bool has_gap : 1;          /* it may have missed a message, and is disconnected */
+    bool is_throttled : 1;     /* it is in publishing.throttled */
+    unsigned prerequisite : 2; /* enum prerequisite */
     bool has_published : 1;
     bool awaits_peers : 1; /* the previous command does (fan_out.h), so the next waits */
     bool is_sentinel;      /* it came to the Sentinel port */
@@ -322,6 +326,7 @@ struct connection {
     bool leaving;          /* the port drains: it sends all answers, since each may be the last */
     bool closing;          /* to be closed when all answers are out */
     bool closed;
+    u16 publishes;                  /* slots in PLACE_PUBLISH */
     struct tracked_client *tracked; /* NULL: CLIENT TRACKING is off */
 };
 
@@ -387,6 +392,15 @@ u64 connection_room_for_deferred(struct connection *connection);
 bool connection_peek_deferred(struct connection *connection, u64 *number, struct place *place);
 /* That slot waits for the server again, whose command gets a reference. */
 void connection_retry_deferred(struct connection *connection, u64 number);
+
+/* ---- messages in slots (publishing.h). Thread: port. ---- */
+
+/* Whether any command has a slot. */
+bool connection_has_places(struct connection *connection);
+/* Gives the next slot to a copy of an encoded message. */
+void connection_put_publish(struct connection *connection, const struct buffer *message);
+/* If the first slot holds a message, as connection_take_completed. */
+bool connection_take_publish(struct connection *connection, u64 *number, struct place *place);
 
 /* ---- client-side caching (push/tracking.h). Thread: port, except where noted. ---- */
 
@@ -521,6 +535,11 @@ void connection_close(struct connection *connection);
 /* ---- for connection*.c alone, with the lock held ---- */
 
 enum { CHARGE_STEP = 4 * 1024 /* what a connection may hold uncharged between two flushes */ };
+
+static inline struct place *place_at(struct connection *connection, u64 number)
+{
+    return &connection->places[number & (connection->capacity - 1)];
+}
 
 /* Bytes that it holds, of both sides. */
 u64 connection_memory_locked(const struct connection *connection);

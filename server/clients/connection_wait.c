@@ -2,6 +2,8 @@
  * if not: see connection.h. */
 #include "server/clients/connection.h"
 
+enum { PUBLISH_BYTES_MAX = 1024 * 1024 /* in slots; further messages stay in the socket */ };
+
 u64 connection_unsent_locked(const struct connection *connection)
 {
     return connection->output.size + connection->stored_bytes;
@@ -29,6 +31,8 @@ static enum connection_wait wait_for_locked(const struct connection *connection,
     if (take == TAKE_WRITE && !ordering_may_write(&connection->ordering))
         return WAIT_READS;
     if (take == TAKE_ALONE && connection->first != connection->end)
+        return WAIT_ALL;
+    if (connection->publishes > 0 && connection->stored_bytes > PUBLISH_BYTES_MAX)
         return WAIT_ALL;
     if (connection->end - connection->first >= PLACES_MAX)
         return WAIT_PLACES;

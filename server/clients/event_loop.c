@@ -20,6 +20,7 @@
 #include "server/clients/budgets.h"
 #include "server/clients/client_ids.h"
 #include "server/clients/fan_out.h"
+#include "server/clients/publishing.h"
 #include "server/clients/push/blocked.h"
 #include "server/clients/push/blocking.h"
 #include "server/clients/shedding.h"
@@ -147,7 +148,7 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
     struct resp_parser *parser = borrow_parser(clients, connection);
     size_t done = 0;
     take_limits(clients);
-    if (clients->configuration.feature < FEATURE_REFUSALS)
+    if (clients->configuration.feature < FEATURE_VOLUME)
         dispatch_take_members(clients);
     budgets_refresh(clients);
     users_take(clients);
@@ -307,12 +308,15 @@ static bool input_rests(struct clients *clients, struct connection *connection)
 void port_serve(struct clients *clients, struct connection *connection)
 {
     for (;;) {
+        (void)publishing_release(clients, connection);
         enum connection_sent sent = connection->tracked != NULL ? tracking_flush(connection)
                                                                 : connection_flush_port(connection);
         if (sent == SENT_NOT_MORE) {
             port_close(clients, connection);
             return;
         }
+        if (publishing_release(clients, connection)) /* the flush has released a held reply */
+            continue;
         u32 output = sent == SENT_PARTLY ? EPOLLOUT : 0U;
         if ((connection->interest & EPOLLOUT) == 0)
             connection->drained_ns = clients->now_ns;
@@ -486,6 +490,7 @@ bool port_accept(struct clients *clients)
 static void stop_input(struct clients *clients)
 {
     clients->stopping = true;
+    pubsub_flush(&clients->pubsub);
     clients->pubsub.send = NULL; /* the peers may now be destroyed */
     port_close_listeners(clients);
     dispatch_post(clients);
@@ -551,15 +556,29 @@ static void disconnect_slow_subscriber(struct clients *clients, struct connectio
     port_close(clients, connection);
 }
 
+static void disconnect_after_gap(struct clients *clients, struct connection *connection)
+{
+    char address[SOCKET_NAME_SIZE];
+    clients->counters.gap_subscribers++;
+    connection_address(connection, true, address, sizeof(address));
+    REPORT_LIMITED(clients->report, &clients->push.slow_lines, REPORT_WARN, "clients",
+                   "client %llu at %s disconnected: the subscriber may have missed messages",
+                   (unsigned long long)connection->id, address);
+    (void)connection_flush_port(connection);
+    port_close(clients, connection);
+}
+
 static void serve_pushed(struct clients *clients)
 {
-    if (pubsub_has_incoming(&clients->pubsub) && pubsub_receive(&clients->pubsub, SENTINEL_HELLO))
-        clients->sentinel.in_use = true;
+    pubsub_flush(&clients->pubsub);
+    publishing_receive(clients, false);
     /* A connection may publish while it is served, and so schedule others. */
     while (clients->push.scheduled != NULL) {
         struct connection *connection = push_take(&clients->push);
         if (!connection->closed && connection->too_slow)
             disconnect_slow_subscriber(clients, connection);
+        if (!connection->closed && connection->has_gap)
+            disconnect_after_gap(clients, connection);
         if (!connection->closed)
             port_serve(clients, connection);
         bounds_note(clients, connection);
@@ -661,6 +680,7 @@ static int patience_ms(struct clients *clients, bool waits_for_descriptor)
     int told =
         sooner(watch_timeout_ms(&clients->watches, clock), keyspace_timeout_ms(&clients->keyspace));
     patience = sooner(patience, flow_timeout_ms(&clients->flow));
+    patience = sooner(patience, publishing_timeout_ms(clients));
     patience = sooner(patience, admission_timeout_ms(clients));
     patience = sooner(patience, sooner(shedding_timeout_ms(clients), fan_out_timeout_ms(clients)));
     patience = sooner(patience, tracking_table_timeout_ms(&clients->tracking.table, clock.now_ns,
@@ -689,6 +709,7 @@ void port_run(void *context)
             listen_again(clients);
         users_take(clients);
         admission_follow_limit(clients);
+        publishing_resume(clients);
         round_of_events(clients, events, count);
         end = serve_handed_over(clients);
         serve_turns(clients);
@@ -711,6 +732,7 @@ void port_run(void *context)
         bounds_work(clients);
         admission_work(clients);
         count_subscribers(clients);
+        publishing_end_round(clients);
         figures_work(clients);
         release_buried(clients);
     }

@@ -96,6 +96,8 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
         return false;
     if (local == NULL || is_config_set(arguments, count, "maxmemory")) /* a replicated write */
         return true;
+    if (is_config_set(arguments, count, "notify-keyspace-events")) /* likewise */
+        return true;
     if (is_broadcast_tracking(arguments, count)) /* it reveals key names */
         return clients->access.guarded || !login_has_caught_up(clients);
     /* These decide where data is sent and who can read it in transit. */

@@ -27,6 +27,9 @@ struct budget_settings {
 /* Which kind of Redis server the client port presents. */
 enum redis_mode { REDIS_MODE_ALL, REDIS_MODE_STANDALONE, REDIS_MODE_CLUSTER };
 
+/* How a PUBLISH outside transactions and scripts reaches the other servers. */
+enum publish_path { PUBLISH_DIRECT, PUBLISH_LOG };
+
 /* The version of Redis that INFO and HELLO report. */
 enum redis_version { REDIS_VERSION_7_0, REDIS_VERSION_7_4 };
 
@@ -94,6 +97,7 @@ struct clients_options {
     /* Sends a message to the other servers, as far as they have room; returns how many had none.
      * The message stays the caller's. Never blocks. NULL: there are no others. */
     u32 (*publish)(void *context, const struct publication *publication);
+    bool (*is_congested)(void *context); /* whether publishers must wait; NULL: never */
     void *publish_context;
     /* health_judge with what is known around the server; must not block. NULL: nothing is. */
     void (*judge)(void *context, const struct server_status *status, struct health *health);
@@ -108,6 +112,7 @@ struct clients_options {
     u64 keyspace_from;                 /* later revisions than this */
     struct kv_quota_view *quota;       /* borrowed; NULL: none */
     struct kv_view *store;             /* borrowed; NULL: none */
+    enum publish_path publish_path;
     struct slow_log_bounds slow_log;
     struct tls *tls;           /* borrowed; NULL: there are no certificates, */
     enum tls_mode tls_mode;    /* and this is TLS_OFF */

@@ -89,6 +89,12 @@ struct clients_shared {
     _Atomic bool budgets_changed; /* since the port last copied them */
 };
 
+/* publishing.c */
+struct publishing {
+    struct buffer throttled; /* connections that wait for the peers, each with a reference */
+    u64 waiters_until_ns;    /* liveness.has_waiters stays set until then */
+};
+
 /* drain.c */
 struct drain_state {
     bool active;
@@ -243,6 +249,7 @@ struct clients {
     struct push push;
     struct pubsub pubsub;
     struct pubsub sentinel_pubsub; /* the Sentinel port's separate channels */
+    struct publishing publishing;
     struct census census;
     struct keyspace keyspace;
     struct watches watches;

@@ -2,6 +2,7 @@
 #include "common/clock.h"
 #include "server/clients/admission.h"
 #include "server/clients/argument_limit.h"
+#include "server/clients/commands/prerequisite.h"
 #include "server/clients/key_listing.h"
 #include "server/clients/login.h"
 #include "server/clients/push/blocking.h"
@@ -208,6 +209,8 @@ static enum connection_take take_of(const struct local_command *command,
     /* Commands in flight would be counted after the reset. */
     if (command->run == command_run_config && count > 1 && kv_word_is(&arguments[1], "resetstat"))
         return TAKE_ALONE;
+    if (command->run == command_run_config && config_find_notify(arguments, count) != NULL)
+        return TAKE_ALONE;
     return command->take;
 }
 
@@ -215,7 +218,12 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
                                       const struct local_command *command,
                                       const struct kv_argument *arguments, u32 count)
 {
-    if (!may_take(clients, connection, take_of(command, arguments, count)))
+    bool is_logged = clients->options.publish_path == PUBLISH_LOG &&
+                     (command->run == command_run_publish || command->run == command_run_spublish);
+    if (!may_take(clients, connection, is_logged ? TAKE_WRITE : take_of(command, arguments, count)))
+        return DISPATCH_WAIT;
+    if (is_logged && !dispatch_refuses(clients, connection) &&
+        !has_turn(clients, connection, LANE_LOG, REPLY_SHORT))
         return DISPATCH_WAIT;
     /* Administrative commands bypass flow control. */
     bool is_exec = command->run == command_run_exec;
@@ -241,6 +249,10 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
         command->run(&call);
     if (connection->closed)
         return DISPATCH_END;
+    if (connection->prerequisite == PREREQUISITE_PENDING) {
+        (void)may_take(clients, connection, TAKE_ALONE); /* waits for it */
+        return DISPATCH_WAIT;
+    }
     if (!call.submitted) {
         call_note(&call, began_ns);
         answer(clients, connection);
@@ -511,7 +523,8 @@ static enum dispatched dispatch_or_refuse(struct clients *clients, struct connec
     connection->quiet_next = false;
     if (connection->tracked != NULL)
         tracking_begin_command(connection, &arguments[0]);
-    enum dispatched done = error == NULL
+    enum dispatched done = connection->prerequisite == PREREQUISITE_FAILED ? DISPATCH_DONE
+                           : error == NULL
                                ? dispatch_one(clients, connection, arguments, count)
                                : dispatch_refused(clients, connection, &arguments[0], error);
     connection->quiet_this = false;
@@ -525,6 +538,7 @@ static enum dispatched dispatch_or_refuse(struct clients *clients, struct connec
     if (connection->listing.stage != LISTING_NONE)
         key_listing_reset(&connection->listing);
     connection->queued_ns = 0;
+    connection->prerequisite = PREREQUISITE_NONE;
     connection->commands++;
     clients->counters.commands++;
     return done;

@@ -5,6 +5,7 @@
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/clients/budgets.h"
+#include "server/clients/push/audience.h"
 #include "server/clients/push/blocked.h"
 #include "server/clients/transaction.h"
 #include "server/kv/types/kv_group_arguments.h"
@@ -94,6 +95,9 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
     bool is_script = kv_call_has(&call, KV_SCRIPTING);
     if (is_script || is_budgeted)
         origin->script = budgets_of(clients, is_script);
+    if (is_script && info->writes && clients->configuration.feature >= FEATURE_VOLUME)
+        origin->audience =
+            audience_of_script(&clients->census, arguments, count, &prepared->audience);
     if (is_script && user != NULL && !access_is_rescuer(&clients->access, user)) {
         origin->user = user->name;
         origin->any_session = kv_rules_make_administrator(&user->rules);

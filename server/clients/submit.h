@@ -14,7 +14,8 @@
 struct prepared {
     struct kv_origin origin;
     struct kv_timed timed;
-    bool logged_read; /* false, unless the caller sets it after dispatch_prepare */
+    struct kv_audience audience; /* storage for origin.audience */
+    bool logged_read;            /* false, unless the caller sets it after dispatch_prepare */
 };
 
 /* Adds the database, user, clock and limits that a valid command needs. If the connection tracks,

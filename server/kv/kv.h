@@ -189,6 +189,9 @@ struct kv_quota_view {
 };
 void kv_show_quota(struct machine *machine, struct kv_quota_view *view);
 
+/* Marks the event classes of RAFT.NOTIFY, which are the lower bits. */
+enum { KV_NOTIFY_IS_SET = 1 << 14 };
+
 /* What the store shows to the rest of the server. It is borrowed like a kv_quota_view. */
 struct kv_view {
     _Atomic u64 keys[KV_DATABASES];
@@ -199,7 +202,7 @@ struct kv_view {
     _Atomic u64 hits;    /* keys that read-only commands have found, */
     _Atomic u64 misses;  /* and have not found */
     _Atomic u64 expired; /* keys, in entries after replayed_index */
-    /* Called at apply, for entries after replayed_index. They must not block, and may be NULL. */
+    /* Called at apply, for entries after replayed_index. Only `publish` may block. May be NULL. */
     void (*publish)(void *context, const struct kv_argument *channel,
                     const struct kv_argument *message, bool sharded);
     void (*log)(void *context, u32 level, const struct kv_argument *message); /* redis.log */
@@ -207,10 +210,15 @@ struct kv_view {
      * removed a consumer group, even if the entry is later undone. The key is NULL after a flush,
      * and after the whole state was replaced. Otherwise as above. */
     void (*ready)(void *context, u8 database, const struct kv_argument *key, enum kv_type type);
+    /* A snapshot has replaced entries that this server never applied. */
+    void (*skipped)(void *context);
+    void (*notify_changed)(void *context, u64 index); /* for the entries after that one */
+    _Atomic u32 notify;                               /* as in struct kv */
     void *context;
     u64 replayed_index;
     struct report *report; /* gets flushes after replayed_index; may be NULL */
     struct report_limit flushes;
+    u64 applied_index;
 };
 void kv_show(struct machine *machine, struct kv_view *view);
 

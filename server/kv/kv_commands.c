@@ -189,10 +189,23 @@ void kv_command_encode_of(const struct kv_limits *limits, const struct kv_argume
     encode_arguments(arguments, count, to + KV_ENCODING_HEADER_SIZE + kv_user_name_size(user));
 }
 
+static u32 audience_size(const u8 *audience)
+{
+    return audience != NULL ? kv_audience_size(audience) : 0;
+}
+
+static const u8 *audience_of(const u8 *data)
+{
+    return data[0] == KV_EXTENDED && (data[11] & KV_ORIGIN_AUDIENCE) != 0
+               ? data + KV_EXTENDED_HEADER_SIZE
+               : NULL;
+}
+
 size_t kv_origin_encoded_size(const struct kv_origin *origin, const struct kv_argument *arguments,
                               u32 count)
 {
-    size_t size = kv_command_size(arguments, count) + kv_user_name_size(&origin->user);
+    size_t size = kv_command_size(arguments, count) + kv_user_name_size(&origin->user) +
+                  audience_size(origin->audience);
     return origin->extended ? size + KV_EXTENDED_HEADER_SIZE - KV_ENCODING_HEADER_SIZE : size;
 }
 
@@ -214,12 +227,16 @@ void kv_origin_encode(const struct kv_limits *limits, const struct kv_origin *or
     store_u32(to + 24, origin->script.reply_bytes);
     store_u32(to + 28, origin->script.steps);
     store_u32(to + 32, origin->script.memory_bytes);
+    u8 *rest = to + KV_EXTENDED_HEADER_SIZE + audience_size(origin->audience);
+    if (origin->audience != NULL) {
+        to[11] |= KV_ORIGIN_AUDIENCE;
+        memcpy(to + KV_EXTENDED_HEADER_SIZE, origin->audience, audience_size(origin->audience));
+    }
     if (origin->user.size > 0) {
         to[1] |= KV_NAMES_USER;
-        encode_arguments(&origin->user, 1, to + KV_EXTENDED_HEADER_SIZE);
+        encode_arguments(&origin->user, 1, rest);
     }
-    encode_arguments(arguments, count,
-                     to + KV_EXTENDED_HEADER_SIZE + kv_user_name_size(&origin->user));
+    encode_arguments(arguments, count, rest + kv_user_name_size(&origin->user));
 }
 
 struct kv_origin kv_origin_of(const u8 *data)
@@ -229,7 +246,8 @@ struct kv_origin kv_origin_of(const u8 *data)
     return (struct kv_origin){.user = kv_command_user(data),
                               .extended = true,
                               .database = data[10],
-                              .any_session = data[11] != 0,
+                              .any_session = (data[11] & KV_ORIGIN_ANY_SESSION) != 0,
+                              .audience = audience_of(data),
                               .wall_us = load_u64(data + KV_ORIGIN_WALL_OFFSET),
                               .script = {load_u32(data + 20), load_u32(data + 24),
                                          load_u32(data + 28), load_u32(data + 32)}};
@@ -237,16 +255,21 @@ struct kv_origin kv_origin_of(const u8 *data)
 
 static size_t header_size(const u8 *data)
 {
-    return data[0] == KV_EXTENDED ? KV_EXTENDED_HEADER_SIZE : KV_ENCODING_HEADER_SIZE;
+    return data[0] == KV_EXTENDED ? KV_EXTENDED_HEADER_SIZE + audience_size(audience_of(data))
+                                  : KV_ENCODING_HEADER_SIZE;
 }
 
 static bool header_is_valid(const u8 *data, size_t size)
 {
-    if (size == 0 || size < header_size(data) || kv_opcode_of(data) == KV_NONE ||
+    if (size == 0 || (data[0] == KV_EXTENDED &&
+                      (size < KV_EXTENDED_HEADER_SIZE || audience_of(data) == data + size)))
+        return false;
+    if (size < header_size(data) || kv_opcode_of(data) == KV_NONE ||
         kv_opcode_of(data) >= KV_COMMAND_END)
         return false;
-    return data[0] == KV_EXTENDED ? data[10] < KV_DATABASES && data[11] <= 1
-                                  : data[0] < KV_SHORT_OPCODES;
+    return data[0] == KV_EXTENDED
+               ? data[10] < KV_DATABASES && data[11] <= (KV_ORIGIN_ANY_SESSION | KV_ORIGIN_AUDIENCE)
+               : data[0] < KV_SHORT_OPCODES;
 }
 
 struct kv_argument kv_command_user(const u8 *data)
@@ -307,6 +330,8 @@ int kv_command_decode(const u8 *data, size_t size, enum kv_command *command,
 
 u32 kv_encoding_level(const u8 *data)
 {
+    if (audience_of(data) != NULL)
+        return FEATURE_VOLUME;
     if (is_rank_with_option(kv_opcode_of(data), kv_command_count(data)))
         return FEATURE_REFUSALS;
     if (data[0] == KV_EXTENDED)

@@ -142,6 +142,18 @@ static void end_replay(struct kv *kv)
     kv->replay.active = false;
 }
 
+static void report_skipped_entries(struct kv *kv, u64 index)
+{
+    struct kv_view *view = kv->view;
+    if (view == NULL)
+        return;
+    if (kv->is_replacement && view->skipped != NULL &&
+        index > u64_max(view->applied_index, view->replayed_index))
+        view->skipped(view->context);
+    kv->is_replacement = false;
+    view->applied_index = index;
+}
+
 static void kv_applied(struct machine *machine, u64 index)
 {
     struct kv *kv = kv_of(machine);
@@ -150,6 +162,8 @@ static void kv_applied(struct machine *machine, u64 index)
     kv_users_board_show(kv->board, kv->users);
     kv_quota_publish(&kv->quota);
     update_view(kv);
+    kv_show_notify(kv, index);
+    report_skipped_entries(kv, index);
     if (!kv->announced && kv->view != NULL && kv->view->ready != NULL) {
         kv->announced = true;
         kv->view->ready(kv->view->context, 0, NULL, KV_TYPE_STRING);
@@ -165,6 +179,7 @@ static void kv_applied(struct machine *machine, u64 index)
 static struct machine *kv_create_empty(const struct machine *machine)
 {
     struct machine *empty = kv_create();
+    kv_of(empty)->is_replacement = true;
     kv_keep_history(empty, kv_of_const(machine)->history_next);
     kv_show_users(empty, kv_of_const(machine)->board);
     kv_show(empty, kv_of_const(machine)->view);
@@ -537,7 +552,7 @@ static u64 kv_digest(const struct machine *machine)
     const struct kv *kv = kv_of_const(machine);
     u64 users = kv->users != NULL ? kv->users->digest : 0;
     return kv_hash_pair(kv->digest_sum + kv->sessions.digest + users + kv->scripts.digest +
-                            kv_quota_digest(&kv->quota),
+                            kv_quota_digest(&kv->quota) + kv->notify,
                         kv->count);
 }
 

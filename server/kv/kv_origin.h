@@ -7,17 +7,17 @@
  *    1  u8[7]  argument count, KV_NAMES_USER and size limit, as in the short header
  *    8  u16    opcode
  *   10  u8     database
- *   11  u8     flags: 1 the user may use any session; all other bits are 0
+ *   11  u8     flags: 1 the user may use any session, 2 has an audience; other bits are 0
  *   12  u64    wall clock, in microseconds since 1970; the leader corrects it (kv_clock.h)
  *   20  u32[4] limits: key bytes, reply bytes, steps, memory bytes. Scripts have them, and from
  *              FEATURE_REFUSALS on so do commands that can be costly. Otherwise they are 0
- *   36         the user's name if there is one, and the arguments, as in kv.h
+ *   36         the audience (kv_audience.h) and the user's name, if any; the arguments (kv.h)
  *
  * Thread: any. */
 #ifndef MAILRAFT_KV_ORIGIN_H
 #define MAILRAFT_KV_ORIGIN_H
 
-#include "server/kv/kv.h"
+#include "server/kv/kv_audience.h"
 
 enum {
     KV_SHORT_OPCODES =
@@ -26,6 +26,8 @@ enum {
     KV_EXTENDED_HEADER_SIZE = 36,
     KV_ORIGIN_WALL_OFFSET = 12
 };
+
+enum { KV_ORIGIN_ANY_SESSION = 1, KV_ORIGIN_AUDIENCE = 2 };
 
 /* The limits of an entry that carries none, which are also the least defaults (kv_budget.h). */
 enum { KV_STEPS_LEAST = 25000000, KV_COMMAND_MEMORY_LEAST = 128 * 1024 * 1024 };
@@ -47,6 +49,7 @@ struct kv_origin {
     u8 database;
     u64 wall_us;
     struct kv_script_limits script;
+    const u8 *audience; /* borrowed; NULL: none */
 };
 
 /* Whether a call in database 0 needs the extended header. From FEATURE_REFUSALS on, a call without

@@ -262,7 +262,9 @@ struct kv {
     struct kv_forest forest;
     struct kv_budget budget;
     struct kv_refusal refusal;
-    bool announced; /* view->ready was told that this is a new state */
+    bool announced;      /* view->ready was told that this is a new state */
+    bool is_replacement; /* of another state, and not in use yet */
+    u32 notify; /* KV_NOTIFY_IS_SET and the event classes; 0: each server uses its setting */
 };
 
 /* The level of the current entry or read. */
@@ -446,6 +448,8 @@ struct quota_usage kv_quota_usage(const struct kv_quota *quota);
 
 /* Updates the view. */
 void kv_quota_publish(const struct kv_quota *quota);
+/* Updates view->notify, as of the entry with this index. */
+void kv_show_notify(const struct kv *kv, u64 index);
 
 /* The contribution to the state's digest; 0 until a quota is set. */
 u64 kv_quota_digest(const struct kv_quota *quota);

@@ -1,6 +1,7 @@
 /* publications.c - see publications.h. */
 #include "server/mail/publications.h"
 
+#include "common/clock.h"
 #include "common/memory.h"
 
 struct publication *publication_create(struct span bytes, u32 channel_size)
@@ -9,6 +10,14 @@ struct publication *publication_create(struct span bytes, u32 channel_size)
     struct publication *publication = memory_alloc(sizeof(*publication));
     *publication = (struct publication){.bytes = bytes, .channel_size = channel_size};
     return publication;
+}
+
+struct publication *publication_create_gap(u64 lost_ns)
+{
+    struct publication *gap = publication_create((struct span){0}, 0);
+    gap->kind = PUBLICATION_GAP;
+    gap->lost_ns = lost_ns;
+    return gap;
 }
 
 void publication_destroy(struct publication *publication)
@@ -23,6 +32,7 @@ void publications_init(struct publications *publications, u64 bytes_max)
 {
     *publications = (struct publications){.bytes_max = bytes_max};
     mutex_init(&publications->lock);
+    condition_init(&publications->taken);
 }
 
 static void destroy_all(struct publication *first)
@@ -37,6 +47,7 @@ static void destroy_all(struct publication *first)
 void publications_deinit(struct publications *publications)
 {
     destroy_all(publications->first);
+    condition_deinit(&publications->taken);
     mutex_deinit(&publications->lock);
 }
 
@@ -56,39 +67,70 @@ static u64 weight(const struct publication *publication)
     return sizeof(*publication) + publication->bytes.size;
 }
 
+static bool await_space_locked(struct publications *publications) REQUIRES(publications->lock)
+{
+    while (publications->bytes >= publications->bytes_max && !publications->is_stuck)
+        publications->is_stuck = !condition_wait_until(&publications->taken, &publications->lock,
+                                                       clock_monotonic_ns() + PUBLICATION_PAUSE_NS);
+    return publications->bytes < publications->bytes_max;
+}
+
+static void append_locked(struct publications *publications, struct publication *publication)
+{
+    struct publication *last = publications->last;
+    if (last != NULL && last->kind == PUBLICATION_GAP && publication->kind == PUBLICATION_GAP) {
+        last->lost_ns = u64_max(last->lost_ns, publication->lost_ns);
+        publication_destroy(publication);
+        return;
+    }
+    publication->next = NULL;
+    *(last != NULL ? &last->next : &publications->first) = publication;
+    publications->last = publication;
+    publications->bytes += weight(publication);
+    if (last == NULL)
+        publications->wake(publications->context);
+}
+
 void publications_put(struct publications *publications, struct publication *publication)
 {
-    u64 bytes = weight(publication);
     mutex_lock(&publications->lock);
-    bool first = publications->first == NULL;
-    bool served = publications->wake != NULL;
-    bool fits = served && (first || publications->bytes + bytes <= publications->bytes_max);
-    if (fits) {
-        publication->next = NULL;
-        if (first)
-            publications->first = publication;
-        else
-            publications->last->next = publication;
-        publications->last = publication;
-        publications->bytes += bytes;
-        if (first)
-            publications->wake(publications->context);
-    } else if (served) {
+    if (publication->kind != PUBLICATION_GAP && !await_space_locked(publications)) {
         publications->dropped++;
-    }
-    mutex_unlock(&publications->lock);
-    if (!fits)
         publication_destroy(publication);
+        publication = publication_create_gap(clock_monotonic_ns());
+    }
+    if (publications->wake != NULL)
+        append_locked(publications, publication);
+    else
+        publication_destroy(publication);
+    mutex_unlock(&publications->lock);
+}
+
+struct publication *publications_take_some(struct publications *publications, u64 bytes_max,
+                                           u64 *left_bytes)
+{
+    mutex_lock(&publications->lock);
+    struct publication *first = publications->first;
+    struct publication **end = &first;
+    u64 bytes = 0;
+    for (; *end != NULL && bytes < bytes_max; end = &(*end)->next)
+        bytes += weight(*end);
+    publications->first = *end;
+    if (*end == NULL)
+        publications->last = NULL;
+    *end = NULL;
+    publications->bytes -= bytes;
+    *left_bytes = publications->bytes;
+    publications->is_stuck = false;
+    condition_broadcast(&publications->taken);
+    mutex_unlock(&publications->lock);
+    return first;
 }
 
 struct publication *publications_take(struct publications *publications)
 {
-    mutex_lock(&publications->lock);
-    struct publication *first = publications->first;
-    publications->first = publications->last = NULL;
-    publications->bytes = 0;
-    mutex_unlock(&publications->lock);
-    return first;
+    u64 left_bytes = 0;
+    return publications_take_some(publications, UINT64_MAX, &left_bytes);
 }
 
 u64 publications_dropped(struct publications *publications)

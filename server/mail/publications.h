@@ -1,9 +1,7 @@
 /* publications.h - what clients have published, on its way between servers.
  *
- * A message that a client publishes is no part of the log: the server that takes it gives it to its
- * own subscribers, and to the peers once; whoever is not there does not hear of it. What comes from
- * peers waits here for the clients' port: many threads put it in, that one takes it out. Nobody
- * waits for room: what finds none is dropped, and counted.
+ * Messages from peers and from applied entries wait here for the client port. If the queue is
+ * full, the producer waits while the port makes progress. Otherwise a gap replaces the message.
  *
  * Thread: any. Locks: its own, a leaf. */
 #ifndef MAILRAFT_MAIL_PUBLICATIONS_H
@@ -12,26 +10,46 @@
 #include "common/bytes.h"
 #include "common/sync.h"
 
-/* One message. */
+enum publication_kind {
+    PUBLICATION_SINGLE, /* the only kind that may be sent below FEATURE_VOLUME */
+    PUBLICATION_BATCH,  /* for each message: u8 sharded, u32 channel size, u32 size, both texts */
+    PUBLICATION_PAUSE,  /* the sender's port is behind: send no batch for PUBLICATION_PAUSE_NS */
+    PUBLICATION_RESUME, /* ends a pause */
+    PUBLICATION_GAP     /* messages were lost at this position; never sent */
+};
+
+enum { PUBLICATION_RECORD_HEAD = 9 };
+
+/* Also the time after which a peer or port without progress no longer holds up publishers. */
+#define PUBLICATION_PAUSE_NS (2 * NS_PER_S)
+
 struct publication {
     struct publication *next;
     struct span bytes; /* the channel, then the message */
     u32 channel_size;  /* bytes */
     bool sharded;      /* sent by SPUBLISH */
     bool counts;       /* the message is a server's subscriber counts (clients/push/census.h) */
+    u8 kind;           /* enum publication_kind */
+    u64 stream;        /* these three number a batch: see proto/raft.proto */
+    u64 sequence;
+    u64 age_ns;
+    u64 lost_ns; /* of a gap: no lost message is newer, by the monotonic clock */
 };
 
 /* Takes the span over. */
 struct publication *publication_create(struct span bytes, u32 channel_size);
+struct publication *publication_create_gap(u64 lost_ns);
 /* NULL is a no-op. */
 void publication_destroy(struct publication *publication);
 
 struct publications {
     struct mutex lock;
+    struct condition taken;
     struct publication *first; /* Guarded by lock, as all below. */
     struct publication *last;
     u64 bytes; /* of all that wait */
     u64 bytes_max;
+    bool is_stuck;               /* a producer has given up since the last take */
     u64 dropped;                 /* messages, since the beginning */
     void (*wake)(void *context); /* calls the port; NULL: nobody takes any */
     void *context;
@@ -45,10 +63,13 @@ void publications_deinit(struct publications *publications);
 void publications_serve(struct publications *publications, void (*wake)(void *context),
                         void *context);
 
-/* Consumes the message. */
+/* Consumes the message. Blocks while the queue is full, so the port must not call it. */
 void publications_put(struct publications *publications, struct publication *publication);
 /* All that wait, linked in the order in which they came; NULL: none. The caller's. */
 struct publication *publications_take(struct publications *publications);
+/* The same for about `bytes_max` of them, and at least one. Stores the bytes that remain. */
+struct publication *publications_take_some(struct publications *publications, u64 bytes_max,
+                                           u64 *left_bytes);
 u64 publications_dropped(struct publications *publications);
 
 #endif

@@ -58,6 +58,7 @@ struct frame_out {
     u32 sent;   /* bytes of it that the socket has taken */
     u64 due_ns; /* a fault keeps it back until then; 0: none does */
     bool is_chunk;
+    bool is_publication;
     u32 span_count;
     struct frame_head head;
     struct span spans[]; /* hold references */
@@ -67,6 +68,20 @@ struct frame_out {
 struct dialling {
     enum address_use use;
     u64 since_ns;
+};
+
+/* The publications to and from one peer. Batches are numbered, so the receiver notices a loss. */
+struct peer_stream {
+    u64 id;             /* of the outgoing stream; 0: no batch yet */
+    u64 batches;        /* sent or dropped */
+    u64 last_ns;        /* when the last one was */
+    bool may_have_lost; /* an empty batch is due, which reveals a loss at the end of the stream */
+    u64 queued_bytes;
+    u64 progress_bytes; /* peer.bytes_sent at `progress_ns` */
+    u64 progress_ns;
+    u64 paused_until_ns;
+    u64 incoming_id;
+    u64 incoming_batches;
 };
 
 struct peer {
@@ -133,6 +148,7 @@ struct peer {
     struct report_limit lost_answers;
     bool large_said;   /* that a message was too large for a frame */
     struct pulse said; /* the newest that was sent on this connection */
+    struct peer_stream stream;
 
     int incoming;                    /* its connection to us, which the reader reads; -1: none */
     int incoming_next;               /* takes the place of `incoming`; -1: none */
@@ -248,7 +264,12 @@ bool peer_send(struct peer *peer, struct message *message);
 /* Sends a publication, or queues it. Returns false when it is lost, since too much waits already.
  * It is not when there is nobody to hear it: no connection, an older build, no member. Thread: any.
  */
-bool peer_publish(struct peer *peer, const struct frame_head *head, const struct span *bytes);
+bool peer_publish(struct peer *peer, const struct frame_head *head,
+                  const struct publication *publication);
+/* The next batch of the peer's stream, without bytes. */
+struct publication peer_next_batch_locked(struct peer *peer);
+/* Consumes a publication from the peer. Thread: the reader. Blocks as publications_put does. */
+void peer_take_publication(struct peer *peer, struct publication *publication);
 
 enum push {
     PUSH_EMPTY,   /* nothing is left to be sent */

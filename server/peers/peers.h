@@ -106,8 +106,10 @@ void peers_destroy(struct peers *peers);
 
 /* Sends what a client has published to all members that there is a connection to; `context` is the
  * peers. Returns how many of them it was dropped for: too much waits for them already. Never
- * blocks. Thread: any; in the order of the calls of one. */
+ * blocks. Thread: one at a time. */
 u32 peers_publish(void *context, const struct publication *publication);
+/* Whether publishers must wait for a peer that is behind, but makes progress. Thread: any. */
+bool peers_are_congested(void *context);
 
 /* The transport for the server. Borrowed; lives as long as the peers. */
 struct transport *peers_transport(struct peers *peers);

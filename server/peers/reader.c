@@ -103,18 +103,11 @@ static void begin_frame(struct reader *reader, u32 size)
 static enum error_code deliver_publication(struct reader *reader, struct block *block,
                                            const u8 *bytes, u32 size, struct error *error)
 {
-    struct publications *publications = reader->peer->peers->options.publications;
     struct publication *publication;
     enum error_code code = publication_decode(block, bytes, size, &publication, error);
     if (code != ERROR_NONE)
         return code;
-    mutex_lock(&reader->peer->lock);
-    bool is_member = reader->peer->member;
-    mutex_unlock(&reader->peer->lock);
-    if (publications != NULL && is_member)
-        publications_put(publications, publication);
-    else
-        publication_destroy(publication);
+    peer_take_publication(reader->peer, publication);
     return ERROR_NONE;
 }
 

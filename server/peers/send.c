@@ -133,6 +133,7 @@ static struct frame_out *create_frame_locked(struct peer *peer, const struct fra
     frame->sent = 0;
     frame->due_ns = 0;
     frame->is_chunk = false;
+    frame->is_publication = false;
     frame->span_count = span_count;
     frame->head.size = head->size;
     memcpy(frame->head.bytes, head->bytes, head->size);
@@ -143,9 +144,9 @@ static struct frame_out *create_frame_locked(struct peer *peer, const struct fra
 }
 
 /* Puts a frame into the queue, with the spans, whose references it takes over. */
-static void queue_put_locked(struct peer *peer, const struct frame_head *head,
-                             const struct span *spans, u32 span_count, u32 size, u32 sent,
-                             u64 due_ns)
+static struct frame_out *queue_put_locked(struct peer *peer, const struct frame_head *head,
+                                          const struct span *spans, u32 span_count, u32 size,
+                                          u32 sent, u64 due_ns)
 {
     struct frame_out *frame = create_frame_locked(peer, head, spans, span_count, size);
     frame->sent = sent;
@@ -156,6 +157,7 @@ static void queue_put_locked(struct peer *peer, const struct frame_head *head,
     *link = frame;
     if (frame->next == NULL)
         peer->queue_last = frame;
+    return frame;
 }
 
 /* Moves the first frame of the bulk list to the end of the queue. */
@@ -214,6 +216,8 @@ static void queue_drop_first_locked(struct peer *peer)
     if (peer->queue_first == NULL)
         peer->queue_last = NULL;
     peer->queue_bytes -= frame_out_weight(frame);
+    if (frame->is_publication)
+        peer->stream.queued_bytes -= frame_out_weight(frame);
     if (frame->is_chunk)
         follow_chunk_locked(peer, frame);
     for (u32 i = 0; i < frame->span_count; i++)
@@ -229,6 +233,8 @@ void peer_queue_clear_locked(struct peer *peer)
         queue_drop_first_locked(peer);
     }
     ASSERT(peer->queue_bytes == 0);
+    peer->stream.may_have_lost = true;
+    peer->stream.paused_until_ns = 0;
 }
 
 u64 peer_room(struct peer *peer)
@@ -465,6 +471,7 @@ static bool publish_locked(struct peer *peer, const struct frame_head *head,
     bool idle = peer->queue_first == NULL;
     u32 whole = head->size + bytes->size;
     i64 sent = fate.lost ? whole : 0;
+    peer->stream.may_have_lost |= fate.lost;
     if (idle && !fate.lost && fate.due_ns == 0 && bytes->size <= PAYLOAD_AT_ONCE_MAX &&
         peer->tls == NULL)
         sent = frame_transmit(peer->outgoing, head, bytes, 1, 0, whole);
@@ -472,16 +479,23 @@ static bool publish_locked(struct peer *peer, const struct frame_head *head,
     if (sent < 0)
         return false;
     if (sent < whole) {
-        const struct span kept = span_of(bytes->block, bytes->data, bytes->size);
-        queue_put_locked(peer, head, &kept, 1, whole, (u32)sent, fate.due_ns);
+        const struct span kept =
+            bytes->size > 0 ? span_of(bytes->block, bytes->data, bytes->size) : (struct span){0};
+        struct frame_out *frame =
+            queue_put_locked(peer, head, &kept, 1, whole, (u32)sent, fate.due_ns);
+        frame->is_publication = true;
+        peer->stream.queued_bytes += frame_out_weight(frame);
     }
     peer->bytes_sent += (u64)sent;
     peer->messages_sent += sent == whole;
     return true;
 }
 
-bool peer_publish(struct peer *peer, const struct frame_head *head, const struct span *bytes)
+bool peer_publish(struct peer *peer, const struct frame_head *head,
+                  const struct publication *publication)
 {
+    const struct span *bytes = &publication->bytes;
+    bool is_sent = false;
     bool accepted = true;
     bool wake = false;
     u64 bytes_max = peer->peers->options.queue_bytes_max / PUBLICATION_PARTS;
@@ -489,11 +503,16 @@ bool peer_publish(struct peer *peer, const struct frame_head *head, const struct
     mutex_lock(&peer->lock);
     if (peer->member && peer->outgoing >= 0 && !peer->outgoing_broken &&
         peer->outgoing_version >= PROTOCOL_PUBLICATIONS) {
-        accepted = whole <= peer->outgoing_frame_bytes_max &&
-                   (peer->queue_first == NULL ||
-                    peer->queue_bytes - peer->chunk_bytes + whole <= bytes_max);
+        accepted =
+            whole <= peer->outgoing_frame_bytes_max && peer->stream.queued_bytes <= bytes_max;
+        is_sent = accepted;
         if (accepted)
             peer->outgoing_broken = !publish_locked(peer, head, bytes, &wake);
+    }
+    if (publication->kind == PUBLICATION_BATCH) {
+        peer->stream.batches++;
+        peer->stream.last_ns = clock_monotonic_ns();
+        peer->stream.may_have_lost |= !is_sent;
     }
     mutex_unlock(&peer->lock);
     if (wake)
@@ -508,10 +527,25 @@ static bool is_held(const struct frame_out *frame, u64 *held_ns)
     return frame->due_ns != 0 && frame->sent == 0 && clock_monotonic_ns() < frame->due_ns;
 }
 
+static void reveal_loss_locked(struct peer *peer)
+{
+    struct peer_stream *stream = &peer->stream;
+    if (!stream->may_have_lost || stream->queued_bytes > 0 || peer->fault.to != SERVER_NONE)
+        return;
+    stream->may_have_lost = false;
+    if (stream->batches == 0 || !peer->member)
+        return;
+    const struct publication empty = peer_next_batch_locked(peer);
+    struct frame_head head;
+    publication_encode(&empty, &head);
+    queue_put_locked(peer, &head, &empty.bytes, 0, head.size, 0, 0);
+}
+
 enum push peer_push(struct peer *peer, bool *room, u64 *held_ns)
 {
     enum push result = PUSH_EMPTY;
     mutex_lock(&peer->lock);
+    reveal_loss_locked(peer);
     struct frame_out *frame = peer->queue_first;
     if (peer->outgoing_broken) {
         result = PUSH_BROKEN;

@@ -34,6 +34,8 @@ static void begin_round_at(struct server *server, u64 now_ns)
     server->raft.date_ms = clock_wall_ns() / NS_PER_MS;
     /* Read second, so that a preemption between the readings cannot make raft_date_ms run ahead. */
     server->raft.date_ns = clock_monotonic_ns();
+    server->raft.follows_commits =
+        atomic_load_explicit(&server->liveness.has_waiters, memory_order_relaxed);
     liveness_begin_round(&server->liveness, server->loop_time.began_ns);
 }
 

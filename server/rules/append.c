@@ -164,6 +164,7 @@ static void describe_self(const struct raft *raft, u64 now_ns, struct append_rep
         !raft->holds_feature_level && raft->configuration.feature < raft->trust.own.feature;
     answer->capacity = raft->capacity;
     answer->date_ms = raft->date_ms;
+    answer->follows_commits = raft->follows_commits;
     answer->sync_ns = slow_disk_report(raft, now_ns);
     answer->unapplied_ns = backlog_report(raft);
     answer->non_voter = raft->trust.own.non_voter;

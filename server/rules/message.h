@@ -97,10 +97,11 @@ struct append_reply {
     bool promised; /* what the request asked for: lease_ns */
     bool full;     /* its disk is, nearly at least: it should not be made the leader */
     enum log_shortage shortage;
-    u64 room_bytes; /* with a shortage: what its log can still take (reserve.h) */
-    bool repairing; /* its log lost entries that it had acknowledged, and knows it (raft.h) */
-    bool non_voter; /* it knows that it is unrecognised (trust.h): this is to count nowhere */
-    u64 readmitted; /* as in struct identity */
+    u64 room_bytes;       /* with a shortage: what its log can still take (reserve.h) */
+    bool repairing;       /* its log lost entries that it had acknowledged, and knows it (raft.h) */
+    bool non_voter;       /* it knows that it is unrecognised (trust.h): this is to count nowhere */
+    bool follows_commits; /* as in struct raft */
+    u64 readmitted;       /* as in struct identity */
 
     bool allows_upgrade;        /* the sender knows a higher feature level, and has no hold */
     struct entry_id last_acked; /* if repairing: raft_last_acked; {0, 0}: not reported */

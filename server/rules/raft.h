@@ -132,6 +132,7 @@ struct raft {
 
     struct capacity capacity;         /* this server's (quota.h) */
     struct quota_usage usage;         /* the state machine's, as of last_applied */
+    bool follows_commits;             /* clients here wait for what others write */
     u64 due_date_ms;                  /* the state machine's next expiry date (ticks.h); 0: none */
     u64 date_ms;                      /* this server's wall clock at the start of the round */
     u64 date_ns;                      /* the monotonic time of that reading; 0: unknown */

@@ -101,6 +101,7 @@ struct meeting replicate_take_reply(struct raft *raft, struct leadership *leader
         keep_alive_relay(leadership, progress, reply->as.append_reply.busy_ns);
         return (struct meeting){0};
     }
+    progress->follows_commits = reply->as.append_reply.follows_commits;
     replicate_reply(raft, progress, reply, leadership_heard_ns(leadership, reply, now_ns));
     if (reply->call >= leadership->woke_call) /* otherwise it has waited in the mailbox */
         dates_note_report(raft, leadership, progress, reply->as.append_reply.date_ms, now_ns);

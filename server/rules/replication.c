@@ -382,8 +382,8 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
         RULE("[Leaders 1, §5.2]");
         return send_probe(raft, leadership, progress, now_ns, message);
     }
-    bool wants_commit =
-        progress->commit_sent < u64_min(progress->commit_awaited, raft->commit_index);
+    u64 awaited = progress->follows_commits ? UINT64_MAX : progress->commit_awaited;
+    bool wants_commit = progress->commit_sent < u64_min(awaited, raft->commit_index);
     /* A peer without space gets entries only in messages that are sent anyway. */
     bool wants_entries = progress->next_index <= last_index_for(raft, leadership, progress) &&
                          progress->reading == 0 && !progress->lost_acked &&

@@ -69,12 +69,13 @@ struct piece_in_flight {
 struct progress {
     server_id id;
     enum progress_mode mode;
-    u64 next_index;     /* of the next entry to send it */
-    u64 match_index;    /* highest entry known to be durable there; < next_index */
-    u64 commit_sent;    /* the leader_commit of the newest message to it */
-    u64 commit_awaited; /* it is told at once of commits through here: a client waits for that */
-    u64 round_sent;     /* newest confirming round that was put into a message to it */
-    u64 round_acked;    /* newest round it answered */
+    u64 next_index;       /* of the next entry to send it */
+    u64 match_index;      /* highest entry known to be durable there; < next_index */
+    u64 commit_sent;      /* the leader_commit of the newest message to it */
+    u64 commit_awaited;   /* it is told at once of commits through here: a client waits for that */
+    bool follows_commits; /* the same for all commits */
+    u64 round_sent;       /* newest confirming round that was put into a message to it */
+    u64 round_acked;      /* newest round it answered */
     /* read_lease.h: */
     u64 lease_round;     /* the newest round that asked for a promise */
     u64 asked_until_ns;  /* until when that one is counted on, if it is given; 0: none was asked */

@@ -204,7 +204,9 @@ static u32 config_get(void *context, const char *pattern, struct buffer *to)
         if (strcmp(key->name, "maxmemory") == 0)
             continue; /* the client port reports the replicated value */
         buffer_clear(&text);
-        config_format(key, &settings->values, &text);
+        if (strcmp(key->name, "notify-keyspace-events") != 0 || settings->clients == NULL ||
+            !clients_format_replicated_keyspace(settings->clients, &text))
+            config_format(key, &settings->values, &text);
         value_string(to, key->name);
         value_bytes(to, text.data, text.size);
         count++;

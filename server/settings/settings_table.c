@@ -13,6 +13,7 @@ enum { RUNTIME = CONFIG_RUNTIME, BUDGET = CONFIG_RUNTIME | CONFIG_AUTO, PATH_LEN
 static const char *const level_words[] = {"error", "warn", "info", "debug", NULL};
 static const char *const tls_words[] = {"off", "offer", "require", NULL};       /* enum tls_mode */
 static const char *const version_words[] = {"7.0", "7.4", NULL};                /* redis_version */
+static const char *const path_words[] = {"direct", "log", NULL};                /* publish_path */
 static const char *const mode_words[] = {"all", "standalone", "cluster", NULL}; /* redis_mode */
 static const char *const format_words[] = {"logfmt", "json", NULL};
 
@@ -103,6 +104,7 @@ static const struct config_key keys[] = {
     NUMBER("timeout", RUNTIME, clients.idle_timeout_s, "0", 0, INT32_MAX),
     BYTES("watch-history-bytes", 0, watch_history_bytes, "16MiB", 0, 64 * 1024 * MIB),
     NUMBER("tracking-table-max-keys", RUNTIME, clients.tracked_keys_max, "1000000", 0, INT32_MAX),
+    WORD("publish-path", 0, clients.publish_path, "direct", path_words),
     CUSTOM("notify-keyspace-events", RUNTIME, clients.keyspace_classes, NULL,
            settings_keyspace_syntax),
     CUSTOM("slowlog-log-slower-than", RUNTIME, clients.slow_log.us_min, "10000",

@@ -510,7 +510,7 @@ static void config_set(struct call *call)
     if (error.code != ERROR_NONE) {
         reply_error(&call->reply, "ERR CONFIG SET failed (possibly related to argument '%s') - %s",
                     to_blame, error.text);
-    } else {
+    } else if (config_replicate_notify(call)) {
         struct block *block = block_create_copy(change.data, (u32)change.size);
         call_submit(call, (struct submission){.class = COMMAND_SETTING,
                                               .body = {block, block->data, block->size}});

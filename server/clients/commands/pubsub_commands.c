@@ -5,7 +5,11 @@
  * What a client publishes leaves when all its commands before it are answered: who hears that
  * a key has changed finds it changed, at any server. */
 #include "common/memory.h"
-#include "server/clients/commands.h"
+#include "common/value.h"
+#include "server/clients/commands/prerequisite.h"
+#include "server/clients/publishing.h"
+#include "server/clients/push/audience.h"
+#include "server/kv/acl/kv_access.h"
 
 static struct subscribers *own_subscribers(const struct call *call)
 {
@@ -33,8 +37,25 @@ static void confirm(struct call *call, enum topic_kind kind, const char *what,
     push_send(&call->clients->push, call->connection);
 }
 
+/* Sentinel's events, such as +switch-master, are local, and matter most without a leader. */
+static bool starts_at_read_index(const struct call *call)
+{
+    if (call->clients->options.publish_path != PUBLISH_LOG || call->connection->is_sentinel)
+        return false;
+    for (u32 i = 1; i < call->count; i++)
+        if (!kv_is_sentinel_topic(&call->arguments[i]))
+            return true;
+    return false;
+}
+
 static void subscribe(struct call *call, enum topic_kind kind, const char *what)
 {
+    if (starts_at_read_index(call)) {
+        if (!prerequisite_barrier(call))
+            return;
+        publishing_receive(call->clients, true); /* these messages precede the subscription */
+    }
+    port_pubsub(call->clients, call->connection)->has_subscribers = true;
     keyspace_work(&call->clients->keyspace);
     for (u32 i = 1; i < call->count; i++) {
         (void)subscribers_add(own_subscribers(call), &call->connection->listens, kind,
@@ -103,16 +124,34 @@ void command_run_sunsubscribe(struct call *call)
 
 /* ---- PUBLISH ---- */
 
+static void publish_through_log(struct call *call, bool sharded)
+{
+    struct clients *clients = call->clients;
+    const struct kv_command_info *info =
+        kv_command_info(sharded ? KV_RAFT_SPUBLISH : KV_RAFT_PUBLISH);
+    u8 digits[VALUE_NUMBER_SIZE];
+    u32 receivers = audience_count(&clients->census, &call->arguments[1], sharded);
+    const struct kv_argument arguments[] = {
+        call->arguments[1], call->arguments[2], {digits, value_format_number(receivers, digits)}};
+    if (!dispatch_check_level(clients, "publish-path log", info->level, call->reply.to) ||
+        !kv_command_check_sizes(&clients->options.limits, info, arguments, 3, call->reply.to))
+        return;
+    struct prepared prepared;
+    dispatch_prepare(clients, call->connection, 0, info, arguments, 3, &prepared);
+    call_submit(call, (struct submission){.class = COMMAND_WRITE,
+                                          .body = dispatch_encode(clients, &prepared),
+                                          .reply_kind = REPLY_SHORT});
+}
+
 static void publish(struct call *call, bool sharded)
 {
-    const struct kv_argument *channel = &call->arguments[1];
-    const struct kv_argument *message = &call->arguments[2];
-    struct clients *clients = call->clients;
-    if (dispatch_refuses_pipeline(clients, call->connection))
-        return;
-    pubsub_send_to_peers(&clients->pubsub, channel, message, sharded);
-    reply_integer(&call->reply, (i64)pubsub_deliver(&clients->pubsub, channel, message, sharded) +
-                                    census_receivers(&clients->census, channel, sharded));
+    const struct pubsub_message message = {call->arguments[1], call->arguments[2], sharded};
+    if (call->clients->options.publish_path == PUBLISH_LOG) {
+        publish_through_log(call, sharded);
+    } else if (!publishing_begin(call->clients, call->connection, &message)) {
+        call_note(call, 0);
+        call->submitted = true;
+    }
 }
 
 void command_run_publish(struct call *call)
@@ -125,6 +164,34 @@ void command_run_spublish(struct call *call)
 {
     if (dispatch_check_level(call->clients, "spublish", FEATURE_QUOTAS, call->reply.to))
         publish(call, true);
+}
+
+/* ---- CONFIG SET notify-keyspace-events ---- */
+
+const struct kv_argument *config_find_notify(const struct kv_argument *arguments, u32 count)
+{
+    for (u32 i = 2; i + 1 < count && kv_word_is(&arguments[1], "set"); i += 2)
+        if (kv_word_is(&arguments[i], "notify-keyspace-events"))
+            return &arguments[i + 1];
+    return NULL;
+}
+
+bool config_replicate_notify(struct call *call)
+{
+    const struct clients *clients = call->clients;
+    const struct kv_argument *letters = config_find_notify(call->arguments, call->count);
+    if (letters == NULL || clients->options.store == NULL || clients->options.admin_only ||
+        clients->configuration.feature < FEATURE_VOLUME)
+        return true;
+    u32 classes = 0;
+    for (u32 i = 0; i < letters->size; i++) {
+        u32 class = 0;
+        (void)keyspace_classes_parse((char[]){(char)letters->data[i], '\0'}, &class);
+        classes |= class;
+    }
+    u8 digits[VALUE_NUMBER_SIZE];
+    const struct kv_argument number = {digits, value_format_number(classes, digits)};
+    return prerequisite_write(call, KV_RAFT_NOTIFY, &number);
 }
 
 /* ---- PUBSUB ---- */

@@ -13,6 +13,7 @@
 #include "common/value.h"
 #include "server/clients/commands.h"
 #include "server/clients/login.h"
+#include "server/clients/push/audience.h"
 #include "server/clients/transaction.h"
 #include "server/kv/kv_transaction.h"
 
@@ -114,8 +115,7 @@ static bool queue_nested(struct call *call, const struct kv_command_info *info, 
                              call->count - 1, reply);
     u8 digits[VALUE_NUMBER_SIZE];
     bool sharded = info->command == KV_RAFT_SPUBLISH;
-    u32 receivers = pubsub_count(&call->clients->pubsub, &call->arguments[1], sharded) +
-                    census_receivers(&call->clients->census, &call->arguments[1], sharded);
+    u32 receivers = audience_count(&call->clients->census, &call->arguments[1], sharded);
     const struct kv_argument arguments[] = {
         call->arguments[1], call->arguments[2], {digits, value_format_number(receivers, digits)}};
     return queue_machine(call->clients, call->connection, info, arguments, 3, reply);

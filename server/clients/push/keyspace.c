@@ -136,6 +136,8 @@ static void find_place(struct keyspace *keyspace)
                            ": the changes were compacted before delivery (watch-history-bytes) or "
                            "arrived in a snapshot",
                            keyspace->revision + 1, oldest);
+        pubsub_note_gap(keyspace->pubsub, &(struct kv_argument){(const u8 *)"__key", 5},
+                        UINT64_MAX);
         keyspace->revision = oldest;
     }
     keyspace->placed = kv_history_find(keyspace->history, keyspace->revision, &keyspace->mark);

@@ -7,7 +7,7 @@
  *
  * They are made of the machine's history (kv/kv_history.h) by the port: whoever writes does
  * not wait for them, they come when this server has executed the change, and a port that is slower
- * than the history forgets leaves some out, and says so. While none are wanted, or nobody listens,
+ * than the history forgets disconnects their subscribers. While none are wanted, or nobody listens,
  * there is nothing to do. A server that starts again tells nothing of what was in its log by then,
  * so that nobody hears anything twice.
  *
@@ -26,6 +26,7 @@
 struct keyspace {
     struct kv_history *history; /* NULL: none is kept, and there are no notifications */
     struct pubsub *pubsub;
+    u32 configured;             /* this server's setting; used by the server thread */
     _Atomic u64 wanted_after;   /* notifications are wanted for later revisions, */
     _Atomic u64 wanted_through; /* up to this one */
     bool on;                    /* there may be something to tell */

@@ -1,6 +1,57 @@
 /* pubsub.c - see pubsub.h. */
 #include "server/clients/push/pubsub.h"
 
+#include "common/clock.h"
+
+enum {
+    BATCH_BYTES = 32 * 1024,  /* a larger batch is sent before the round ends */
+    PAUSE_BYTES = 1024 * 1024 /* of incoming messages; beyond this the peers are asked to pause */
+};
+
+#define SLICE_NS (2 * NS_PER_MS)
+
+/* ---- gaps ---- */
+
+struct gap {
+    struct pubsub *pubsub;
+    const struct kv_argument *prefix;
+    u64 lost_ns;
+    enum topic_kind kind;
+};
+
+static void mark_subscriber(void *context, struct subscriber *subscriber,
+                            const struct kv_argument *pattern)
+{
+    (void)pattern;
+    const struct gap *gap = context;
+    struct connection *connection = CONTAINER_OF(subscriber, struct connection, listens);
+    if (connection->created_ns > gap->lost_ns)
+        return;
+    connection->has_gap = true;
+    push_schedule(gap->pubsub->push, connection);
+}
+
+static void mark_topic(void *context, const struct kv_argument *name)
+{
+    const struct gap *gap = context;
+    for (u32 i = 0; i < gap->prefix->size; i++) {
+        if (i < name->size && gap->kind == TOPIC_PATTERN && strchr("*?[\\", name->data[i]) != NULL)
+            break;
+        if (i == name->size || name->data[i] != gap->prefix->data[i])
+            return;
+    }
+    (void)subscribers_visit(&gap->pubsub->subscribers, gap->kind, name, mark_subscriber, context);
+}
+
+void pubsub_note_gap(struct pubsub *pubsub, const struct kv_argument *prefix, u64 lost_ns)
+{
+    for (enum topic_kind kind = 0; kind < TOPIC_KINDS; kind++)
+        subscribers_each_channel(&pubsub->subscribers, kind, mark_topic,
+                                 &(struct gap){pubsub, prefix, lost_ns, kind});
+}
+
+/* ---- delivery on this server ---- */
+
 struct delivery {
     struct push *push;
     const struct kv_argument *channel;
@@ -42,6 +93,9 @@ u32 pubsub_deliver(struct pubsub *pubsub, const struct kv_argument *channel,
     u32 count = sharded ? subscribers_visit(all, TOPIC_SHARD, channel, deliver_to, &delivery)
                         : subscribers_publish(all, channel, deliver_to, &delivery, &missed);
     pubsub->lost += missed;
+    if (missed)
+        subscribers_each_channel(all, TOPIC_PATTERN, mark_topic,
+                                 &(struct gap){pubsub, channel, UINT64_MAX, TOPIC_PATTERN});
     if (pubsub->push->message.capacity > PUSH_CAPACITY_KEPT)
         buffer_deinit(&pubsub->push->message);
     return count;
@@ -59,6 +113,32 @@ u32 pubsub_count(const struct pubsub *pubsub, const struct kv_argument *channel,
     bool missed = false;
     return sharded ? subscribers_count(&pubsub->subscribers, TOPIC_SHARD, channel)
                    : subscribers_publish(&pubsub->subscribers, channel, ignore, NULL, &missed);
+}
+
+/* ---- to the peers ---- */
+
+void pubsub_encode(const struct pubsub_message *message, struct buffer *to)
+{
+    u8 head[PUBLICATION_RECORD_HEAD] = {message->sharded};
+    store_u32(head + 1, message->channel.size);
+    store_u32(head + 5, message->text.size);
+    buffer_append(to, head, sizeof(head));
+    buffer_append(to, message->channel.data, message->channel.size);
+    buffer_append(to, message->text.data, message->text.size);
+}
+
+size_t pubsub_decode(const u8 *data, size_t size, struct pubsub_message *message)
+{
+    if (size < PUBLICATION_RECORD_HEAD)
+        return 0;
+    const struct kv_argument channel = {data + PUBLICATION_RECORD_HEAD, load_u32(data + 1)};
+    u32 text_size = load_u32(data + 5);
+    u64 whole = PUBLICATION_RECORD_HEAD + (u64)channel.size + text_size;
+    if (whole > size)
+        return 0;
+    *message =
+        (struct pubsub_message){channel, {channel.data + channel.size, text_size}, data[0] != 0};
+    return whole;
 }
 
 static struct publication *copy_message(const struct kv_argument *channel,
@@ -83,6 +163,44 @@ void pubsub_send_to_peers(struct pubsub *pubsub, const struct kv_argument *chann
     publication_destroy(publication);
 }
 
+bool pubsub_may_publish(struct pubsub *pubsub)
+{
+    if (!pubsub->has_credit)
+        pubsub->has_credit = pubsub->send == NULL || pubsub->is_congested == NULL ||
+                             !pubsub->is_congested(pubsub->send_context);
+    return pubsub->has_credit;
+}
+
+void pubsub_flush(struct pubsub *pubsub)
+{
+    if (pubsub->batch_count == 0)
+        return;
+    struct block *block = block_create_copy(pubsub->batch.data, (u32)pubsub->batch.size);
+    const struct publication batch = {.kind = PUBLICATION_BATCH,
+                                      .bytes = {block, block->data, block->size}};
+    pubsub->lost += (u64)pubsub->send(pubsub->send_context, &batch) * pubsub->batch_count;
+    block_release(block);
+    if (pubsub->batch.capacity > PUSH_CAPACITY_KEPT)
+        buffer_deinit(&pubsub->batch);
+    buffer_clear(&pubsub->batch);
+    pubsub->batch_count = 0;
+    pubsub->has_credit = false;
+}
+
+u32 pubsub_publish(struct pubsub *pubsub, const struct pubsub_message *message)
+{
+    if (pubsub->sends_batches && pubsub->send != NULL) {
+        pubsub_encode(message, &pubsub->batch);
+        pubsub->batch_count++;
+        if (pubsub->batch.size >= BATCH_BYTES)
+            pubsub_flush(pubsub);
+    } else {
+        pubsub_send_to_peers(pubsub, &message->channel, &message->text, message->sharded);
+        pubsub->has_credit = false;
+    }
+    return pubsub_deliver(pubsub, &message->channel, &message->text, message->sharded);
+}
+
 /* An older server ignores the mark, and finds no subscriber: no pattern matches a shard channel. */
 void pubsub_send_counts(struct pubsub *pubsub, const struct kv_argument *message)
 {
@@ -96,31 +214,96 @@ void pubsub_send_counts(struct pubsub *pubsub, const struct kv_argument *message
     publication_destroy(publication);
 }
 
+/* ---- from the peers and the log ---- */
+
 void pubsub_queue(struct pubsub *pubsub, const struct kv_argument *channel,
                   const struct kv_argument *message, bool sharded)
 {
-    publications_put(pubsub->incoming, copy_message(channel, message, sharded));
+    if (pubsub->has_subscribers)
+        publications_put(pubsub->incoming, copy_message(channel, message, sharded));
 }
 
-bool pubsub_receive(struct pubsub *pubsub, const char *signal_channel)
+static void deliver_received(struct pubsub *pubsub, const struct pubsub_message *message)
 {
-    atomic_store_explicit(&pubsub->has_incoming, false, memory_order_release);
+    if (pubsub->may_deliver(pubsub->clients))
+        (void)pubsub_deliver(pubsub, &message->channel, &message->text, message->sharded);
+    else
+        pubsub_note_gap(pubsub, &message->channel, UINT64_MAX);
+}
+
+static void deliver_batch(struct pubsub *pubsub, const struct span *batch)
+{
+    struct pubsub_message message;
+    for (size_t at = 0, size = 0; pubsub->has_subscribers && at < batch->size; at += size) {
+        size = pubsub_decode(batch->data + at, batch->size - at, &message);
+        if (size == 0) {
+            pubsub_note_gap(pubsub, &(struct kv_argument){0}, UINT64_MAX);
+            return;
+        }
+        deliver_received(pubsub, &message);
+    }
+}
+
+/* Consumes the list. */
+static bool receive_list(struct pubsub *pubsub, struct publication *first,
+                         const char *signal_channel)
+{
     bool signalled = false;
-    struct publication *first = publications_take(pubsub->incoming);
     while (first != NULL) {
         struct publication *publication = first;
         first = publication->next;
+        if (publication->kind == PUBLICATION_GAP) {
+            pubsub_note_gap(pubsub, &(struct kv_argument){0}, publication->lost_ns);
+            publication_destroy(publication);
+            continue;
+        }
         const u8 *bytes = publication->bytes.data;
         const struct kv_argument channel = {bytes, publication->channel_size};
         const struct kv_argument message = {bytes + channel.size,
                                             publication->bytes.size - channel.size};
-        if (publication->counts && pubsub->take_counts != NULL)
+        if (publication->kind == PUBLICATION_BATCH)
+            deliver_batch(pubsub, &publication->bytes);
+        else if (publication->counts && pubsub->take_counts != NULL)
             pubsub->take_counts(pubsub->counts_context, &message);
         else if (message.size == 0 && kv_word_is(&channel, signal_channel))
             signalled = true;
         else
-            (void)pubsub_deliver(pubsub, &channel, &message, publication->sharded);
+            deliver_received(pubsub,
+                             &(struct pubsub_message){channel, message, publication->sharded});
         publication_destroy(publication);
     }
+    return signalled;
+}
+
+/* Without a pause, the peers' readers would block on the full queue, and delay Raft's messages. */
+static void pace_peers(struct pubsub *pubsub, u64 left_bytes, u64 now_ns)
+{
+    bool is_paused = pubsub->paused_ns != 0;
+    bool pauses = left_bytes > (is_paused ? PAUSE_BYTES / 2 : PAUSE_BYTES);
+    bool is_due = pauses ? now_ns - pubsub->paused_ns > PUBLICATION_PAUSE_NS / 8 : is_paused;
+    if (!is_due || !pubsub->sends_batches || pubsub->send == NULL)
+        return;
+    pubsub->paused_ns = pauses ? now_ns : 0;
+    (void)pubsub->send(
+        pubsub->send_context,
+        &(struct publication){.kind = pauses ? PUBLICATION_PAUSE : PUBLICATION_RESUME});
+}
+
+bool pubsub_receive(struct pubsub *pubsub, const char *signal_channel, bool takes_all)
+{
+    atomic_store_explicit(&pubsub->has_incoming, false, memory_order_release);
+    bool signalled = false;
+    u64 now_ns = clock_monotonic_ns();
+    u64 end_ns = now_ns + SLICE_NS;
+    u64 left_bytes = 0;
+    do {
+        struct publication *first = publications_take_some(
+            pubsub->incoming, takes_all ? UINT64_MAX : BATCH_BYTES, &left_bytes);
+        pace_peers(pubsub, left_bytes, now_ns);
+        signalled |= receive_list(pubsub, first, signal_channel);
+        now_ns = clock_monotonic_ns();
+    } while (left_bytes > 0 && now_ns < end_ns);
+    if (left_bytes > 0)
+        atomic_store_explicit(&pubsub->has_incoming, true, memory_order_release);
     return signalled;
 }

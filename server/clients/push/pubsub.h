@@ -16,14 +16,41 @@ struct pubsub {
     struct clients *clients; /* its argument */
     /* As `publish` and `publications` in struct clients_options. */
     u32 (*send)(void *context, const struct publication *publication);
+    bool (*is_congested)(void *context);
     void *send_context;
     struct publications *incoming;
     /* Receives the publications that hold subscriber counts. May be NULL. */
     void (*take_counts)(void *context, const struct kv_argument *message);
     void *counts_context;
-    _Atomic bool has_incoming; /* set by the thread that adds one */
-    u64 lost;                  /* messages for which a peer had no space, or a pattern no time */
+    _Atomic bool has_incoming;    /* set by the thread that adds one */
+    u64 lost;                     /* messages for which a peer had no space, or a pattern no time */
+    _Atomic bool has_subscribers; /* set before a subscription is confirmed, and cleared lazily */
+    bool sends_batches;           /* the cluster has reached FEATURE_VOLUME */
+    struct buffer batch;          /* messages that have yet to go to the peers */
+    u32 batch_count;
+    bool has_credit; /* the peers were not congested after the last send */
+    u64 paused_ns;   /* when the peers were last asked to pause; 0: they need not */
 };
+
+struct pubsub_message {
+    struct kv_argument channel;
+    struct kv_argument text;
+    bool sharded;
+};
+
+/* The form of a message in a PUBLICATION_BATCH. Decoding returns its size, or 0 if it is cut. */
+void pubsub_encode(const struct pubsub_message *message, struct buffer *to);
+size_t pubsub_decode(const u8 *data, size_t size, struct pubsub_message *message);
+
+/* Whether the peers can take another message. */
+bool pubsub_may_publish(struct pubsub *pubsub);
+/* Delivers a message here, and to the peers by the next flush. Returns the local deliveries. */
+u32 pubsub_publish(struct pubsub *pubsub, const struct pubsub_message *message);
+void pubsub_flush(struct pubsub *pubsub);
+
+/* Messages on channels with this prefix were lost, up to `lost_ns`. Subscribers that may have
+ * missed one receive nothing more, and are scheduled to be disconnected. */
+void pubsub_note_gap(struct pubsub *pubsub, const struct kv_argument *prefix, u64 lost_ns);
 
 /* Delivers a message on this server. Returns the number of deliveries. */
 u32 pubsub_deliver(struct pubsub *pubsub, const struct kv_argument *channel,
@@ -36,7 +63,7 @@ void pubsub_send_to_peers(struct pubsub *pubsub, const struct kv_argument *chann
 /* Sends a message to the peers' take_counts. */
 void pubsub_send_counts(struct pubsub *pubsub, const struct kv_argument *message);
 
-/* Queues a message for pubsub_receive. Thread: any. */
+/* Queues a message for pubsub_receive. Thread: the server's. Blocks as publications_put does. */
 void pubsub_queue(struct pubsub *pubsub, const struct kv_argument *channel,
                   const struct kv_argument *message, bool sharded);
 /* Whether pubsub_receive has work. */
@@ -46,7 +73,7 @@ static inline bool pubsub_has_incoming(const struct pubsub *pubsub)
 }
 
 /* Delivers the queued messages and those from peers. An empty message on `signal_channel` is not
- * delivered; returns whether there was one. */
-bool pubsub_receive(struct pubsub *pubsub, const char *signal_channel);
+ * delivered; returns whether there was one. Stops after a time slice unless `takes_all`. */
+bool pubsub_receive(struct pubsub *pubsub, const char *signal_channel, bool takes_all);
 
 #endif

@@ -20,6 +20,8 @@ void push_bytes(struct push *push, struct connection *connection)
 {
     const struct buffer *message = &push->message;
     push_schedule(push, connection);
+    if (connection->has_gap)
+        return;
     if (connection->too_slow || connection_push(connection, message->data, message->size))
         return;
     /* This round's messages have had no chance to leave yet. */

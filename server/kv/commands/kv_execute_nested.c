@@ -1,5 +1,5 @@
 /* kv_execute_nested.c - TIME, PUBLISH and SPUBLISH inside transactions and scripts. Elsewhere the
- * client port handles them, without the log. */
+ * client port handles them, unless publish-path is log. */
 #include "server/kv/kv_clock.h"
 #include "server/kv/kv_execute.h"
 
@@ -26,7 +26,8 @@ void kv_execute_publish(struct execution *execution)
                                       .command = kv->executing,
                                       .key = execution->arguments[0],
                                       .value = execution->arguments[1]};
-    u64 receivers = 0;
+    u64 receivers =
+        kv_audience_count(kv->origin.audience, &message.key, kv->executing == KV_RAFT_SPUBLISH);
     if (execution->count == 3)
         (void)kv_positive_parse(&execution->arguments[2], &receivers);
     kv->journal.bytes += (u64)message.key.size + message.value.size + KV_KEY_OVERHEAD;

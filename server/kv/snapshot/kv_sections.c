@@ -15,6 +15,7 @@
  *   8 recent removals, from FEATURE_LIBRARIES on, oldest first: u64 name, u64 index
  *   9 u64 UUID of the last cluster that logged a script, from FEATURE_REFUSALS on
  *  10 from FEATURE_REFUSALS on: u64 overdraft, u8 whether the derived quota deducts structures
+ *  11 from FEATURE_VOLUME on: u32 classes of keyspace events, if RAFT.NOTIFY has set them
  *
  * A kind that is not known makes the state one that cannot be read: it would be lost. */
 #include "server/kv/snapshot/kv_snapshot.h"
@@ -48,7 +49,8 @@ enum section_kind {
     SECTION_SCRIPTS = 7,
     SECTION_RECENT = 8,
     SECTION_SCRIPT_CLUSTER = 9,
-    SECTION_QUOTA_STATE = 10
+    SECTION_QUOTA_STATE = 10,
+    SECTION_NOTIFY = 11
 };
 
 struct section {
@@ -241,6 +243,24 @@ static bool read_script_cluster(struct kv *kv, const u8 *data, size_t size)
     return kv->quota.script_cluster != 0;
 }
 
+/* ---- keyspace notifications ---- */
+
+static void write_notify(const struct kv *kv, struct buffer *to)
+{
+    u8 bytes[4];
+    store_u32(bytes, kv->notify % KV_NOTIFY_IS_SET);
+    if (kv->notify != 0)
+        buffer_append(to, bytes, sizeof(bytes));
+}
+
+static bool read_notify(struct kv *kv, const u8 *data, size_t size)
+{
+    if (size != 4 || load_u32(data) >= KV_NOTIFY_IS_SET)
+        return false;
+    kv->notify = KV_NOTIFY_IS_SET | load_u32(data);
+    return true;
+}
+
 /* ---- all of them ---- */
 
 static const struct section sections[] = {
@@ -253,7 +273,8 @@ static const struct section sections[] = {
     {SECTION_SCRIPTS, write_scripts, read_scripts},
     {SECTION_RECENT, write_recent, read_recent},
     {SECTION_SCRIPT_CLUSTER, write_script_cluster, read_script_cluster},
-    {SECTION_QUOTA_STATE, write_quota_state, read_quota_state}};
+    {SECTION_QUOTA_STATE, write_quota_state, read_quota_state},
+    {SECTION_NOTIFY, write_notify, read_notify}};
 
 _Static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
                "a state that reaches all its limits at once must fit in a snapshot");

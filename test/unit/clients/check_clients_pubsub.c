@@ -34,6 +34,20 @@ START_TEST(publish__waits_for_the_commands_before_it)
 }
 END_TEST
 
+START_TEST(publish__does_not_hold_up_later_commands)
+{
+    struct rig *rig = rig_create_usual();
+    int fd = dial(rig);
+    rig_set(rig, &rig->held, true);
+    say(fd, "INCR k\r\nPUBLISH a 1\r\nINCR k\r\nPUBLISH a 2\r\nINCR k\r\n");
+    rig_wait_posted(rig, 3);
+    rig_set(rig, &rig->held, false);
+    expect(fd, ":1\r\n:0\r\n:2\r\n:0\r\n:3\r\n");
+    close(fd);
+    rig_destroy(rig);
+}
+END_TEST
+
 START_TEST(publish__what_others_have_published_is_heard)
 {
     struct publications publications;

@@ -23,6 +23,20 @@ static int send_held(struct rig *rig, const char *pipeline, u32 posted)
     return fd;
 }
 
+START_TEST(refusal__covers_messages_in_slots)
+{
+    struct rig *rig = rig_create_usual();
+    int fd = send_held(rig, "INCR a\r\nPUBLISH c m\r\nPUBLISH c m\r\n", 1);
+    refuse_oldest(rig);
+    rig_set(rig, &rig->held, false);
+    for (int i = 0; i < 3; i++)
+        expect(fd, no_leader);
+    ask(fd, "PUBLISH c m\r\n", ":0\r\n");
+    close(fd);
+    rig_destroy(rig);
+}
+END_TEST
+
 START_TEST(refusal__covers_all_that_has_arrived)
 {
     struct rig *rig = rig_create_usual();

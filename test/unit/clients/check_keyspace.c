@@ -116,7 +116,7 @@ START_TEST(keyspace__what_was_before_is_not_told)
 }
 END_TEST
 
-START_TEST(keyspace__goes_on_behind_what_was_forgotten)
+START_TEST(keyspace__a_gap_disconnects_only_its_subscribers)
 {
     struct told told;
     told_begin(&told, 256 * KIB);
@@ -125,11 +125,15 @@ START_TEST(keyspace__goes_on_behind_what_was_forgotten)
     note(&told, KV_SET, "first");
     publish(&told);
     hear_set(&told, "first");
+    int other = dial(told.rig);
+    ask(other, "PSUBSCRIBE a*\r\n", "*3\r\n$10\r\npsubscribe\r\n$2\r\na*\r\n:1\r\n");
     /* More than the history holds, before the port may see any of it. */
     while (kv_history_oldest(told.history) < 10)
         note(&told, KV_COPY, "of-another-class");
     publish(&told);
-    kv_history_begin(told.history, told.revision += 1000); /* a snapshot was installed */
+    expect_end(told.fd);
+    told.fd = other;
+    ask(told.fd, "PSUBSCRIBE *\r\n", "*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:2\r\n");
     note(&told, KV_SET, "second");
     publish(&told);
     hear_set(&told, "second");

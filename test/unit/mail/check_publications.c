@@ -53,7 +53,9 @@ START_TEST(publications__wait_in_order_and_within_their_bound)
     struct publication *first = publications_take(&publications);
     struct publication *second = first->next;
     struct publication *third = second->next;
-    ck_assert_ptr_null(third->next);
+    ck_assert_uint_eq(third->next->kind, PUBLICATION_GAP);
+    ck_assert_ptr_null(third->next->next);
+    publication_destroy(third->next);
     check_publication(first, "a", "1");
     check_publication(second, "b", "2");
     check_publication(third, "c", "3");
@@ -159,6 +161,28 @@ START_TEST(peers_publish__arrives_among_the_messages)
     memory_free(large);
     house_destroy(house);
     publications_serve(&publications, NULL, NULL);
+    publications_deinit(&publications);
+}
+END_TEST
+
+START_TEST(peers_are_congested__while_a_receiver_asks_for_a_pause)
+{
+    struct publications publications;
+    struct house *house = house_create(2);
+    publications_init(&publications, MIB);
+    house->options.publications = &publications;
+    node_start(house, 0);
+    node_start(house, 1);
+    node_await(&house->node[0], MAIL_CONNECTED, 2);
+    for (u8 kind = PUBLICATION_PAUSE; kind <= PUBLICATION_RESUME; kind++) {
+        u64 end_ns = clock_monotonic_ns() + PUBLICATION_PAUSE_NS;
+        (void)peers_publish(house->node[0].peers, &(struct publication){.kind = kind});
+        ck_assert(send_numbered(&house->node[0], 2, kind, 10));
+        ck_assert_uint_eq(take_numbered(&house->node[1], 10), kind);
+        ck_assert(peers_are_congested(house->node[1].peers) == (kind == PUBLICATION_PAUSE) ||
+                  clock_monotonic_ns() >= end_ns);
+    }
+    house_destroy(house);
     publications_deinit(&publications);
 }
 END_TEST

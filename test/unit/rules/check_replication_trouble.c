@@ -1,6 +1,7 @@
 /* check_replication_trouble.c - the leader's end of AppendEntries when a peer's disk is full, its
  * data were set back, its entries must come from disk, its connection ended, or a quorum is gone.
  */
+#include "server/rules/replicate.h"
 #include "test/unit/support/leader_unit.h"
 
 /* ---- a full disk ---- */
@@ -55,6 +56,25 @@ START_TEST(no_space__retries_early_then_once_a_heartbeat)
         nothing_to(2, now_ns - 1);
         message = sent_to(2, now_ns); /* lost, so the intervals do not depend on replies */
     }
+    release();
+}
+END_TEST
+
+START_TEST(commit_index__goes_at_once_to_a_follower_that_asks)
+{
+    lead(3, "1", 2);
+    catch_up(2);
+    append_commands(1);
+    struct message message = sent_to(2, T_BEGIN);
+    accepts(&message, T_BEGIN);
+    raft.commit_index = raft.log.last_index;
+    nothing_to(2, T_BEGIN);
+    struct message reply = reply_to(&message, APPEND_ACCEPTED);
+    reply.as.append_reply.match_index = raft.log.last_index;
+    reply.as.append_reply.follows_commits = true;
+    (void)replicate_take_reply(&raft, &leadership, &reply, T_BEGIN);
+    ck_assert_uint_eq(sent_to(2, T_BEGIN).as.append_request.leader_commit, raft.commit_index);
+    nothing_to(2, T_BEGIN);
     release();
 }
 END_TEST

@@ -1,0 +1,159 @@
+"""Both paths of PUBLISH: order, backpressure, gaps and counts; and the cluster's notify-keyspace-events."""
+import signal
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from cluster import CALM, Case, wait_until
+from wire import Wire
+
+pytestmark = pytest.mark.extended
+
+SHORT_QUEUES = "peer-queue-bytes 256KiB\nwindow-bytes 128KiB\nmessage-bytes 64KiB\n"
+SHORT_LOG = ("segment-bytes 1MiB\nsnapshot-log-bytes 1MiB\nlog-memory-bytes 1MiB\nclient-input-bytes 256KiB\n"
+             "max-value-bytes 64KiB\nmessage-bytes 64KiB\ntrailing-entries 5\n")
+SCRIPT = "return redis.call('publish', ARGV[1], ARGV[2])"
+
+
+class Publishing(Case):
+    def start(self, settings=""):
+        """Returns the leader and the followers."""
+        self.three = self.cluster(settings=CALM + "redis-mode standalone\n" + settings).start("--allow-faults")
+        return self.three.wait_for_leader(), *self.three.followers()
+
+    def subscribe(self, server, *channels, verb="SUBSCRIBE"):
+        wire = Wire(self, server)
+        for channel in channels or ["news"]:
+            self.assertEqual(wire(verb, channel)[0], verb.lower())
+        return wire
+
+    def expect(self, subscriber, numbers):
+        for number in numbers:
+            self.assertEqual([text.partition(" ")[0] for text in subscriber.read()], ["message", "news", str(number)])
+
+    def set_fault(self, server, fault):
+        self.assertEqual(Wire(self, server)("CONFIG", "SET", "fault", fault), "+OK")
+
+    def force_snapshot(self, leader):
+        wire, index = Wire(self, leader), leader.info()["raft_last_index"]
+
+        def is_compacted():
+            wire.pipeline(*[("SET", "filler", "x" * 50000)] * 20)
+            wire("RAFT.SNAPSHOT")
+            return leader.info()["raft_log_first_index"] > index + 1
+        wait_until("the log is compacted", is_compacted)
+
+
+class Direct(Publishing):
+    def test_bursts_arrive_whole(self):
+        leader, follower, _ = self.start(SHORT_QUEUES)
+        subscriber, wire = self.subscribe(follower), Wire(self, leader)
+        self.set_fault(leader, f"{follower.number} delay=5ms")
+        with ThreadPoolExecutor() as pool:
+            replies = pool.submit(wire.pipeline, *[("PUBLISH", "news", f"{n} " + "x" * 3000) for n in range(1000)])
+            self.expect(subscriber, range(1000))
+            self.assertLessEqual(set(replies.result()), {0, 1})
+        wire("EVAL", "local x = ('x'):rep(1e5) for n = 0, 399 do redis.call('publish', 'news', n .. ' ' .. x) end", 0)
+        self.expect(subscriber, range(400))
+
+    def test_a_lost_message_disconnects_only_those_who_missed_it(self):
+        leader, sender, receiver = self.start()
+        missing, other, wire = self.subscribe(receiver), self.subscribe(leader), Wire(self, sender)
+        wire("PUBLISH news 0")
+        self.expect(missing, [0])
+        self.set_fault(sender, f"{receiver.number} cut")
+        wire("PUBLISH news 1")
+        self.expect(other, [0, 1])
+        self.set_fault(sender, "")
+        self.assertEqual(missing.read(), "", "even if no later message reveals the loss")
+        again = self.subscribe(receiver)
+        wire("PUBLISH news 2")
+        self.expect(again, [2])
+        self.expect(other, [2])
+        self.assertEqual(receiver.client().info("stats")["gap_subscribers"], 1)
+
+    def test_a_stopped_server_does_not_block_publishers(self):
+        leader, stopped, _ = self.start(SHORT_QUEUES)
+        subscriber, wire = self.subscribe(stopped), Wire(self, leader)
+        stopped.signal(signal.SIGSTOP)
+        count = 0
+        while "pubsub_lost_messages:0" in wire("INFO stats"):
+            self.assertIn(wire("PUBLISH", "news", f"{count} " + "x" * 200000), (0, 1))
+            count += 1
+        stopped.signal(signal.SIGCONT)
+        numbers = [int(message[2].split()[0]) for message in iter(subscriber.read, "")]
+        self.assertEqual(numbers, list(range(len(numbers))))
+        self.assertLess(len(numbers), count)
+
+
+class Logged(Publishing):
+    def test_all_servers_have_one_order(self):
+        servers = self.start("publish-path log\n")
+        wires = [Wire(self, server) for server in servers]
+        self.set_fault(servers[0], f"{servers[2].number} delay=100ms")
+        wires[0]("PUBLISH news too-early")
+        subscribers = [self.subscribe(server) for server in reversed(servers)]
+        self.set_fault(servers[0], "")
+        for n in range(0, 90, 3):
+            wires[n // 3 % 3].pipeline("MULTI", f"PUBLISH news {n}", "EXEC", f"PUBLISH news {n + 1}",
+                                       ("EVAL", SCRIPT, 0, "news", n + 2))
+        for subscriber in subscribers:
+            self.expect(subscriber, range(90))
+
+    def test_without_a_majority_subscribe_fails_once(self):
+        leader, follower, survivor = self.start("publish-path log\nleader-wait 100ms\nforward-timeout 500ms\n")
+        wire = Wire(self, survivor)
+        self.assertEqual(wire("PUBLISH news 0"), 0)
+        leader.kill()
+        follower.kill()
+        error, pong = wire.pipeline("SUBSCRIBE news", "PING")
+        self.assertEqual((error.split()[0], pong), ("-CLUSTERDOWN", "+PONG"))
+
+    def test_scripts_count_receivers(self):
+        leader, follower, _ = self.start()
+        wire = Wire(self, leader)
+        computed = "return {redis.call('publish', 'ne' .. 'ws', 1), redis.call('spublish', 'news', 1), " \
+                   "redis.call('publish', 'none', 1)}"
+        self.assertEqual(wire("EVAL", computed, 0), [0, 0, 0])
+        self.subscribe(leader)
+        self.subscribe(follower)
+        wait_until("both are counted", lambda: wire("PUBSUB NUMSUB news")[1] == 2)
+        self.assertEqual(wire.pipeline("MULTI", ("EVAL", computed, 0), "EXEC")[-1], [[2, 0, 0]])
+        self.subscribe(leader, *map(str, range(20)))
+        self.subscribe(leader, "new?", verb="PSUBSCRIBE")
+        self.assertEqual([wire("EVAL", SCRIPT, 0, name, "m") for name in ("news", "7", "none")], [3, 1, 0])
+        self.assertEqual(wire("EVAL", computed, 0), [1, 0, 1], "unlisted channels may have subscribers")
+        wire("EVAL", "redis.call('set', 'count', redis.call('publish', KEYS[1], 1))", 1, "news")
+        follower.kill()
+        follower.start()
+        self.assertEqual(len(set(self.three.wait_until_equal())), 1)
+        self.assertEqual(follower.client().get("count"), "3")
+
+
+class Notifications(Publishing):
+    def expect_events(self, servers):
+        for server in servers:
+            server.client().execute_command("RAFT.BARRIER")
+            subscriber = self.subscribe(server, "__keyevent@0__:set")
+            self.assertEqual(Wire(self, server)("CONFIG GET notify-keyspace-events")[1], "$E")
+            server.client().set("key", 1)
+            self.assertEqual(subscriber.read()[2], "key")
+
+    def test_config_set_reaches_all_servers_by_log_and_snapshot(self):
+        servers = leader, follower, lagging = self.start(SHORT_LOG + "notify-keyspace-events Kx\n")
+        subscriber, wire = self.subscribe(lagging), Wire(self, follower)
+        self.set_fault(leader, f"{lagging.number} cut")
+        self.assertRegex(wire("CONFIG SET notify-keyspace-events KEA timeout never"), "^-ERR")
+        self.assertEqual(wire("CONFIG GET notify-keyspace-events")[1], "xK")
+        self.assertEqual(wire.pipeline("CONFIG SET timeout 99 notify-keyspace-events E$", "PING"), ["+OK", "+PONG"])
+        self.assertEqual(wire("CONFIG GET timeout")[1], "99")
+        wire("EVAL", SCRIPT, 0, "news", "skipped")
+        self.force_snapshot(leader)
+        self.set_fault(leader, "")
+        self.assertEqual(subscriber.read(), "", "the snapshot has replaced a message")
+        self.expect_events(servers)
+        for server in servers:
+            server.kill()
+            server.start()
+        self.three.wait_until_joined()
+        self.expect_events(servers)
