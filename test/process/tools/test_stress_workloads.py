@@ -9,7 +9,7 @@ import pytest
 from cluster import BUILD, PATIENCE, Case, wait_until
 
 from mailraft.harness import resp
-from mailraft.stress import locks, optimistic, scripts, servers, stalls, watches, workloads
+from mailraft.stress import locks, optimistic, pubsub, scripts, servers, stalls, watches, workloads
 from mailraft.stress.network import HELD
 
 pytestmark = pytest.mark.extended
@@ -49,6 +49,12 @@ class Checkers(Case):
                                    ([(1, 0, 50), (1, 60, 70)], 1, "two holders")):
             holds = [locks.Hold(token, at * MS, at * MS, at * MS, end and end * MS) for token, at, end in holds]
             self.expect(locks.violations(holds, lambda since, until: rate * (until - since)), words)
+
+    def test_pubsub(self):
+        acknowledged = {("a", number) for number in (1, 2, 4, 5)}
+        for numbers, words in (([2, 4, 5], None), ([1, 2, 4, 3], None), ([1, 4], "a gap"), ([1, 3, 4], "a gap"),
+                               ([2, 1], "wrong order"), ([1, 1], "wrong order")):
+            self.expect(pubsub.violations([pubsub.Message("a", number) for number in numbers], acknowledged), words)
 
     def test_watches(self):
         start = [(1, (0, 0), 0), (5, (1, 1))]
@@ -96,7 +102,7 @@ class OnServers(Case):
         return {workload.name: workload.finish() for workload in running}
 
     def test_one_store_passes(self):
-        for name, verdict in self.verdicts(self.start("a"), self.NAMES).items():
+        for name, verdict in self.verdicts(self.start("a"), (*self.NAMES, "pubsub")).items():
             self.assertEqual(verdict.state, "kept", (name, verdict))
 
     def test_two_unrelated_stores_fail(self):
