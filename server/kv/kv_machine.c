@@ -29,6 +29,7 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
 static void kv_pass_time(struct machine *machine, const struct machine_context *context);
 static u64 kv_due_ns(const struct machine *machine);
 static u64 kv_due_date_ms(const struct machine *machine);
+static struct machine_anchor kv_anchor(const struct machine *machine);
 static void kv_begin_replay(struct machine *machine);
 static void kv_applied(struct machine *machine, u64 index);
 static u64 kv_digest(const struct machine *machine);
@@ -51,6 +52,7 @@ static const struct machine_ops kv_ops = {.apply = kv_apply,
                                           .pass_time = kv_pass_time,
                                           .due_ns = kv_due_ns,
                                           .due_date_ms = kv_due_date_ms,
+                                          .anchor = kv_anchor,
                                           .applied = kv_applied,
                                           .digest = kv_digest,
                                           .digest_version = 1,
@@ -344,6 +346,8 @@ static void kv_apply(struct machine *machine, const struct machine_context *cont
 {
     struct kv *kv = kv_of(machine);
     begin_entry(kv, context);
+    if (kv->anchor_is_stale)
+        kv->anchor = (struct machine_anchor){0};
     u64 base_bytes = kv_quota_begin_entry(kv);
     kv_lives_end(kv, KV_END_EACH_COMMAND);
     kv_end_due_sessions(kv);
@@ -351,10 +355,19 @@ static void kv_apply(struct machine *machine, const struct machine_context *cont
     kv_quota_end_entry(kv, base_bytes);
 }
 
+static struct machine_anchor kv_anchor(const struct machine *machine)
+{
+    return kv_of_const(machine)->anchor;
+}
+
 static void kv_pass_time(struct machine *machine, const struct machine_context *context)
 {
     struct kv *kv = kv_of(machine);
     begin_entry(kv, context);
+    kv->anchor_is_stale = context->anchor_ms == 0;
+    if (context->anchor_ms != 0)
+        kv->anchor = (struct machine_anchor){context->time_ns, context->anchor_ms};
+    kv_sessions_postpone(&kv->sessions, context->skipped_ns);
     u64 base_bytes = kv_quota_begin_entry(kv);
     kv_lives_end(kv, KV_END_EACH_TICK);
     kv_end_due_sessions(kv);

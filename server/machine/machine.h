@@ -49,6 +49,14 @@ struct machine_context {
     u64 date_ms; /* of a tick or a read: a date that a majority's clocks have reached; or else 0 */
     u64 cluster; /* its UUID; 0 for a read */
     struct machine_progress *progress; /* NULL at replay */
+    u64 anchor_ms;  /* of a tick that is an anchor (rules/time/outages.h): its date, */
+    u64 skipped_ns; /* and the outage that time_ns has skipped */
+};
+
+/* A log time and its date, in milliseconds since 1970. All zeros: none. */
+struct machine_anchor {
+    u64 time_ns;
+    u64 date_ms;
 };
 
 /* Where a command goes in the machine's memory, so that the processor can be asked for it while
@@ -109,6 +117,8 @@ struct machine_ops {
     u64 (*due_ns)(const struct machine *machine);
     /* The same as a date, in milliseconds since 1970. May be NULL. */
     u64 (*due_date_ms)(const struct machine *machine);
+    /* The latest anchor that pass_time received. NULL: log time never skips an outage. */
+    struct machine_anchor (*anchor)(const struct machine *machine);
     /* A digest of the whole state, equal on all servers that applied the same entries. Cheap. */
     u64 (*digest)(const struct machine *machine);
     /* Servers compare digests only if this is equal. Raise it whenever the same log would give

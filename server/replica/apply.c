@@ -14,6 +14,7 @@
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/membership/lineage.h"
 #include "server/rules/time/dates.h"
+#include "server/rules/time/outages.h"
 
 enum {
     ANSWER_KEPT = 1024 * 1024, /* capacity of the scratch for answers that is kept */
@@ -121,6 +122,11 @@ void apply_unheard(struct machine *machine, struct sessions *sessions,
     case ENTRY_NOOP:
         if (entry->payload_size == sizeof(u64) && context.level >= FEATURE_QUOTAS)
             context.date_ms = load_u64(entry->payload);
+        if (entry_is_anchor(entry) && context.level >= FEATURE_VOLUME) {
+            context.date_ms = load_u64(entry->payload);
+            context.anchor_ms = load_u64(entry->payload + ANCHOR_AT_DATE);
+            context.skipped_ns = entry_skipped_ns(entry);
+        }
         if (machine->ops->pass_time != NULL)
             machine->ops->pass_time(machine, &context);
         break;
@@ -227,6 +233,19 @@ static u64 machine_work(struct server *server)
     return ops->work != NULL ? ops->work(server->machine) : 0;
 }
 
+/* Without TTLs there are no ticks, so the skipped time may be mere idleness. */
+static void report_outage(const struct server *server, const struct entry *entry)
+{
+    enum { REPORTED_S_MIN = 10 };
+    const struct machine_ops *ops = server->machine->ops;
+    u64 seconds = entry_skipped_ns(entry) / NS_PER_S;
+    if (seconds >= REPORTED_S_MIN && entry->id.term == server->raft.current_term &&
+        ops->due_ns != NULL && ops->due_ns(server->machine) != 0)
+        REPORT(server->world.report, REPORT_WARN, "server",
+               "TTLs shortened by an outage of %llu s (ttl-counts-outages)",
+               (unsigned long long)seconds);
+}
+
 u64 server_apply(struct server *server, u64 index, struct command *writer)
 {
     struct raft *raft = &server->raft;
@@ -236,6 +255,7 @@ u64 server_apply(struct server *server, u64 index, struct command *writer)
     if (entry.type == ENTRY_COMMAND) {
         apply_command(server, members, &entry, writer);
     } else {
+        report_outage(server, &entry);
         apply_unheard(server->machine, &raft->sessions, members, &entry);
         if (entry.type == ENTRY_SESSION)
             forwarding_note_session(&server->forwarding, raft);
@@ -309,6 +329,7 @@ static void note_usage(struct server *server)
 
 void server_note_applied(struct server *server)
 {
+    server->raft.keeps_anchor = server->machine->ops->anchor != NULL;
     if (server->machine->ops->usage != NULL)
         note_usage(server);
     if (server->machine->ops->applied != NULL)
@@ -376,6 +397,11 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
     const struct machine_ops *ops = server->machine->ops;
     raft->due_ns = ops->due_ns != NULL ? ops->due_ns(server->machine) : 0;
     raft->due_date_ms = ops->due_date_ms != NULL ? ops->due_date_ms(server->machine) : 0;
+    if (raft->keeps_anchor) {
+        const struct machine_anchor anchor = ops->anchor(server->machine);
+        raft->anchor_time_ns = anchor.time_ns;
+        raft->anchor_date_ms = anchor.date_ms;
+    }
     if (raft->last_applied != before)
         server_note_applied(server);
     server->apply_lags = raft->last_applied < raft->commit_index;

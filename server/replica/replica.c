@@ -41,6 +41,7 @@ void server_apply_options(struct server *server)
     raft->paper_only = server->options.paper_only;
     raft->paper_strict = server->options.paper_strict;
     raft->lease_ns = raft->paper_only ? 0 : server->options.read_lease_ns;
+    raft->counts_outages = server->options.ttl_counts_outages && !raft->paper_only;
     raft->capacity.memory_bytes = server->options.memory_bytes;
     raft->capacity.maxmemory = server->options.maxmemory;
     raft->message_entries_max = server->options.message_entries_max;

@@ -86,6 +86,7 @@ struct server_options {
     bool paper_only;            /* as in struct raft; it has no setting, so only tools can set it */
     bool paper_strict;          /* likewise */
     bool holds_feature_level;
+    bool ttl_counts_outages;
     u32 feature_max; /* it shows no higher feature level, as an older build does; 0: its newest */
     u64 seed;        /* for election timeouts and the id of this start: another one at each start */
 };

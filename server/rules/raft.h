@@ -134,6 +134,9 @@ struct raft {
     struct quota_usage usage;         /* the state machine's, as of last_applied */
     bool follows_commits;             /* clients here wait for what others write */
     u64 due_date_ms;                  /* the state machine's next expiry date (ticks.h); 0: none */
+    bool keeps_anchor;                /* the state machine supports outages.h */
+    u64 anchor_time_ns;               /* its anchor, as of last_applied */
+    u64 anchor_date_ms;               /* 0: none */
     u64 date_ms;                      /* this server's wall clock at the start of the round */
     u64 date_ns;                      /* the monotonic time of that reading; 0: unknown */
     struct clock_offset clock_offset; /* of that clock, as the leader last reported (dates.h) */
@@ -151,6 +154,7 @@ struct raft {
 
     /* No leader may raise the feature level, so a downgrade stays possible. */
     bool holds_feature_level;
+    bool counts_outages;
 
     /* For teaching: elections follow Figure 2 alone, without pre-vote, leader stickiness, fast
      * failover, backoff or withdrawal. Read leases need stickiness, so they are off too. */

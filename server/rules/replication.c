@@ -66,6 +66,7 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->tick_date_ms = 0;
     leadership->stamp_us = 0;
     leadership->date_mark = (struct date_mark){0};
+    leadership->outage = (struct outage){.may_skip = true};
     leadership->next_mark_ms = raft_date_ms(raft, now_ns); /* no peer has reported yet */
     leadership->quota_index = 0;
     leadership->round = 0;
@@ -98,6 +99,7 @@ static struct entry begin_command(const struct raft *raft, struct leadership *le
     struct entry entry = begin_entry(raft, leadership, ENTRY_COMMAND, size);
     entry.session = id.session;
     entry.serial = id.serial;
+    leadership->outage.may_skip = false;
     leadership->date_mark.entries_since++;
     leadership->date_mark.bytes_since += size;
     return entry;

@@ -147,13 +147,22 @@ struct date_mark {
     u64 bytes_since;   /* and their size */
 };
 
+/* The time before this leadership (outages.h). */
+struct outage {
+    bool may_skip;    /* this term has no command or tick yet */
+    bool is_anchored; /* its newest tick is an anchor */
+    u64 index;        /* of the tick that skipped the outage; 0: none */
+    u64 end_ns;       /* that tick's time; 0 once everything due by then has expired */
+};
+
 struct leadership {
     u64 began_ns;
-    u64 base_time_ns; /* of the last entry that the log held then */
+    u64 base_time_ns; /* of the last entry that the log held then, plus a skipped outage */
     u64 tick_index;   /* of the newest tick (ticks.h); 0: there was none */
     u64 tick_date_ms; /* the date in that tick; 0: none */
     u64 stamp_us;     /* the date in the newest command (dates.h); 0: none */
     struct date_mark date_mark;
+    struct outage outage;
     u64 next_mark_ms;      /* the date for the no-op that is about to be appended */
     u64 quota_index;       /* of the newest quota entry (quota.h); 0: none */
     u64 uncommitted_bytes; /* of the records behind commit_index */

@@ -198,6 +198,15 @@ void kv_sessions_renew(struct kv_sessions *sessions, struct kv_session *session,
     set_due(sessions, session, now_ns + session->ttl_ns);
 }
 
+void kv_sessions_postpone(struct kv_sessions *sessions, u64 by_ns)
+{
+    for (u32 i = 0; by_ns != 0 && i < sessions->count; i++) {
+        struct kv_session *session = sessions->slots[i].session;
+        if (session->due_ns != KV_SESSION_OVER)
+            set_due(sessions, session, session->due_ns + by_ns);
+    }
+}
+
 u32 kv_sessions_disown(struct kv_sessions *sessions, const struct kv_argument *user)
 {
     u32 count = 0;

@@ -90,6 +90,8 @@ struct kv_session *kv_sessions_find(const struct kv_sessions *sessions, u64 numb
 u32 kv_sessions_behind(const struct kv_sessions *sessions, u64 number);
 /* It lives for its whole time again. */
 void kv_sessions_renew(struct kv_sessions *sessions, struct kv_session *session, u64 now_ns);
+/* Delays the expiry of all open sessions. */
+void kv_sessions_postpone(struct kv_sessions *sessions, u64 by_ns);
 bool kv_session_is_of(const struct kv_session *session, const struct kv_argument *user);
 /* The user is gone: all of his are over. Returns how many. */
 u32 kv_sessions_disown(struct kv_sessions *sessions, const struct kv_argument *user);

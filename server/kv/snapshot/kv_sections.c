@@ -16,6 +16,7 @@
  *   9 u64 UUID of the last cluster that logged a script, from FEATURE_REFUSALS on
  *  10 from FEATURE_REFUSALS on: u64 overdraft, u8 whether the derived quota deducts structures
  *  11 from FEATURE_VOLUME on: u32 classes of keyspace events, if RAFT.NOTIFY has set them
+ *  12 from FEATURE_VOLUME on: u64 log time and u64 date of the anchor, u8 whether it is stale
  *
  * A kind that is not known makes the state one that cannot be read: it would be lost. */
 #include "server/kv/snapshot/kv_snapshot.h"
@@ -50,7 +51,8 @@ enum section_kind {
     SECTION_RECENT = 8,
     SECTION_SCRIPT_CLUSTER = 9,
     SECTION_QUOTA_STATE = 10,
-    SECTION_NOTIFY = 11
+    SECTION_NOTIFY = 11,
+    SECTION_ANCHOR = 12
 };
 
 struct section {
@@ -196,6 +198,27 @@ static bool read_quota_state(struct kv *kv, const u8 *data, size_t size)
     return kv->quota.overdraft_bytes != 0 || kv->quota.deducts_structure;
 }
 
+/* ---- dates ---- */
+
+static void write_anchor(const struct kv *kv, struct buffer *to)
+{
+    u8 bytes[17];
+    store_u64(bytes, kv->anchor.time_ns);
+    store_u64(bytes + 8, kv->anchor.date_ms);
+    bytes[16] = kv->anchor_is_stale;
+    if (kv->anchor.date_ms != 0)
+        buffer_append(to, bytes, sizeof(bytes));
+}
+
+static bool read_anchor(struct kv *kv, const u8 *data, size_t size)
+{
+    if (size != 17 || data[16] > 1)
+        return false;
+    kv->anchor = (struct machine_anchor){load_u64(data), load_u64(data + 8)};
+    kv->anchor_is_stale = data[16] != 0;
+    return kv->anchor.date_ms != 0;
+}
+
 /* ---- databases and scripts ---- */
 
 static void write_flushes(const struct kv *kv, struct buffer *to)
@@ -274,7 +297,8 @@ static const struct section sections[] = {
     {SECTION_RECENT, write_recent, read_recent},
     {SECTION_SCRIPT_CLUSTER, write_script_cluster, read_script_cluster},
     {SECTION_QUOTA_STATE, write_quota_state, read_quota_state},
-    {SECTION_NOTIFY, write_notify, read_notify}};
+    {SECTION_NOTIFY, write_notify, read_notify},
+    {SECTION_ANCHOR, write_anchor, read_anchor}};
 
 _Static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
                "a state that reaches all its limits at once must fit in a snapshot");

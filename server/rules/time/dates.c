@@ -55,12 +55,12 @@ void dates_note_report(const struct raft *raft, struct leadership *leadership,
 }
 
 /* A peer counts unless it fell silent before the others. The leader's own pause excludes none. */
-u64 dates_majority_ms(const struct raft *raft, const struct leadership *leadership)
+static void gather_dates(const struct raft *raft, const struct leadership *leadership,
+                         u64 dates[SERVERS_MAX])
 {
     u64 newest_ns = 0;
     for (u32 p = 0; p < raft->configuration.count; p++)
         newest_ns = u64_max(newest_ns, leadership->peers[p].clock.reported_ns);
-    u64 dates[SERVERS_MAX] = {0};
     for (u32 p = 0; p < raft->configuration.count; p++) {
         const struct progress *peer = &leadership->peers[p];
         if (peer->id == raft->self)
@@ -69,7 +69,23 @@ u64 dates_majority_ms(const struct raft *raft, const struct leadership *leadersh
                  newest_ns)
             dates[p] = estimate_ms(&peer->clock, leadership->awake_ns);
     }
+}
+
+u64 dates_majority_ms(const struct raft *raft, const struct leadership *leadership)
+{
+    u64 dates[SERVERS_MAX] = {0};
+    gather_dates(raft, leadership, dates);
     return trust_quorum_value(raft, dates);
+}
+
+/* Unsigned negation reverses the order of dates, and keeps 0 for an unknown one. */
+u64 dates_majority_ceiling_ms(const struct raft *raft, const struct leadership *leadership)
+{
+    u64 dates[SERVERS_MAX] = {0};
+    gather_dates(raft, leadership, dates);
+    for (u32 p = 0; p < raft->configuration.count; p++)
+        dates[p] = 0 - dates[p];
+    return 0 - trust_quorum_value(raft, dates);
 }
 
 /* The clocks were set back if the date has fallen by more than a change of delay explains. */

@@ -4,6 +4,7 @@
 #include "server/rules/safeguards/reserve.h"
 #include "server/rules/time/date_marks.h"
 #include "server/rules/time/dates.h"
+#include "server/rules/time/outages.h"
 
 /* While anything is due some time, there is an entry as often as this. */
 #define TICK_NS NS_PER_S
@@ -44,18 +45,22 @@ static u64 ttl_tick_due_ns(const struct raft *raft, const struct leadership *lea
 
 static u32 payload_size(const struct raft *raft)
 {
+    if (outages_are_counted(raft))
+        return ANCHOR_SIZE;
     return raft->due_date_ms != 0 ? sizeof(u64) : 0;
 }
 
 static bool may_tick(const struct raft *raft, const struct leadership *leadership)
 {
-    return leadership->tick_index <= raft->last_applied &&
+    return leadership->tick_index <= raft->last_applied && !outages_delay_ticks(raft, leadership) &&
            reserve_admits_routine(raft, leadership, payload_size(raft));
 }
 
 /* The log's time at which a tick is due; UINT64_MAX: none is. */
 static u64 tick_due_ns(const struct raft *raft, const struct leadership *leadership)
 {
+    if (outages_are_counted(raft) && !leadership->outage.is_anchored && may_tick(raft, leadership))
+        return 0;
     if ((raft->due_ns == 0 && raft->due_date_ms == 0) || !may_tick(raft, leadership))
         return UINT64_MAX;
     return u64_min(ttl_tick_due_ns(raft, leadership), date_tick_due_ns(raft, leadership));
@@ -63,7 +68,8 @@ static u64 tick_due_ns(const struct raft *raft, const struct leadership *leaders
 
 static void append_tick(struct raft *raft, struct leadership *leadership)
 {
-    u8 payload[sizeof(u64)];
+    u8 payload[ANCHOR_SIZE];
+    outages_prepare_tick(raft, leadership, payload);
     leadership->tick_date_ms = payload_size(raft) > 0 ? dates_majority_ms(raft, leadership) : 0;
     store_u64(payload, leadership->tick_date_ms);
     leadership->next_mark_ms = date_marks_now_ms(raft, leadership);
@@ -73,6 +79,7 @@ static void append_tick(struct raft *raft, struct leadership *leadership)
 
 u64 ticks_settle(struct raft *raft, struct leadership *leadership)
 {
+    outages_settle(raft, leadership);
     bool marks_date = date_marks_due(raft, leadership) && may_tick(raft, leadership);
     if (!marks_date && leadership_time_ns(leadership) < tick_due_ns(raft, leadership))
         return 0;

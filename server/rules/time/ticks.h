@@ -40,6 +40,8 @@
  * any exist, a tick has a payload: a u64 date, in milliseconds since 1970, that a majority's clocks
  * have reached (dates.h). Ticks also serve as date marks (date_marks.h).
  *
+ * The setting ttl-counts-outages waives the promise for TTLs (outages.h).
+ *
  * Thread: as raft.h. Never blocks. */
 #ifndef MAILRAFT_RULES_TICKS_H
 #define MAILRAFT_RULES_TICKS_H

@@ -7,6 +7,7 @@
 #include "common/quota.h"
 #include "server/kv/acl/kv_users.h"
 #include "server/kv/kv_transaction.h"
+#include "server/rules/time/outages.h"
 #include "tools/lib/explain/json.h"
 
 enum {
@@ -194,7 +195,10 @@ static void describe_entry(const struct entry *entry, char what[COMMAND_TEXT_SIZ
     what[0] = '\0';
     switch (entry->type) {
     case ENTRY_NOOP:
-        if (entry->payload_size == sizeof(u64))
+        if (entry_skipped_ns(entry) != 0)
+            snprintf(what, COMMAND_TEXT_SIZE, "skips %" PRIu64 " ms",
+                     (u64)(entry_skipped_ns(entry) / NS_PER_MS));
+        else if (entry->payload_size == sizeof(u64) || entry_is_anchor(entry))
             snprintf(what, COMMAND_TEXT_SIZE, "date %" PRIu64 " ms", load_u64(entry->payload));
         break;
     case ENTRY_CONFIGURATION:

@@ -101,7 +101,8 @@ struct term_leader {
 };
 
 struct checks {
-    u64 base; /* the log begins after this index: 0, or about 2^51 after disaster recovery */
+    u64 base;       /* the log begins after this index: 0, or about 2^51 after disaster recovery */
+    u64 skipped_ns; /* sum of the outages that applied ticks have skipped */
     struct skewed_clock fastest; /* always as fast as the fastest of the servers' clocks */
     struct judged servers[CLUSTER_SERVERS_MAX + 1];
     struct known_entry *known; /* hash table, a power of two */

@@ -3,6 +3,7 @@
  * speaks. Such a fault shows in no log; a counter that does not come back to 0 refuses clients for
  * ever. */
 #include "server/dispatch/dispatch.h"
+#include "server/rules/time/outages.h"
 #include "server/step/node/node.h"
 #include "tools/raftsim/checks/checks_see.h"
 
@@ -103,7 +104,10 @@ i64 checks_entry_time(struct cluster *cluster, const struct sim_server *server, 
     i64 least_ns = before != NULL ? before->ahead_ns : INT64_MAX;
     if (!log_in_memory(&raft->log, index))
         return least_ns;
-    i64 time_ns = (i64)log_entry(&raft->log, index).time_ns;
+    const struct entry entry = log_entry(&raft->log, index);
+    if (least_ns != INT64_MAX)
+        least_ns += (i64)entry_skipped_ns(&entry); /* see checks_outage */
+    i64 time_ns = (i64)entry.time_ns;
     i64 ahead_ns = time_ns - (i64)skewed_clock_local_ns(&checks->fastest, cluster->world.now_ns);
     if (least_ns != INT64_MAX && ahead_ns > least_ns + ROUNDING_NS)
         cluster_fail(cluster, "valid log time", cluster_set_of(server->id),

@@ -46,3 +46,21 @@ void checks_stamp(const struct sim_server *server, const struct machine_context 
     seen->stamp_us = stamp_us;
     seen->stamp_term = context->id.term;
 }
+
+void checks_outage(const struct sim_server *server, const struct machine_context *context)
+{
+    struct cluster *cluster = server->cluster;
+    cluster->checks.skipped_ns += context->skipped_ns;
+    if (context->skipped_ns <= cluster->world.now_ns + TOLERANCE_NS || cluster->members.requested ||
+        cluster->checks.base != 0 || server->stray)
+        return;
+    u32 jumped = 0;
+    for (server_id id = 1; id <= cluster->config.servers; id++) {
+        const struct sim_server *voter = &cluster->servers[id];
+        jumped += voter->wall_offset_ns_max != 0 || voter->clock.wall_offset_ns != 0;
+    }
+    if (jumped * 2 < cluster->config.servers)
+        cluster_fail(cluster, "dates follow the majority", cluster_set_of(server->id),
+                     "entry " U64 " skips an outage of " U64 " s, but only %u clocks have jumped",
+                     context->id.index, context->skipped_ns / NS_PER_S, jumped);
+}

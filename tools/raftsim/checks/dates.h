@@ -15,4 +15,7 @@ void checks_date(const struct sim_server *server, const struct machine_context *
 void checks_stamp(const struct sim_server *server, const struct machine_context *context,
                   u64 stamp_us);
 
+/* A minority of wrong clocks does not lengthen the outage that a tick skips. */
+void checks_outage(const struct sim_server *server, const struct machine_context *context);
+
 #endif

@@ -264,6 +264,9 @@ static void expire_keys(struct model *model)
 void model_pass_time(struct model *model, const struct machine_context *context)
 {
     model->now = *context;
+    for (u32 i = 0; context->skipped_ns != 0 && i < model->session_count; i++)
+        if (model->sessions[i].end_ns != 0)
+            model->sessions[i].end_ns += context->skipped_ns;
     if (model->next_end_ns <= context->time_ns)
         expire_keys(model);
     for (u32 i = 0; context->date_ms != 0 && i < model->capacity; i++) {

@@ -11,6 +11,13 @@
 
 #include "tools/raftsim/checks/checks_see.h"
 
+/* With ttl-counts-outages, a key may expire earlier by the outages that the log has skipped. */
+static u64 ttl_clock_ns(const struct cluster *cluster)
+{
+    const struct checks *checks = &cluster->checks;
+    return skewed_clock_local_ns(&checks->fastest, cluster->world.now_ns) + checks->skipped_ns;
+}
+
 enum { HOLDERS = 3, LIFE_MS_MIN = 100, LIFE_MS_MAX = 4000, LOOK_MS_MAX = 400 };
 
 static server_id any_server(struct lease_holder *holder)
@@ -25,7 +32,7 @@ static void take_another(struct lease_holder *holder, struct client *client)
     holder->life_ms = rng_range(&holder->rng, LIFE_MS_MIN, LIFE_MS_MAX);
     holder->over = false;
     holder->flushes = cluster->checks.acknowledged.model.flushes;
-    holder->sent_ns = skewed_clock_local_ns(&cluster->checks.fastest, cluster->world.now_ns);
+    holder->sent_ns = ttl_clock_ns(cluster);
     (void)snprintf(holder->key, sizeof(holder->key), "lease%llu.%llu",
                    (unsigned long long)holder->number, (unsigned long long)++holder->count);
     struct client_request request = {.op = CLIENT_SET,
@@ -57,8 +64,7 @@ static void lease_answered(void *observer, const struct flight *flight)
     }
     if (client->answer.kind != ANSWER_NIL)
         return;
-    u64 passed_ns =
-        skewed_clock_local_ns(&checks->fastest, cluster->world.now_ns) - holder->sent_ns;
+    u64 passed_ns = ttl_clock_ns(cluster) - holder->sent_ns;
     holder->over = true;
     if (passed_ns < holder->life_ms * NS_PER_MS &&
         holder->flushes == checks->acknowledged.model.flushes)

@@ -25,6 +25,7 @@ static const struct {
     {"read-lease", {"0ms", "20ms", "100ms", "250ms"}},
     {"message-entries", {"0", "0", "4", "16"}},
     {"background-sync", {"0ms", "1us", "1us", "1ms"}},
+    {"ttl-counts-outages", {"no", "no", "no", "yes"}},
 };
 
 /* These make commands wait or fail, so they count as a fault while they last. */
