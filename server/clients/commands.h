@@ -127,6 +127,11 @@ struct container {
 /* Runs the subcommand that the call names, or HELP, which every container has. */
 void call_subcommand(struct call *call, const struct container *container);
 
+/* save_commands.c */
+void command_run_bgsave(struct call *call);
+void command_run_save(struct call *call);
+void command_run_lastsave(struct call *call);
+
 /* memory_commands.c */
 void command_run_memory(struct call *call);
 

@@ -30,6 +30,7 @@ static void kv_pass_time(struct machine *machine, const struct machine_context *
 static u64 kv_due_ns(const struct machine *machine);
 static u64 kv_due_date_ms(const struct machine *machine);
 static struct machine_anchor kv_anchor(const struct machine *machine);
+static struct machine_save kv_save_request(const struct machine *machine);
 static void kv_begin_replay(struct machine *machine);
 static void kv_applied(struct machine *machine, u64 index);
 static u64 kv_digest(const struct machine *machine);
@@ -53,6 +54,7 @@ static const struct machine_ops kv_ops = {.apply = kv_apply,
                                           .due_ns = kv_due_ns,
                                           .due_date_ms = kv_due_date_ms,
                                           .anchor = kv_anchor,
+                                          .save_request = kv_save_request,
                                           .applied = kv_applied,
                                           .digest = kv_digest,
                                           .digest_version = 1,
@@ -558,6 +560,11 @@ static const char *kv_name(const u8 *data, size_t size)
     enum kv_command command;
     return kv_command_decode(data, size, &command, NULL, 0) < 0 ? NULL
                                                                 : kv_command_info(command)->name;
+}
+
+static struct machine_save kv_save_request(const struct machine *machine)
+{
+    return kv_of_const(machine)->save;
 }
 
 static u64 kv_digest(const struct machine *machine)

@@ -205,7 +205,8 @@
     X(HGETEX, 195, kv_execute_hgetex) \
     X(HSETEX, 196, kv_execute_hsetex) \
     X(HGETDEL, 197, kv_execute_hgetdel) \
-    X(RAFT_NOTIFY, 198, kv_execute_notify)
+    X(RAFT_NOTIFY, 198, kv_execute_notify) \
+    X(RAFT_SAVE, 199, kv_execute_save)
 
 #define X(NAME, opcode, handler) KV_##NAME = (opcode),
 enum kv_command { KV_NONE = 0, KV_OPCODES(X) KV_COMMAND_END };

@@ -262,6 +262,7 @@ struct kv {
     struct kv_forest forest;
     struct kv_budget budget;
     struct kv_refusal refusal;
+    struct machine_save save;
     struct machine_anchor anchor;
     bool anchor_is_stale; /* a plain no-op has followed it, so the next command drops it */
     bool announced;      /* view->ready was told that this is a new state */

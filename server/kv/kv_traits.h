@@ -26,6 +26,7 @@
     X(PUBSUB, "pubsub") X(NOSCRIPT, "noscript") X(BLOCKING, "blocking") X(LOADING, "loading") \
     X(STALE, "stale") X(SKIP_MONITOR, "skip_monitor") X(SKIP_SLOWLOG, "skip_slowlog") \
     X(FAST, "fast") X(NO_AUTH, "no_auth") X(NO_MANDATORY_KEYS, "no_mandatory_keys") \
+    X(NO_ASYNC_LOADING, "no_async_loading") X(NO_MULTI, "no_multi") \
     X(MOVABLEKEYS, "movablekeys") X(ALLOW_BUSY, "allow_busy")
 
 #define KV_KEY_USES(X) \

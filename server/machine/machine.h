@@ -53,6 +53,13 @@ struct machine_context {
     u64 skipped_ns; /* and the outage that time_ns has skipped */
 };
 
+/* The latest entry that asked every server for a snapshot. All zeros: none. */
+struct machine_save {
+    u64 index;
+    u64 date_s;     /* seconds since 1970; it rises with each request */
+    u64 previous_s; /* the date of the request before it */
+};
+
 /* A log time and its date, in milliseconds since 1970. All zeros: none. */
 struct machine_anchor {
     u64 time_ns;
@@ -119,6 +126,8 @@ struct machine_ops {
     u64 (*due_date_ms)(const struct machine *machine);
     /* The latest anchor that pass_time received. NULL: log time never skips an outage. */
     struct machine_anchor (*anchor)(const struct machine *machine);
+    /* May be NULL. */
+    struct machine_save (*save_request)(const struct machine *machine);
     /* A digest of the whole state, equal on all servers that applied the same entries. Cheap. */
     u64 (*digest)(const struct machine *machine);
     /* Servers compare digests only if this is equal. Raise it whenever the same log would give

@@ -330,6 +330,7 @@ static void note_usage(struct server *server)
 void server_note_applied(struct server *server)
 {
     server->raft.keeps_anchor = server->machine->ops->anchor != NULL;
+    server_snapshot_note_request(server);
     if (server->machine->ops->usage != NULL)
         note_usage(server);
     if (server->machine->ops->applied != NULL)

@@ -134,14 +134,17 @@ enum { SERVER_SINKS_MAX = 8 };
 /* What a server knows of its snapshots: see snapshot.h. */
 struct server_snapshot {
     struct snapshot_thread thread;
-    bool going_on;               /* slices are still to be handed over */
-    bool ending;                 /* all are; it is being made durable */
-    u64 order;                   /* of either (raft_order); 0: neither */
-    u64 index;                   /* of the last entry in it */
-    bool wanted;                 /* somebody asked for one */
-    bool state_freed;            /* the machine is an empty placeholder (reload.h) */
-    bool tidy_left;              /* the machine has deferred work, such as freeing a large value */
-    bool remove_due;             /* there is a new one, so that older ones may go */
+    bool going_on;            /* slices are still to be handed over */
+    bool ending;              /* all are; it is being made durable */
+    u64 order;                /* of either (raft_order); 0: neither */
+    u64 index;                /* of the last entry in it */
+    bool wanted;              /* somebody asked for one */
+    bool state_freed;         /* the machine is an empty placeholder (reload.h) */
+    bool tidy_left;           /* the machine has deferred work, such as freeing a large value */
+    bool remove_due;          /* there is a new one, so that older ones may go */
+    struct machine_save save; /* the latest request, as of last_applied */
+    u64 saving_s;             /* the date of the request that the snapshot in progress covers, */
+    u64 saved_s;              /* and of the latest one that a complete snapshot covers; 0: none */
     struct command_list waiting; /* COMMAND_SNAPSHOT: answered when it has been taken */
     u64 log_bytes;               /* of entries applied since the last one was begun */
     u64 apply_ns;                /* the time that applying them took */

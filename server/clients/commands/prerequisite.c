@@ -45,3 +45,8 @@ bool prerequisite_write(struct call *call, enum kv_command command,
         .timed = {.info = kv_command_info(command), .arguments = argument, .count = 1}};
     return require(call, &write);
 }
+
+bool prerequisite_prepared(struct call *call, const struct prepared *write)
+{
+    return require(call, write);
+}

@@ -16,12 +16,14 @@ enum prerequisite {
     PREREQUISITE_FAILED
 };
 
-/* Both return whether the handler may continue. The command must be taken with TAKE_ALONE. */
+/* All return whether the handler may continue. The command must be taken with TAKE_ALONE. */
 
 /* This server has applied all that was committed before the call. */
 bool prerequisite_barrier(struct call *call);
 /* This server has applied a write with one argument. */
 bool prerequisite_write(struct call *call, enum kv_command command,
                         const struct kv_argument *argument);
+/* The same for any write. */
+bool prerequisite_prepared(struct call *call, const struct prepared *write);
 
 #endif

@@ -17,6 +17,7 @@
  *  10 from FEATURE_REFUSALS on: u64 overdraft, u8 whether the derived quota deducts structures
  *  11 from FEATURE_VOLUME on: u32 classes of keyspace events, if RAFT.NOTIFY has set them
  *  12 from FEATURE_VOLUME on: u64 log time and u64 date of the anchor, u8 whether it is stale
+ *  13 from FEATURE_VOLUME on: the three u64 of struct machine_save
  *
  * A kind that is not known makes the state one that cannot be read: it would be lost. */
 #include "server/kv/snapshot/kv_snapshot.h"
@@ -52,7 +53,8 @@ enum section_kind {
     SECTION_SCRIPT_CLUSTER = 9,
     SECTION_QUOTA_STATE = 10,
     SECTION_NOTIFY = 11,
-    SECTION_ANCHOR = 12
+    SECTION_ANCHOR = 12,
+    SECTION_SAVE = 13
 };
 
 struct section {
@@ -219,6 +221,24 @@ static bool read_anchor(struct kv *kv, const u8 *data, size_t size)
     return kv->anchor.date_ms != 0;
 }
 
+static void write_save(const struct kv *kv, struct buffer *to)
+{
+    u8 bytes[24];
+    store_u64(bytes, kv->save.index);
+    store_u64(bytes + 8, kv->save.date_s);
+    store_u64(bytes + 16, kv->save.previous_s);
+    if (kv->save.index != 0)
+        buffer_append(to, bytes, sizeof(bytes));
+}
+
+static bool read_save(struct kv *kv, const u8 *data, size_t size)
+{
+    if (size != 24)
+        return false;
+    kv->save = (struct machine_save){load_u64(data), load_u64(data + 8), load_u64(data + 16)};
+    return kv->save.index != 0;
+}
+
 /* ---- databases and scripts ---- */
 
 static void write_flushes(const struct kv *kv, struct buffer *to)
@@ -298,7 +318,8 @@ static const struct section sections[] = {
     {SECTION_SCRIPT_CLUSTER, write_script_cluster, read_script_cluster},
     {SECTION_QUOTA_STATE, write_quota_state, read_quota_state},
     {SECTION_NOTIFY, write_notify, read_notify},
-    {SECTION_ANCHOR, write_anchor, read_anchor}};
+    {SECTION_ANCHOR, write_anchor, read_anchor},
+    {SECTION_SAVE, write_save, read_save}};
 
 _Static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
                "a state that reaches all its limits at once must fit in a snapshot");

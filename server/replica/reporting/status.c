@@ -171,6 +171,7 @@ static void take_snapshots(const struct server *server, struct server_status *st
     status->raft_snapshot_incoming_size = raft->incoming.name.size;
     status->raft_snapshot_written_bytes = going_on ? self->pace.handed_bytes : 0;
     status->raft_snapshot_us = self->took_ns / NS_PER_US;
+    status->last_save_s = self->saved_s;
     status->snapshot_taken_ns = self->taken_ns;
     status->snapshot_failed_ns = self->failed_ns;
 }

@@ -67,6 +67,23 @@ void server_snapshot_note_read(struct server *server, struct leadership *leaders
         server->snapshot.wanted = true;
 }
 
+static bool is_requested(const struct server *server)
+{
+    return server->snapshot.save.index > server->raft.snapshot.last.index;
+}
+
+void server_snapshot_note_request(struct server *server)
+{
+    struct server_snapshot *self = &server->snapshot;
+    if (server->machine->ops->save_request == NULL)
+        return;
+    self->save = server->machine->ops->save_request(server->machine);
+    if (!is_requested(server))
+        self->saved_s = self->save.date_s;
+    else if (self->saved_s == 0) /* after a restart */
+        self->saved_s = self->save.previous_s;
+}
+
 /* ---- taking ---- */
 
 bool server_snapshot_is_going_on(const struct server *server)
@@ -114,6 +131,8 @@ static bool is_due(struct server *server)
         return clock_monotonic_ns() >= self->retry_ns;
     if (is_replay_slow(server))
         return true;
+    if (is_requested(server))
+        return true;
     u64 enough = enough_log(server);
     if (!self->wanted && !raft->snapshot_unusable && self->log_bytes < enough)
         return false;
@@ -134,7 +153,8 @@ static void begin(struct server *server)
     };
     memcpy(head.cluster_id, server->metadata.cluster_id, sizeof(head.cluster_id));
     self->index = head.last.index;
-    self->awaited = self->wanted;
+    self->saving_s = self->save.date_s;
+    self->awaited = self->wanted || is_requested(server);
     self->wanted = false;
     self->retry_ns = 0;
     if (is_replay_slow(server))
@@ -233,7 +253,9 @@ void server_snapshot_work(struct server *server)
 void server_snapshot_answer_waiting(struct server *server)
 {
     struct command *command;
-    while ((command = command_list_take(&server->snapshot.waiting)) != NULL) {
+    while ((command = server->snapshot.waiting.first) != NULL &&
+           command->wait_index <= server->raft.snapshot.last.index) {
+        (void)command_list_take(&server->snapshot.waiting);
         buffer_clear(&server->answer);
         value_integer(&server->answer, (i64)server->raft.snapshot.last.index);
         server_answer(server, command, server->answer.data, server->answer.size);
@@ -272,6 +294,7 @@ void server_snapshot_taken(struct server *server, u64 order, bool success)
     server->disk_space.measure_ns = 0;
     if (success) {
         self->taken++;
+        self->saved_s = u64_max(self->saved_s, self->saving_s);
         self->took_ns = clock_monotonic_ns() - self->begun_ns;
         self->unhindered_ns = self->took_ns - u64_min(self->took_ns, self->long_ns);
         self->taken_ns = self->begun_ns + self->took_ns;
@@ -305,6 +328,7 @@ void server_snapshot_ask(struct server *server, struct command *command)
         server_fail(server, command, COMMAND_NO_SNAPSHOT);
         return;
     }
+    command->wait_index = self->save.index; /* a snapshot in progress may predate a SAVE */
     command_list_put(&self->waiting, command);
     if (server_snapshot_is_going_on(server))
         return;

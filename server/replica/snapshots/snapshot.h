@@ -60,4 +60,7 @@ void server_snapshot_taken(struct server *server, u64 order, bool success);
 const struct snapshot_syncs *server_snapshot_syncs(struct server *server);
 void server_snapshot_reset_syncs(struct server *server);
 
+/* Reads the latest BGSAVE or SAVE from the state machine. Call after apply and after a restore. */
+void server_snapshot_note_request(struct server *server);
+
 #endif

@@ -266,6 +266,8 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
         return model_user_command(model, &call);
     if (call.code == KV_RAFT_MAXMEMORY)
         return raft_maxmemory(model, &call);
+    if (call.code == KV_RAFT_SAVE)
+        return model_is_too_new(model, call.code) ? model_error("ERR") : model_number(MODEL_OK);
     return model_key_command(model, &call);
 }
 
@@ -340,7 +342,9 @@ static i64 fingerprint(const u8 **at, const u8 *end, bool unordered)
     i64 number = 0;
     switch (value.kind) {
     case VALUE_WORD:
-        return kv_word_is(&text, "ok") ? MODEL_OK : INT64_MIN;
+        return kv_word_is(&text, "ok") || kv_word_is(&text, "background saving started")
+                   ? MODEL_OK
+                   : INT64_MIN;
     case VALUE_NULL:
         return type == '*' ? MODEL_ABORTED : MODEL_NULL;
     case VALUE_INTEGER:

@@ -99,7 +99,7 @@ static const char *const rare_scripts[] = {
     "raft.bind K O;raft.session keepalive O",
     "raft.user set U on",
     "raft.maxmemory T;set K V;raft.do S N incr counter;raft.maxmemory auto",
-    "raft.maxmemory T;exec del K,set L V;del L;raft.maxmemory auto",
+    "raft.maxmemory T;exec del K,set L V;del L;raft.save;raft.maxmemory auto",
     "raft.user delete U;mget K L",
     "pexpire hash T;rename busy jobs;raft.bind zset S;del log",
     "raft.maxmemory T;rpush log V;sadd set M;lpop log;raft.maxmemory auto",
