@@ -241,6 +241,7 @@ static struct clients *make_clients(const struct clients_options *options, struc
     init_push(clients);
     command_times_init(&clients->times);
     command_table_name(&clients->times);
+    acl_log_init(&clients->acl_log);
     slow_log_init(&clients->slow_log, &options->slow_log);
     hosts_init(&clients->hosts, options->host_connections_max);
     clients->scratch = memory_alloc(SCRATCH_SIZE);
@@ -321,6 +322,13 @@ static void log_script(void *context, u32 level, const struct kv_argument *messa
                    (int)u64_min(message->size, KIB), (const char *)message->data);
 }
 
+static void log_script_denial(void *context, const struct kv_argument *user, const char *reason,
+                              const struct kv_argument *object)
+{
+    struct clients *clients = context;
+    acl_log_add(&clients->acl_log, (struct acl_denial){reason, "lua", *object, *user, {0}});
+}
+
 static void free_clients(struct clients *clients)
 {
     port_close_listeners(clients);
@@ -348,6 +356,7 @@ static void free_clients(struct clients *clients)
     error_counts_deinit(&clients->bounds.errors);
     keyspace_deinit(&clients->keyspace);
     hosts_deinit(&clients->hosts);
+    acl_log_deinit(&clients->acl_log);
     slow_log_deinit(&clients->slow_log);
     command_times_deinit(&clients->times);
     raft_events_deinit(&clients->events);
@@ -383,6 +392,7 @@ enum error_code clients_create(const struct clients_options *options, struct mai
         options->store->notify_changed = follow_keyspace;
         options->store->ready = note_key_ready;
         options->store->log = log_script;
+        options->store->denied = log_script_denial;
         options->store->context = clients;
         options->store->replayed_index = options->keyspace_from;
     }

@@ -185,6 +185,10 @@ void command_run_acl(struct call *call);
 bool command_is_allowed(struct clients *clients, const struct connection *connection,
                         const struct kv_command_info *info, const struct local_command *local,
                         const struct kv_argument *arguments, u32 count, struct reply *reply);
+/* Adds the command to ACL LOG if the user's rules deny it. */
+void command_log_denial(struct clients *clients, struct connection *connection,
+                        const struct kv_command_info *info, const struct local_command *local,
+                        const struct kv_argument *arguments, u32 count);
 /* Whether the cluster can enforce the rules of a RAFT.USER. If not, the reply says why. */
 bool users_check_rules(struct clients *clients, const struct kv_argument *arguments, u32 count,
                        struct buffer *reply);
@@ -225,6 +229,8 @@ i64 client_redirection(const struct connection *connection);
 void command_run_client(struct call *call);
 /* Runs the CLIENT command of another server's client (fan_out.h). */
 void client_run_for_peer(struct call *call);
+/* Appends the line of CLIENT LIST. */
+void client_write_line(struct clients *clients, struct connection *connection, struct buffer *to);
 /* For the log: "client ADDRESS", and "as USER" unless that is the default one. Returns `who`. */
 enum { WHO_SIZE = SOCKET_NAME_SIZE + KV_USER_NAME_MAX + 16 };
 const char *call_who(const struct call *call, char who[WHO_SIZE]);

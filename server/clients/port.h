@@ -15,6 +15,7 @@
 
 #include "common/listeners.h"
 #include "common/sync.h"
+#include "server/clients/acl_log.h"
 #include "server/clients/command_times.h"
 #include "server/clients/connection.h"
 #include "server/clients/crowd.h"
@@ -214,6 +215,7 @@ struct clients {
     struct clients_tunables tunables;
     struct command_times times;
     struct slow_log slow_log;
+    struct acl_log acl_log;
 
     /* ---- for the port's thread, except where a type says otherwise ---- */
     u64 now_ns;                         /* when this round began */

@@ -7,7 +7,7 @@
 
 #define UNKNOWN "Unknown command or category name in ACL"
 
-/* Names of Redis 7.0 and 8.8 that are valid without a row, each followed by a space. */
+/* Names of Redis 7.0, 8.8 and Valkey 9.1 that are valid without a row, each before a space. */
 static const char redis_names[] =
     "@array acl|log arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems "
     "arlen armget armset arnext arop arring arscan arseek arset bgrewriteaof bgsave client|pause "
@@ -28,7 +28,11 @@ static const char redis_names[] =
     "object|refcount pfdebug pfselftest post psync replconf replicaof restore restore-asking save "
     "script|debug shutdown slaveof sort sort_ro stralgo swapdb sync trimslots vadd vcard vdim "
     "vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim xackdel xcfgset "
-    "xdelex xidmprecord xnack ";
+    "xdelex xidmprecord xnack "
+    /* Valkey */
+    "client|capa client|import-source cluster|cancelslotmigrations cluster|flushslot "
+    "cluster|getslotmigrations cluster|migrateslots clusterscan commandlog commandlog|get "
+    "commandlog|help commandlog|len commandlog|reset script|show ";
 
 static bool is_redis_name(const struct kv_argument *name)
 {
@@ -77,6 +81,9 @@ static const char *check_first_argument(const struct kv_argument *name, bool gra
 
 const char *rule_names_check(const struct kv_argument *word)
 {
+    if (kv_word_is(word, "resetdbs") ||
+        (word->size >= 3 && strncasecmp((const char *)word->data, "db=", 3) == 0))
+        return "a user cannot be restricted to databases; use alldbs and key patterns";
     if (word->size == 0 || (word->data[0] != '+' && word->data[0] != '-'))
         return NULL;
     const struct kv_argument name = {word->data + 1, word->size - 1};

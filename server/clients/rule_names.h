@@ -12,4 +12,10 @@
 /* Takes any word of ACL SETUSER. Returns an error message, or NULL. */
 const char *rule_names_check(const struct kv_argument *word);
 
+/* Valkey's "alldbs" holds for every user, so it is accepted and never logged. */
+static inline bool rule_is_implied(const struct kv_argument *word)
+{
+    return kv_word_is(word, "alldbs");
+}
+
 #endif

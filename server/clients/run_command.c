@@ -469,8 +469,12 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
     if (clients->access.guarded || connection->user == NULL) {
         struct reply reply = {&clients->reply, connection->protocol};
         buffer_clear(&clients->reply);
-        if (!command_is_allowed(clients, connection, info, local, arguments, count, &reply))
-            return dispatch_denied(clients, connection);
+        if (!command_is_allowed(clients, connection, info, local, arguments, count, &reply)) {
+            if (dispatch_denied(clients, connection) == DISPATCH_WAIT)
+                return DISPATCH_WAIT;
+            command_log_denial(clients, connection, info, local, arguments, count);
+            return DISPATCH_DONE;
+        }
     }
     if (clients->options.admin_only && name != NULL &&
         (local == NULL || !command_has(local, LOCAL_ADMIN))) {

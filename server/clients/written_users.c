@@ -17,6 +17,8 @@ static const char *take_word(struct kv_user *user, const char *text)
 {
     char formatted[KV_PASSWORD_TEXT_SIZE + 2] = "#";
     struct kv_argument word = argument_of(text);
+    if (rule_is_implied(&word))
+        return NULL;
     bool is_hash = text[0] == '#' || text[0] == '!';
     if (is_hash || text[0] == '>' || text[0] == '<') {
         struct kv_password password = {.digest = sha256_of(text + 1, word.size - 1)};

@@ -206,6 +206,9 @@ struct kv_view {
     void (*publish)(void *context, const struct kv_argument *channel,
                     const struct kv_argument *message, bool sharded);
     void (*log)(void *context, u32 level, const struct kv_argument *message); /* redis.log */
+    /* The ACL has denied a script a "command", "key" or "channel". Also called for reads. */
+    void (*denied)(void *context, const struct kv_argument *user, const char *reason,
+                   const struct kv_argument *object);
     /* Called for every entry that may have given a list, sorted set or stream something to take, or
      * removed a consumer group, even if the entry is later undone. The key is NULL after a flush,
      * and after the whole state was replaced. Otherwise as above. */

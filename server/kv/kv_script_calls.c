@@ -24,13 +24,26 @@ static bool is_port_command(const struct kv_argument *name)
     return false;
 }
 
+static void report_denial(const struct kv *kv, const char *reason, const struct kv_argument *object)
+{
+    const struct kv_view *view = kv->view;
+    if (view != NULL && view->denied != NULL && kv->now.id.index > view->replayed_index)
+        view->denied(view->context, &kv->origin.user, reason, object);
+}
+
 static bool may_run(struct kv *kv, const struct kv_user *user, const char *name, u8 right,
                     const struct kv_argument *arguments, u32 count)
 {
     if (user->rules.size != 0)
         (void)script_spend(&kv->scripting.budget,
                            user->rules.size / kv_level(kv)->rule_bytes_per_step);
-    return kv_rules_allow(&user->rules, name, right, arguments, count);
+    if (kv_rules_allow(&user->rules, name, right, arguments, count))
+        return true;
+    const struct kv_command_info *row = kv_traits_of_call(name, arguments, count);
+    if (row != NULL)
+        name = row->public_name != NULL ? row->public_name : row->name;
+    report_denial(kv, "command", &(struct kv_argument){(const u8 *)name, (u32)strlen(name)});
+    return false;
 }
 
 /* Returns an error, or NULL after replying. */
@@ -76,9 +89,13 @@ static const char *check_user(struct kv *kv, const struct kv_command_info *info,
     for (u32 i = 0; i < count; i++)
         if (i == 0 || kv_command_is_key(info, arguments, count, i))
             name_bytes += 8 + arguments[i].size;
-    if (script_spend(&kv->scripting.budget, name_bytes * user->pattern_count / 2) &&
-        kv_access_denied_key(kv_level(kv), user, info, arguments, count) == NULL)
-        return NULL;
+    if (script_spend(&kv->scripting.budget, name_bytes * user->pattern_count / 2)) {
+        const struct kv_argument *denied =
+            kv_access_denied_key(kv_level(kv), user, info, arguments, count);
+        if (denied == NULL)
+            return NULL;
+        report_denial(kv, (info->flags & KV_PUBLISHES) != 0 ? "channel" : "key", denied);
+    }
     return (info->flags & KV_PUBLISHES) != 0
                ? USER_CANNOT "publish to the channel mentioned in the command"
                : USER_CANNOT "access at least one of the keys mentioned in the command arguments";

@@ -72,7 +72,7 @@ static const char *text_or_empty(const char *text)
     return text == NULL ? "" : text;
 }
 
-static void write_client(struct clients *clients, struct connection *connection, struct buffer *to)
+void client_write_line(struct clients *clients, struct connection *connection, struct buffer *to)
 {
     char address[SOCKET_NAME_SIZE];
     char local[SOCKET_NAME_SIZE];
@@ -119,7 +119,7 @@ static void info(struct call *call)
 {
     struct buffer text;
     buffer_init(&text);
-    write_client(call->clients, call->connection, &text);
+    client_write_line(call->clients, call->connection, &text);
     reply_text(&call->reply, text.data, text.size);
     buffer_deinit(&text);
 }
@@ -178,7 +178,7 @@ static void put_list(struct call *call, enum client_type type, const u64 *ids, u
         bool listed =
             ids == NULL || bsearch(&at->id, ids, count, sizeof(*ids), compare_ids) != NULL;
         if (listed && has_type(at, type))
-            write_client(call->clients, at, &text);
+            client_write_line(call->clients, at, &text);
     }
     fan_out_finish(call, count == 1 ? client_id_server(ids[0]) : SERVER_NONE,
                    (struct fan_out_result){.form = FAN_OUT_TEXT, .text = text});

@@ -267,6 +267,8 @@ void command_run_exec(struct call *call)
         reply_error(&call->reply,
                     "EXECABORT Transaction discarded because of: NOPERM this user has "
                     "no permissions to run the 'exec' command");
+        command_log_denial(call->clients, call->connection, NULL,
+                           command_table_find(call->arguments), call->arguments, call->count);
         drop(call);
         return;
     }

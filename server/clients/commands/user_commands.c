@@ -23,6 +23,20 @@ enum { GENERATED_BITS = 256, GENERATED_BITS_MAX = 4096, SEED_AGAIN_MS = 1000 };
 
 static const struct kv_argument default_name = {(const u8 *)"default", 7};
 
+static const char *const denial_reasons[] = {
+    [ACCESS_NO_COMMAND] = "command", [ACCESS_NO_KEY] = "key", [ACCESS_NO_CHANNEL] = "channel"};
+
+static void log_denial(struct clients *clients, struct connection *connection,
+                       struct acl_denial denial)
+{
+    struct buffer line = {0};
+    client_write_line(clients, connection, &line);
+    denial.client = (struct kv_argument){line.data, (u32)line.size - 1};
+    denial.context = connection->transaction != NULL ? "multi" : "toplevel";
+    acl_log_add(&clients->acl_log, denial);
+    buffer_deinit(&line);
+}
+
 /* ---- who a client is ---- */
 
 bool users_keep_out(struct clients *clients, int fd)
@@ -67,6 +81,8 @@ bool call_authenticate(struct call *call, const struct kv_argument *user,
     connection_address(call->connection, true, address, sizeof(address));
     REPORT_LIMITED(clients->report, &clients->lines.denials, REPORT_WARN, "clients",
                    "a client at %s failed to authenticate: wrong user or password", address);
+    log_denial(clients, connection,
+               (struct acl_denial){.reason = "auth", .object = call->arguments[0], .user = *user});
     reply_error(&call->reply, "WRONGPASS invalid username-password pair or user is disabled.");
     return false;
 }
@@ -149,6 +165,21 @@ bool command_is_allowed(struct clients *clients, const struct connection *connec
     return false;
 }
 
+void command_log_denial(struct clients *clients, struct connection *connection,
+                        const struct kv_command_info *info, const struct local_command *local,
+                        const struct kv_argument *arguments, u32 count)
+{
+    const struct kv_user *user = connection->user;
+    if (user == NULL || connection->closed)
+        return;
+    const struct access_verdict verdict = check(clients, user, info, local, arguments, count);
+    if (verdict.answer != ACCESS_GRANTED)
+        log_denial(clients, connection,
+                   (struct acl_denial){.reason = denial_reasons[verdict.answer],
+                                       .object = verdict.denied,
+                                       .user = user->name});
+}
+
 /* ---- other users than before ---- */
 
 /* What was allowed under the old table, and goes on by itself, ends when the new one may not allow
@@ -164,7 +195,7 @@ static void follow(struct clients *clients, struct connection *connection)
     if (now != NULL && !login->is_confirmed &&
         access_admit(&clients->access, &now->name, &login->password) != now)
         connection->user = NULL;
-    if (connection->user != NULL && kv_user_is_alike(before, now))
+    if (connection->user != NULL && kv_user_keeps_rights(before, now))
         return;
     if (connection->transaction != NULL)
         connection->transaction->spoilt = true;
@@ -302,6 +333,8 @@ static bool is_password_rule(const struct kv_argument *word)
 
 static bool translate(struct call *call, struct translation *to, const struct kv_argument *word)
 {
+    if (rule_is_implied(word))
+        return true;
     char shown[64];
     bool is_password = is_password_rule(word);
     if (is_password)
@@ -460,8 +493,23 @@ void users_seed(struct clients *clients)
 
 /* ---- ACL ---- */
 
+typedef void pattern_writer(struct buffer *to, const void *data, size_t size);
+
+/* Unescaped, a blank would start another rule, and a line break another user. */
+static void append_escaped(struct buffer *to, const void *data, size_t size)
+{
+    const u8 *bytes = data;
+    for (size_t i = 0; i < size; i++) {
+        if (bytes[i] <= ' ' || bytes[i] == 0x7f)
+            buffer_append_format(to, "\\x%02x", bytes[i]);
+        else
+            buffer_append(to, &bytes[i], 1);
+    }
+}
+
 /* Appends the channel rules or the key rules, each followed by a blank. */
-static void write_patterns(const struct kv_user *user, bool channels, struct buffer *to)
+static void write_patterns(const struct kv_user *user, bool channels, pattern_writer *append,
+                           struct buffer *to)
 {
     static const char *const prefixes[] = {"~", "%R~", "%W~", "&"}; /* by enum kv_scope */
     enum kv_scope of_channels = user->has_channel_rules ? KV_SCOPE_CHANNELS : KV_SCOPE_KEYS;
@@ -469,19 +517,19 @@ static void write_patterns(const struct kv_user *user, bool channels, struct buf
         if (channels ? user->scopes[i] != of_channels : user->scopes[i] == KV_SCOPE_CHANNELS)
             continue;
         buffer_append_string(to, prefixes[user->scopes[i]]);
-        buffer_append(to, user->patterns[i].data, user->patterns[i].size);
+        append(to, user->patterns[i].data, user->patterns[i].size);
         buffer_append_string(to, " ");
     }
 }
 
 /* Appends the words that follow the passwords in a user's line. */
-static void write_permissions(const struct kv_user *user, struct buffer *to)
+static void write_permissions(const struct kv_user *user, pattern_writer *append, struct buffer *to)
 {
-    write_patterns(user, false, to);
+    write_patterns(user, false, append, to);
     if (user->has_channel_rules) {
         if (!kv_user_may_touch_all(user, KV_SCOPE_CHANNELS, &(struct kv_argument){0}))
             buffer_append_string(to, "resetchannels ");
-        write_patterns(user, true, to);
+        write_patterns(user, true, append, to);
     }
     kv_rules_write(&user->rules, to);
 }
@@ -511,7 +559,7 @@ static void list_users(struct call *call)
         if (user->rules.are_redis != default_is_redis)
             buffer_append_string(&line,
                                  default_is_redis ? "classic-categories " : "redis-categories ");
-        write_permissions(user, &line);
+        write_permissions(user, append_escaped, &line);
         reply_bulk(&call->reply, line.data, line.size);
     }
     buffer_deinit(&line);
@@ -533,7 +581,7 @@ static u32 write_for_log(const struct kv_users *written, struct buffer *to)
         }
         if (!user->rules.are_redis)
             buffer_append_string(to, "classic-categories ");
-        write_permissions(user, to);
+        write_permissions(user, buffer_append, to);
     }
     u32 count = 0;
     for (size_t i = 0; i < to->size; i++)
@@ -596,8 +644,6 @@ static void refuse_save(struct call *call)
 
 static void put_verdict(struct reply *reply, const struct access_verdict *verdict)
 {
-    static const char *const kinds[] = {
-        [ACCESS_NO_COMMAND] = "command", [ACCESS_NO_KEY] = "key", [ACCESS_NO_CHANNEL] = "channel"};
     if (verdict->answer == ACCESS_GRANTED) {
         reply_simple(reply, "OK");
         return;
@@ -607,7 +653,7 @@ static void put_verdict(struct reply *reply, const struct access_verdict *verdic
     buffer_append_format(&text, "This user has no permissions to %s the '",
                          verdict->answer == ACCESS_NO_COMMAND ? "run" : "access");
     buffer_append(&text, verdict->denied.data, verdict->denied.size);
-    buffer_append_format(&text, "' %s", kinds[verdict->answer]);
+    buffer_append_format(&text, "' %s", denial_reasons[verdict->answer]);
     reply_bulk(reply, text.data, text.size);
     buffer_deinit(&text);
 }
@@ -674,13 +720,29 @@ static void get_user(struct call *call)
     reply_bulk(reply, text.data, text.size);
     for (int channels = 0; channels <= 1; channels++) {
         buffer_clear(&text);
-        write_patterns(user, channels, &text);
+        write_patterns(user, channels, append_escaped, &text);
         reply_string(reply, channels ? "channels" : "keys");
         reply_bulk(reply, text.data, text.size - (text.size > 0));
     }
     reply_string(reply, "selectors");
     reply_array(reply, 0);
     buffer_deinit(&text);
+}
+
+static void show_log(struct call *call)
+{
+    i64 count = 10;
+    if (call->count > 3) {
+        reply_error(&call->reply,
+                    "ERR unknown subcommand or wrong number of arguments for 'LOG'. Try ACL HELP.");
+    } else if (call->count == 3 && kv_word_is(&call->arguments[2], "reset")) {
+        acl_log_reset(&call->clients->acl_log);
+        reply_simple(&call->reply, "OK");
+    } else if (call->count == 3 && !argument_integer(&call->arguments[2], &count)) {
+        reply_error(&call->reply, "ERR value is not an integer or out of range");
+    } else {
+        acl_log_write(&call->clients->acl_log, count > 0 ? (u64)count : 0, &call->reply);
+    }
 }
 
 static void who_am_i(struct call *call)
@@ -720,6 +782,8 @@ void command_run_acl(struct call *call)
         {"list", 2, list_users, "LIST", "Lists all users with their permissions."},
         {"load", 2, load_users, "LOAD",
          "Replaces the cluster's users by those of this server's aclfile."},
+        {"log", -2, show_log, "LOG [<count>|RESET]",
+         "Lists or clears this server's denied commands and failed logins."},
         {"save", 2, refuse_save, "SAVE", "Not supported: users are stored in the replicated log."},
         {"setuser", -3, set_user, "SETUSER <username> <word> [<word> ...]",
          "Changes a user: on off >PASSWORD <PASSWORD nopass resetpass ~PATTERN allkeys resetkeys "

@@ -255,3 +255,40 @@ bool kv_rules_make_administrator(const struct kv_rules *rules)
 {
     return kv_rules_allow(rules, "acl|setuser", KV_MAY_ADMIN, NULL, 0);
 }
+
+static u8 verdict_at(const struct kv_rules *rules, u32 position)
+{
+    return kv_rules_are_extended(rules) ? rules->verdicts[position] : rules->rights | NO_CATEGORY;
+}
+
+/* For a rule of `before` such as +subscribe|news. */
+static bool keeps_argument(const struct kv_rules *before, const struct kv_rules *now,
+                           const struct kv_argument *name)
+{
+    const struct kv_argument command = command_of(name);
+    const struct kv_command_info *row = kv_traits_find(&command);
+    if (row == NULL || command.size == name->size)
+        return true;
+    const struct kv_argument argument = after(name, command.size + 1);
+    for (u32 bit = 1; bit <= NO_CATEGORY; bit *= 2) {
+        u8 right = (u8)(bit & KV_MAY_ALL);
+        if (kv_rules_allow(before, row->name, right, &argument, 1) &&
+            !kv_rules_allow(now, row->name, right, &argument, 1))
+            return false;
+    }
+    return true;
+}
+
+bool kv_rules_keep_rights(const struct kv_rules *before, const struct kv_rules *now)
+{
+    for (u32 i = 0; kv_traits_at(i) != NULL; i++)
+        if ((verdict_at(before, i) & ALLOWED & ~verdict_at(now, i)) != 0)
+            return false;
+    struct kv_argument rule;
+    for (u32 at = 0; next_rule(before, &at, &rule);) {
+        const struct kv_argument name = after(&rule, 1);
+        if (!keeps_argument(before, now, &name))
+            return false;
+    }
+    return true;
+}

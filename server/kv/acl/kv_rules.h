@@ -60,4 +60,7 @@ bool kv_rules_allow(const struct kv_rules *rules, const char *name, u8 right,
 /* An administrator may run ACL SETUSER, and so could obtain any other permission. */
 bool kv_rules_make_administrator(const struct kv_rules *rules);
 
+/* Whether `now` is certain to allow every command that `before` does. */
+bool kv_rules_keep_rights(const struct kv_rules *before, const struct kv_rules *now);
+
 #endif

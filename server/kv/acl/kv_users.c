@@ -354,6 +354,21 @@ bool kv_user_is_alike(const struct kv_user *user, const struct kv_user *other)
     return true;
 }
 
+bool kv_user_keeps_rights(const struct kv_user *before, const struct kv_user *now)
+{
+    if (kv_user_is_alike(before, now))
+        return true;
+    /* The first channel rule withdraws the keyspace notifications that key patterns have implied.
+     */
+    if (!before->has_channel_rules && now->has_channel_rules &&
+        !kv_user_may_match(now, KV_SCOPE_CHANNELS, &everything))
+        return false;
+    for (u32 i = 0; i < before->pattern_count; i++)
+        if (!kv_user_may_match(now, before->scopes[i], &before->patterns[i]))
+            return false;
+    return kv_rules_keep_rights(&before->rules, &now->rules);
+}
+
 /* ---- as bytes ---- */
 
 static u32 encoded_size(const struct kv_user *user)

@@ -113,6 +113,8 @@ bool kv_user_may_match(const struct kv_user *user, enum kv_scope scope,
                        const struct kv_argument *pattern);
 /* Whether both may do the same. */
 bool kv_user_is_alike(const struct kv_user *user, const struct kv_user *other);
+/* Whether `now` is certain to allow everything that `before` does. Both belong to a table. */
+bool kv_user_keeps_rights(const struct kv_user *before, const struct kv_user *now);
 
 /* ---- tables ---- */
 
