@@ -318,14 +318,12 @@ static enum error_code refuse_run_on(const struct config_table *table, const cha
 static enum error_code refuse_key(const struct config_table *table, const char *name,
                                   bool has_value, struct error *error)
 {
-    for (const struct config_hint *hint = table->hints; hint != NULL && hint->name != NULL;
-         hint++) {
-        if (strcasecmp(hint->name, name) == 0)
-            return error_set(error, ERROR_CONFIG, "unknown key \"%s\"; %s", name, hint->advice);
-    }
     size_t size = 0;
     while (isalnum((u8)name[size]) || name[size] == '-' || name[size] == '_')
         size++;
+    const char *advice = table->hint != NULL && name[size] == '\0' ? table->hint(name) : NULL;
+    if (advice != NULL)
+        return error_set(error, ERROR_CONFIG, "unknown key \"%s\"; %s", name, advice);
     if (!has_value || name[size] != '\0' || key_prefix_size(table, name, CONFIG_SECRET) > 0)
         return refuse_run_on(table, name, error);
     const struct config_key *nearest = config_nearest(table, name);

@@ -81,16 +81,11 @@ struct config_key {
 #define CONFIG_FIELD(type, field) \
     .offset = offsetof(type, field), .size = sizeof(((type *)0)->field)
 
-/* A key that people know from other programs, and what to write in its place. */
-struct config_hint {
-    const char *name;
-    const char *advice;
-};
-
 struct config_table {
     const struct config_key *keys;
     size_t count;
-    const struct config_hint *hints; /* ends with a NULL name; may be NULL */
+    /* Advice for another program's key, or NULL. The function may be NULL. */
+    const char *(*hint)(const char *name);
 };
 
 /* Fills every field with its default; the fields may hold anything before. ASSERTs that the table

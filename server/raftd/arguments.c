@@ -13,6 +13,7 @@
 #include "common/error.h"
 #include "common/feature.h"
 #include "common/quantity.h"
+#include "common/redis_hints.h"
 #include "server/include/mailraft.h"
 #include "server/settings/overrides.h"
 #include "server/settings/settings.h"
@@ -357,6 +358,40 @@ static error_t parse_any(int key, char *value, struct argp_state *state)
     return 0;
 }
 
+/* The first option that the name may abbreviate, or NULL. */
+static const struct argp_option *find_option(const struct argp_option *options, size_t count,
+                                             const char *name)
+{
+    for (size_t i = 0; i < count; i++)
+        if (options[i].name != NULL && strncmp(options[i].name, name, strlen(name)) == 0)
+            return &options[i];
+    return NULL;
+}
+
+/* Exits with advice for all flags of redis-server. As hidden options, they would make abbreviations
+ * ambiguous. */
+static void refuse_redis_flags(int argc, char **argv, const struct argp_option *options,
+                               size_t count)
+{
+    bool found = false;
+    for (int i = 1; i < argc; i++) {
+        char name[64];
+        if (strncmp(argv[i], "--", 2) != 0)
+            continue;
+        (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(argv[i] + 2, "="), argv[i] + 2);
+        const struct argp_option *option = find_option(options, count, name);
+        const char *advice = redis_hint_for_setting(name);
+        if (option != NULL) {
+            i += option->arg != NULL && strchr(argv[i], '=') == NULL;
+        } else if (advice != NULL) {
+            (void)fprintf(stderr, "raftd: --%s is an option of Redis; %s\n", name, advice);
+            found = true;
+        }
+    }
+    if (found)
+        exit(error_exit_code(ERROR_USAGE));
+}
+
 void arguments_parse(int argc, char **argv, struct arguments *arguments)
 {
     static struct argp_option options[ARRAY_LENGTH(argp_options) + CONFIG_KEYS_MAX];
@@ -370,6 +405,7 @@ void arguments_parse(int argc, char **argv, struct arguments *arguments)
             options[count++] = (struct argp_option){
                 name, OPTION_SETTING + (int)i, "VALUE", OPTION_HIDDEN, NULL, 0};
     }
+    refuse_redis_flags(argc, argv, options, count);
     buffer_init(&arguments->settings);
     argp_err_exit_status = error_exit_code(ERROR_USAGE);
     (void)argp_parse(&argp, argc, argv, 0, NULL, arguments);

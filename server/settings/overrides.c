@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/config_edit.h"
+#include "common/redis_hints.h"
 #include "server/settings/settings.h"
 
 #define PREFIX "MAILRAFT_"
@@ -121,6 +122,9 @@ void overrides_warn_of_typos(const char *program)
         for (char *at = meant; (at = strchr(at, '_')) != NULL; at++)
             *at = '-';
         const struct config_key *key = config_nearest(settings_table(), meant);
+        const char *advice = redis_hint_for_setting(meant);
+        if (key == NULL && advice != NULL)
+            (void)fprintf(stderr, "%s: ignoring %s; %s\n", program, name, advice);
         if (key == NULL)
             continue;
         variable_of(key, meant);

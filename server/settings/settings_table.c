@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/credentials.h"
+#include "common/redis_hints.h"
 #include "server/rules/requests/read_lease.h"
 #include "server/settings/settings.h"
 #include "server/settings/settings_lines.h"
@@ -141,23 +142,7 @@ static const struct config_key keys[] = {
     WORD("log-format", 0, log_format, "logfmt", format_words),
 };
 
-static const struct config_hint hints[] = {
-    {"bind", "write client-bind, and peer-bind for the peer port"},
-    {"port", "ports are part of the server line: server 1 HOST:7001 client=HOST:6379"},
-    {"replica-announce-ip", "write announce ID HOST:PORT for each server"},
-    {"cluster-announce-ip", "write announce ID HOST:PORT for each server"},
-    {"tls-port", "TLS shares the client port: use client-tls offer or client-tls require"},
-    {"tls-replication", "use peer-tls require"},
-    {"tls-cluster", "use peer-tls require"},
-    {"masterauth", "peers authenticate with cluster-secret or peer-tls"},
-    {"maxclients", "use max-clients"},
-    {"cluster-enabled", "use redis-mode cluster or redis-mode standalone"},
-    {"maxmemory-clients", "use clients-memory-bytes"},
-    {"oom-score-adj", "set OOMScoreAdjust in the systemd unit, or start raftd with choom"},
-    {NULL, NULL},
-};
-
-static const struct config_table table = {keys, ARRAY_LENGTH(keys), hints};
+static const struct config_table table = {keys, ARRAY_LENGTH(keys), redis_hint_for_setting};
 
 const struct config_table *settings_table(void)
 {

@@ -1,4 +1,5 @@
 /* arguments.c - argument parsing, standard errors and submission, for all command handlers. */
+#include "common/redis_hints.h"
 #include "server/clients/commands.h"
 
 enum { UNKNOWN_ARGUMENTS_MAX = 128 };
@@ -70,5 +71,7 @@ void command_write_unknown(const struct kv_argument *arguments, u32 count, struc
     shown[size] = '\0';
     char name[UNKNOWN_ARGUMENTS_MAX + 1];
     (void)argument_text(&arguments[0], name, sizeof(name));
-    reply_error(reply, "ERR unknown command '%s', with args beginning with: %s", name, shown);
+    const char *advice = redis_hint_for_command(name);
+    reply_error(reply, "ERR unknown command '%s', with args beginning with: %s%s%s", name, shown,
+                advice != NULL ? "- Hint: " : "", advice != NULL ? advice : "");
 }

@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "common/redis_hints.h"
 #include "server/clients/commands.h"
 
 enum { WORD_SHOWN_MAX = 128 };
@@ -63,5 +64,9 @@ void call_subcommand(struct call *call, const struct container *container)
     call->rejected = true;
     call->number = 0;
     (void)argument_text(name, word, sizeof(word));
-    reply_error(&call->reply, "ERR unknown subcommand '%s'. Try %s HELP.", word, container->name);
+    char whole[2 * WORD_SHOWN_MAX];
+    (void)snprintf(whole, sizeof(whole), "%s|%s", container->name, word);
+    const char *advice = redis_hint_for_command(whole);
+    reply_error(&call->reply, "ERR unknown subcommand '%s'. Try %s HELP.%s%s", word,
+                container->name, advice != NULL ? " Hint: " : "", advice != NULL ? advice : "");
 }
