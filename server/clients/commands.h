@@ -138,7 +138,6 @@ void command_run_memory(struct call *call);
 /* ---- quota_commands.c ---- */
 /* The enforced memory quota; 0: none. */
 u64 quota_maxmemory(const struct clients *clients);
-void quota_write_info(const struct clients *clients, struct buffer *to);
 /* Handles a CONFIG SET whose name-value pairs include maxmemory. Returns false for any other. */
 bool quota_config_set(struct call *call);
 

@@ -129,6 +129,22 @@ static void put_number(struct buffer *to, const char *name, u64 number)
     buffer_append_format(to, "%s:%llu\r\n", name, (unsigned long long)number);
 }
 
+/* NAME, and NAME_human in Redis' notation. */
+static void put_bytes(struct buffer *to, const char *name, u64 bytes)
+{
+    const char *unit = "BKMGTP";
+    double size = (double)bytes;
+    for (; size >= 1024 && unit[1] != '\0'; unit++)
+        size /= 1024;
+    put_number(to, name, bytes);
+    buffer_append_format(to, "%s_human:%.*f%c\r\n", name, *unit == 'B' ? 0 : 2, size, *unit);
+}
+
+static void put_percent(struct buffer *to, const char *name, u64 part, u64 whole)
+{
+    buffer_append_format(to, "%s:%.2f%%\r\n", name, 100 * (double)part / (double)u64_max(whole, 1));
+}
+
 static void put_figures(struct clients *clients, enum figures_part part, struct buffer *to)
 {
     struct clients_figures figures = figures_measure(clients, part);
@@ -197,23 +213,29 @@ static void write_memory(struct clients *clients, const struct server_status *st
         output += at->output.memory + at->stored_bytes;
         mutex_unlock(&at->lock);
     }
-    buffer_append_format(to,
-                         "used_memory:%llu\r\n"
-                         "used_memory_human:%lluK\r\n"
-                         "used_memory_rss:%llu\r\n"
-                         "used_memory_rss_human:%lluK\r\n"
-                         "client_input_bytes:%llu\r\n"
-                         "client_output_bytes:%llu\r\n",
-                         (unsigned long long)resident, (unsigned long long)(resident / KIB),
-                         (unsigned long long)resident, (unsigned long long)(resident / KIB),
-                         (unsigned long long)input, (unsigned long long)output);
+    u64 peak = u64_max(memory_resident_peak_bytes(), resident);
+    u64 dataset =
+        clients->options.quota != NULL ? atomic_load(&clients->options.quota->used_bytes) : 0;
+    put_bytes(to, "used_memory", resident);
+    put_bytes(to, "used_memory_rss", resident);
+    put_number(to, "client_input_bytes", input);
+    put_number(to, "client_output_bytes", output);
     put_figures(clients, FIGURES_MEMORY, to);
-    quota_write_info(clients, to);
-    put_number(to, "used_memory_peak", u64_max(memory_resident_peak_bytes(), resident));
+    put_number(to, "used_memory_dataset", dataset);
+    put_percent(to, "used_memory_dataset_perc", dataset, resident);
+    put_number(to, "used_memory_overhead", resident - u64_min(resident, dataset));
+    put_bytes(to, "maxmemory", quota_maxmemory(clients));
+    buffer_append_string(to, "maxmemory_policy:noeviction\r\n");
+    put_bytes(to, "used_memory_peak", peak);
+    put_percent(to, "used_memory_peak_perc", resident, peak);
+    put_bytes(to, "total_system_memory", (u64)sysconf(_SC_PHYS_PAGES) * (u64)sysconf(_SC_PAGESIZE));
+    /* Redis derives these from used_memory_rss and used_memory, which are the same number here. */
+    buffer_append_string(to, "mem_fragmentation_ratio:1.00\r\nmem_fragmentation_bytes:0\r\n");
+    buffer_append_string(to, "mem_allocator:libc\r\n");
     put_number(to, "mem_clients_normal", clients->bounds.memory);
     const struct kv_view *store = clients->options.store;
     if (store != NULL) {
-        put_number(to, "used_memory_scripts", store->script_bytes);
+        put_bytes(to, "used_memory_scripts", store->script_bytes);
         put_number(to, "number_of_cached_scripts", store->scripts);
     }
 }

@@ -1,24 +1,10 @@
-/* quota_commands.c - maxmemory in CONFIG and INFO. Unlike other settings it is replicated, so
+/* quota_commands.c - maxmemory in CONFIG. Unlike other settings it is replicated, so
  * CONFIG SET becomes a write, which is acknowledged once this server has applied it. */
 #include "server/clients/commands.h"
 
 u64 quota_maxmemory(const struct clients *clients)
 {
     return clients->options.quota != NULL ? atomic_load(&clients->options.quota->maxmemory) : 0;
-}
-
-void quota_write_info(const struct clients *clients, struct buffer *to)
-{
-    u64 used =
-        clients->options.quota != NULL ? atomic_load(&clients->options.quota->used_bytes) : 0;
-    u64 limit = quota_maxmemory(clients);
-    buffer_append_format(to,
-                         "used_memory_dataset:%llu\r\n"
-                         "maxmemory:%llu\r\n"
-                         "maxmemory_human:%lluK\r\n"
-                         "maxmemory_policy:noeviction\r\n",
-                         (unsigned long long)used, (unsigned long long)limit,
-                         (unsigned long long)(limit / KIB));
 }
 
 /* `position`: of the word "maxmemory". Returns an error message, or NULL. */

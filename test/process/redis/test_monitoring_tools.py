@@ -41,7 +41,7 @@ class LikeRedis(BesideRedis):
         self.assertEqual(ours, theirs)
 
     def test_fields_that_are_not_measured_are_absent(self):
-        names = {"used_memory_lua", "used_memory_overhead", "used_memory_startup", "lazyfree_pending_objects",
+        names = {"used_memory_lua", "used_memory_startup", "lazyfree_pending_objects",
                  "clients_in_timeout_table", "total_reads_processed", "total_writes_processed",
                  "rdb_current_bgsave_time_sec"}
         self.assertEqual([names & info(Wire(self, server)).keys() for server in self.servers()], [set(), names])
