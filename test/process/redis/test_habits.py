@@ -47,7 +47,7 @@ class Saves(Case):
         self.assertGreater(date, 0)
         wire("CONFIG SET forward-timeout 100ms")
         cluster.wait_for_leader().kill()
-        self.assertRegex(wire("SAVE"), "^-ERR SAVE could not be replicated")
+        self.assertRegex(wire("SAVE"), "^-(CLUSTERDOWN|TIMEOUT) ")
         self.assertEqual(wire("LASTSAVE"), date)
 
 

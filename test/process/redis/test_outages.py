@@ -29,13 +29,16 @@ class Outages(Case):
     def test_the_first_command_finds_no_overdue_key_and_sessions_survive(self):
         wire = self.start(3, COUNTS)
         session = wire("RAFT.SESSION OPEN TTL 600000")
-        wire.pipeline(f"SET lock 1 SESSION {session}", f"SET day 1 EX {24 * HOUR}")
+        wire.pipeline(f"SET lock 1 SESSION {session}", f"SET day 1 EX {24 * HOUR}",
+                      f"HSETEX hash EX {24 * HOUR} FIELDS 1 day 1")
         for hours, first in (8, "GET code"), (16, "GETDEL code"):
             wire("EVAL", "for i = 1, 20000 do redis.call('set', i, 1, 'ex', 500) end", 0)
+            self.assertEqual(wire("HSETEX codes EX 600 FIELDS 1 a 1"), 1)
             self.assertEqual(wire.pipeline("SET code 1 EX 600", "SAVE"), ["+OK", "+OK"])
             wire = self.restart(hours)
-            self.assertEqual(wire.pipeline(first, "DBSIZE", "GET lock"), [None, 2, "1"])
+            self.assertEqual(wire.pipeline(first, "DBSIZE", "GET lock"), [None, 3, "1"])
             self.assertAlmostEqual(wire("TTL day"), (24 - hours) * HOUR, delta=300)
+            self.assertAlmostEqual(wire("HTTL hash FIELDS 1 day")[0], (24 - hours) * HOUR, delta=300)
             self.assertAlmostEqual(wire("TTL lock"), 450, delta=150)
         self.group.wait_until_equal()
 
