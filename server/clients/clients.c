@@ -269,6 +269,20 @@ bool clients_format_replicated_keyspace(const struct clients *clients, struct bu
     return notify != 0;
 }
 
+/* Thread: the server's. */
+static void follow_notify(void *context, u64 revision)
+{
+    struct clients *clients = context;
+    struct buffer letters = {0};
+    buffer_append_string(&letters, "'");
+    if (clients_format_replicated_keyspace(clients, &letters))
+        REPORT(clients->report, REPORT_INFO, "clients",
+               "notify-keyspace-events is %.*s' event=setting", (int)letters.size,
+               (const char *)letters.data);
+    buffer_deinit(&letters);
+    follow_keyspace(clients, revision);
+}
+
 void clients_tell_keyspace(struct clients *clients, u32 classes)
 {
     struct keyspace *keyspace = &clients->keyspace;
@@ -389,7 +403,7 @@ enum error_code clients_create(const struct clients_options *options, struct mai
     if (options->store != NULL) { /* the server thread has not started yet */
         options->store->publish = publish_applied;
         options->store->skipped = note_skipped_entries;
-        options->store->notify_changed = follow_keyspace;
+        options->store->notify_changed = follow_notify;
         options->store->ready = note_key_ready;
         options->store->log = log_script;
         options->store->denied = log_script_denial;
