@@ -90,6 +90,36 @@ class Undelete(Archives):
         self.assertEqual(self.client.lrange("jobs:old", 0, -1), [b"before"])
         self.assertIn("restored 1 keys", self.undelete(*point, "--all-missing", "--match", "login"))
 
+    def test_a_flushdb_is_undone_only_in_its_database(self):
+        self.follow(self.one.cluster)
+        other = connect(self.one.port, 1)
+        other.set("lost", 1)
+        self.send("RPUSH jobs done", "MSET login ann undeclared 1")
+        other.flushdb()
+        self.send("RPOP jobs", "DEL login", "EVAL redis.call('del','undeclared') 0")
+        self.archived(self.one)
+        self.assertIn("restored 1 keys; 3 conflicts",
+                      self.undelete(self.archive, "--before", self.writes("--command", "flushdb")[0]["index"]))
+        self.assertEqual((self.client.keys(), other.keys()), ([b"marker"], [b"lost"]))
+
+    def test_undoing_a_script_revives_no_lock_and_no_finished_job(self):
+        self.follow(self.one.cluster)
+        self.send("MSET declared 1 undeclared 2 lock first", "RPUSH jobs done",
+                  "EVAL redis.call('del',KEYS[1],'undeclared','lock') 1 declared",
+                  "SET lock second NX", "DEL lock", "RPOP jobs")
+        self.archived(self.one)
+        self.undelete(self.archive, "--before", self.writes("--command", "eval")[0]["index"])
+        self.assertCountEqual(self.client.keys(), [b"declared", b"undeclared", b"marker"])
+
+    def test_a_gap_in_the_later_writes_is_reported(self):
+        self.follow(self.one.cluster, "--every", "1s")
+        index, _ = self.archived(self.one)
+        count = len(self.logs())
+        wait_until("two more files", lambda: self.archived(self.one) and len(self.logs()) >= count + 2)
+        self.assertNotIn("gap", self.undelete(self.archive, "--through", index))
+        self.logs()[count].unlink()
+        self.assertIn("has a gap", self.undelete(self.archive, "--through", index))
+
     def test_a_series_of_deletes_is_found_and_undone(self):
         self.follow(self.one.cluster)
         self.send("MSET user:1 a user:2 b other c", "DEL user:1", "UNLINK user:2", "DEL other")

@@ -74,8 +74,10 @@ static enum error_code classify(struct import *import, void *context, struct err
         } else if (batch->live[i].type != KEY_MISSING) {
             item->outcome = RESTORE_UNCHANGED;
             batch->live[existing++] = *key;
-        } else if (later_writes_supersede(&restorer->later, import->database, key)) {
-            *item = conflict(restorer, "it is missing, but was written again after its loss");
+        } else {
+            const char *reason = later_writes_conflict(&restorer->later, import->database, key);
+            if (reason != NULL)
+                *item = conflict(restorer, reason);
         }
     }
     if (keys_compare(&import->source, &import->cluster, batch->live, existing, import->retrying,

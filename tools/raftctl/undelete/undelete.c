@@ -150,6 +150,11 @@ static enum error_code load_directory(struct undelete *undelete, const char *pat
     undelete->date_ms = log_dates_find(&source.dates, head->last.term, head->time_ns);
     if (code == ERROR_NONE && !options.ignores_later_writes)
         code = later_writes_read(&undelete->restorer.later, &source, head->last.index, error);
+    if (undelete->restorer.later.missing_index != 0)
+        (void)fprintf(stderr,
+                      "raftctl: warning: %s has a gap from entry %" PRIu64
+                      ", so keys that the application deleted then are restored too\n",
+                      path, undelete->restorer.later.missing_index);
     log_source_close(&source);
     return code;
 }
@@ -230,7 +235,7 @@ static void print_summary(const struct undelete *undelete)
         printf("left out %" PRIu64 " keys that were bound to sessions\n", undelete->bound_keys);
     if (counts[RESTORE_CONFLICT] > 0 && options.suffix == NULL)
         printf("Conflicting keys stay as they are. --suffix restores their earlier values under "
-               "other names.\n");
+               "other names, and --all-missing restores the missing ones.\n");
 }
 
 static enum error_code restore_all(struct undelete *undelete, struct error *error)
