@@ -140,6 +140,20 @@ class DebiansRedis(AnyVersion, Source):
         reader = {**os.environ, "MAILRAFT_USER": "reader", "REDISCLI_AUTH": "pw"}
         self.assert_result(self.run_import("--dry-run", env=reader), 69, "NOPERM")
 
+    def test_the_dry_run_and_the_import_agree_on_single_denials(self):
+        for command in "RPUSH list a", "EXPIRE list 600", "XADD stream * a b", "XGROUP CREATE stream group 0":
+            self.source.execute_command(command)
+        mover = {**os.environ, "MAILRAFT_USER": "mover", "REDISCLI_AUTH": "pw"}
+        denials = "-rpush", "-del", "-pexpire", "-lrange", "-xgroup|create", "-xinfo|groups", "resetkeys %W~*"
+        for rule in *denials, "-zadd -flushall -xgroup|destroy":
+            with self.subTest(rule):
+                self.ours.flushall()
+                self.ours.execute_command(f"ACL SETUSER mover reset on >pw ~* +@all {rule}")
+                expected = (69, "NOPERM") if rule in denials else (0,)
+                self.assert_result(self.run_import("--dry-run", env=mover), *expected)
+                self.assertEqual(self.ours.dbsize(), 0)
+                self.assert_result(self.run_import(env=mover), *expected)
+
     def test_the_urls_of_hosted_services(self):
         authority = Authority(os.path.join(self.directory, "tls"))
         authority.sign("redis", "DNS:another.example")

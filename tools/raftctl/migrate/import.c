@@ -162,6 +162,8 @@ static enum error_code check(struct import *import, struct error *error)
     if (code == ERROR_NONE)
         code = import_run_pass(import, &pass, error);
     if (code == ERROR_NONE)
+        code = rehearsal_check_commands(import->rehearsal, error);
+    if (code == ERROR_NONE)
         code = survey_confirm(&import->survey, &import->source, true, error);
     if (code == ERROR_NONE)
         code = run_extra_pass(import, error);

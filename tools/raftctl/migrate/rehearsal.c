@@ -8,6 +8,72 @@
 #include "common/memory.h"
 #include "server/kv/kv_store.h"
 
+/* ---- the commands that the import needs ---- */
+
+static void note_commands(struct rehearsal *rehearsal, const char *const *names)
+{
+    for (; *names != NULL; names++)
+        (void)name_set_add(&rehearsal->commands, word_of(*names));
+}
+
+static void note_write(struct rehearsal *rehearsal, const struct kv_argument *words, u32 count)
+{
+    char name[32];
+    struct kv_argument noted = words[0];
+    if (count > 1 && kv_word_is(&words[0], "xgroup")) {
+        (void)snprintf(name, sizeof(name), "XGROUP %.*s", (int)words[1].size,
+                       (const char *)words[1].data);
+        noted = word_of(name);
+    }
+    (void)name_set_add(&rehearsal->commands, noted);
+}
+
+/* The comparison reads the copy with these. */
+static void note_reads(struct rehearsal *rehearsal, const struct key *key)
+{
+    static const char *const always[] = {"TYPE", "PTTL", NULL};
+    static const char *const groups[] = {"XINFO GROUPS", "XINFO CONSUMERS", "XPENDING", NULL};
+    static const char *const by_type[][4] = {[KEY_STRING] = {"STRLEN", "GET"},
+                                             [KEY_LIST] = {"LLEN", "LRANGE"},
+                                             [KEY_HASH] = {"HLEN", "HGETALL", "HSCAN"},
+                                             [KEY_SET] = {"SCARD", "SSCAN"},
+                                             [KEY_ZSET] = {"ZCARD", "ZSCAN"},
+                                             [KEY_STREAM] = {"XLEN", "XRANGE", "XINFO STREAM"}};
+    note_commands(rehearsal, always);
+    note_commands(rehearsal, by_type[key->type]);
+    if (key->has_groups)
+        note_commands(rehearsal, groups);
+}
+
+/* Without arguments none of these commands can run, and permissions are checked first. */
+static enum error_code try_command(struct import *import, void *context, struct error *error)
+{
+    const struct kv_argument *name = context;
+    const u8 *blank = memchr(name->data, ' ', name->size);
+    struct kv_argument words[2] = {*name};
+    struct answer *reply = NULL;
+    if (blank != NULL) {
+        words[0].size = (u32)(blank - name->data);
+        words[1] = (struct kv_argument){blank + 1, name->size - words[0].size - 1};
+    }
+    endpoint_put(&import->cluster, words, blank != NULL ? 2 : 1);
+    enum error_code code = endpoint_take(&import->cluster, &reply, error);
+    answer_free(reply);
+    return code;
+}
+
+enum error_code rehearsal_check_commands(struct rehearsal *rehearsal, struct error *error)
+{
+    struct import *import = rehearsal->import;
+    enum error_code code = ERROR_NONE;
+    struct kv_argument *name;
+    while (code == ERROR_NONE && (name = name_set_take(&rehearsal->commands)) != NULL) {
+        code = import_retry(import, import->database, try_command, name, error);
+        memory_free(name);
+    }
+    return code;
+}
+
 /* ---- the local store ---- */
 
 /* Reads a line such as "*3" or "$5" that command_encode has written. */
@@ -30,6 +96,7 @@ static enum error_code execute(struct rehearsal *rehearsal, const struct kv_argu
         return ERROR_NONE;
     }
     struct answer *reply = NULL;
+    note_write(rehearsal, words, count);
     endpoint_put(&rehearsal->store, words, count);
     enum error_code code = endpoint_take(&rehearsal->store, &reply, error);
     if (code == ERROR_NONE && reply->kind == VALUE_ERROR)
@@ -75,6 +142,7 @@ static enum error_code end_key(void *context, struct key *key, struct error *err
     if (key->problem[0] == '\0')
         key_set_problem(key, "%s", rehearsal->refusal);
     rehearsal->refusal[0] = '\0';
+    note_reads(rehearsal, key);
     rehearsal->page.bytes += (i64)machine->ops->usage(machine).used_bytes;
     rehearsal->page.structure_bytes += structure_bytes(key);
     key_writer_delete(writer, key);
@@ -96,6 +164,7 @@ void rehearsal_deinit(struct rehearsal *rehearsal)
 {
     rehearsal->store.machine->ops->destroy(rehearsal->store.machine);
     endpoint_close(&rehearsal->store);
+    name_set_clear(&rehearsal->commands);
     key_writer_reset(&rehearsal->writer);
 }
 
@@ -106,13 +175,15 @@ static bool would_write(const struct key *key)
     return key->type != KEY_MISSING && key->problem[0] == '\0';
 }
 
-/* Permissions are checked before the syntax, so an invalid SET tests them and writes nothing. */
+/* Permissions are checked before the syntax, so an invalid SET and GET test them and do nothing. */
 static void put_questions(struct endpoint *cluster, const struct key *key)
 {
     const struct kv_argument write[] = {word_of("SET"), key->name, word_of(""), word_of("NX"),
                                         word_of("XX")};
+    const struct kv_argument read[] = {word_of("GET"), key->name, word_of("")};
     const struct kv_argument usage[] = {word_of("MEMORY"), word_of("USAGE"), key->name};
     endpoint_put(cluster, write, ARRAY_LENGTH(write));
+    endpoint_put(cluster, read, ARRAY_LENGTH(read));
     endpoint_put(cluster, usage, ARRAY_LENGTH(usage));
 }
 
@@ -120,8 +191,11 @@ static enum error_code take_replies(struct rehearsal *rehearsal, const struct ke
                                     struct error *error)
 {
     struct answer *write = NULL;
+    struct answer *read = NULL;
     struct answer *usage = NULL;
     enum error_code code = endpoint_take(&rehearsal->import->cluster, &write, error);
+    if (code == ERROR_NONE)
+        code = endpoint_take(&rehearsal->import->cluster, &read, error);
     if (code == ERROR_NONE)
         code = endpoint_take_optional(&rehearsal->import->cluster, &usage, error);
     if (code == ERROR_NONE && usage->kind == VALUE_INTEGER) { /* the key would be replaced */
@@ -130,6 +204,7 @@ static enum error_code take_replies(struct rehearsal *rehearsal, const struct ke
         rehearsal->page.structure_bytes -= structure_bytes(key);
     }
     answer_free(write);
+    answer_free(read);
     answer_free(usage);
     return code;
 }

@@ -7,6 +7,7 @@
 #define MAILRAFT_TOOLS_RAFTCTL_REHEARSAL_H
 
 #include "tools/raftctl/migrate/import_job.h"
+#include "tools/raftctl/migrate/name_set.h"
 
 /* Growth of the cluster's data. */
 struct growth {
@@ -19,6 +20,7 @@ struct rehearsal {
     struct endpoint store;
     struct key_writer writer;
     char refusal[KEY_PROBLEM_SIZE]; /* the first error for the current key */
+    struct name_set commands; /* that the import would send, such as "DEL" or "XGROUP SETID" */
     struct growth page;
     struct growth total; /* of the completed pages */
     struct growth peak;  /* of `total` */
@@ -31,6 +33,11 @@ void rehearsal_deinit(struct rehearsal *rehearsal);
 /* Reads the described keys, and sets the problem of each one that the cluster would refuse. */
 WARN_UNUSED enum error_code rehearsal_run(struct rehearsal *rehearsal, struct key_page *page,
                                           struct error *error);
+
+/* Errors: ERROR_UNAVAILABLE if the cluster's user may not run a command that the keys so far need.
+ */
+WARN_UNUSED enum error_code rehearsal_check_commands(struct rehearsal *rehearsal,
+                                                     struct error *error);
 
 /* Errors: ERROR_FORMAT if the keys so far exceed a quota. */
 WARN_UNUSED enum error_code rehearsal_check_quotas(const struct rehearsal *rehearsal,
