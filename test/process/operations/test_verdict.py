@@ -133,7 +133,9 @@ class Verdict(Case):
 class Runbooks(unittest.TestCase):
     def test_every_check_has_advice_and_every_runbook_exists(self):
         advice = Path(TOP, "tools/lib/explain/advice.c").read_text()
-        rules = Path(TOP, "tools/package/prometheus/mailraft.rules.yml").read_text()
+        rules = "".join(path.read_text() for path in Path(TOP, "tools/package/prometheus").glob("*.rules.yml"))
+        for alert in rules.split("- alert: ")[1:]:
+            self.assertIn("runbook: ", alert)
         checks = re.findall(r'X\(\w+, "(\w+)", \w+\)', Path(TOP, "server/status/health.h").read_text())
         self.assertIn("links", checks)
         self.assertLessEqual(set(checks), set(" ".join(re.findall(r'\{" ([a-z -]+) ",', advice)).split()))

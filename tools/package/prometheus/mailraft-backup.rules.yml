@@ -10,6 +10,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook: "backup-recovery.md#take-a-backup"
           summary: "The newest backup of {{ $labels.cluster_id }} is overdue"
           description: "Read the output of raftctl backup on {{ $labels.instance }}, and check its disk."
 
@@ -18,6 +19,7 @@ groups:
         for: 3m
         labels: {severity: warning}
         annotations:
+          runbook: "backup-recovery.md#archive-the-log"
           summary: "Recent writes to {{ $labels.cluster_id }} are not archived"
           description: "Check the archiver on {{ $labels.instance }} and its disk. Servers keep its log for 10 minutes."
 
@@ -29,5 +31,6 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
+          runbook: "backup-recovery.md#take-a-backup"
           summary: "No backup of {{ $labels.cluster_id }} is reported"
-          description: "Run raftctl backup with --metrics, and scrape that file. See Take a backup in backup-recovery.md."
+          description: "Run raftctl backup with --metrics, and scrape that file."
