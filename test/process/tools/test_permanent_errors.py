@@ -1,8 +1,11 @@
 """Commands that run until stopped exit on errors that no retry can cure, and backups export their time."""
 import pathlib
 import re
+import select
 import shutil
+import socket
 import subprocess
+import threading
 import time
 
 import pytest
@@ -46,7 +49,6 @@ class PermanentErrors(Case):
         self.assert_exits(backup, 66, "giving up")
 
     def test_a_backup_that_cannot_be_verified_ends_backup(self):
-        """This is how a backup of a newer release looks."""
         backup = self.spawn("backup", "--every", "1s", self.backups)
         snapshots = pathlib.Path(self.servers[1].data, "snapshots")
 
@@ -61,6 +63,26 @@ class PermanentErrors(Case):
             return backup.poll() is not None
         wait_until("the exit", corrupt_the_next)
         self.assert_exits(backup, 65, "restart with the new raftctl")
+
+    def test_a_newer_level_is_not_called_corruption(self):
+        listener = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(listener.close)
+
+        def relay(near):
+            with near, socket.create_connection(("127.0.0.1", self.servers[1].port)) as far:
+                while data := (ready := select.select([near, far], [], [])[0][0]).recv(1 << 20):
+                    data = re.sub(rb"(?<=raft_feature_level:)\d\d", b"99", data).replace(b"old format", b"new format")
+                    (far if ready is near else near).sendall(data)
+
+        def serve():
+            while True:
+                threading.Thread(target=relay, args=listener.accept()[:1], daemon=True).start()
+        threading.Thread(target=serve, daemon=True).start()
+        self.servers[1].client().set("key", "old format")
+        for target in "-", self.backups / "one.snap":
+            code, text = run(RAFTCTL, "-s", f"127.0.0.1:{listener.getsockname()[1]}", "backup", target)
+            self.assertEqual(code, 78, text)
+            self.assertRegex(text, "feature level 99.*upgrade raftctl")
 
     def test_the_time_of_the_last_backup_is_exported(self):
         metrics = self.backups / "backup.prom"

@@ -420,12 +420,26 @@ static enum error_code make_backup(struct backup *backup, struct backup_job *job
     return code == ERROR_NONE ? publish(backup, error) : code;
 }
 
+/* A snapshot of a newer level fails verification just as a corrupt one does. */
+static enum error_code explain_failure(const struct backup *backup, struct error *error)
+{
+    u64 level = backup->server != NULL ? info_number(backup->server, "raft_feature_level") : 0;
+    if (level <= FEATURE_NEWEST || (error->code != ERROR_CORRUPT && error->code != ERROR_MISMATCH))
+        return error->code;
+    return error_set(error, ERROR_MISMATCH,
+                     "the cluster uses feature level %" PRIu64
+                     ", but this raftctl supports only %d: %supgrade raftctl",
+                     level, FEATURE_NEWEST, backup->file == NULL ? "discard the output, and " : "");
+}
+
 enum error_code backup_make(struct backup_job *job, const struct backup_series *series,
                             struct backup_metrics *metrics, struct error *error)
 {
     u64 began_wall_ns = clock_wall_ns();
     struct backup backup = {.job = job, .series = series};
     enum error_code code = make_backup(&backup, job, error);
+    if (code != ERROR_NONE)
+        code = explain_failure(&backup, error);
     if (code == ERROR_NONE && backup.is_there)
         printf("nothing was written since entry %" PRIu64 ", which the newest backup has\n",
                backup.info.last.index);
