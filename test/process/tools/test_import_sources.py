@@ -42,6 +42,15 @@ class Source(Migration):
 
 
 class AnyVersion:
+    def test_an_aof_with_a_newer_option_is_not_imported_in_part(self):
+        self.ours.set("kept", 1)
+        path = self.home / "newer.aof"
+        for commands in ["SET a 1", "SET b 1 NEWER"], ["MULTI", "SET a 1", "SET b 1 NEWER", "EXEC"]:
+            path.write_text("".join(f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)
+                                    for words in map(str.split, commands)))
+            self.assert_result(self.import_file(path, "--prune"), 65, "syntax error", "newer server")
+        self.assertEqual(self.ours.keys(), [b"kept"])
+
     def test_an_rdb_file_goes_there_and_back(self):
         count = fill(self.redis_port)
         expected = contents(self.redis_port)

@@ -262,6 +262,20 @@ static void print_log(const struct file_server *server, const char *program)
     (void)fclose(log);
 }
 
+/* A server only logs an AOF command that fails, such as one with a newer option, and continues. */
+static bool has_skipped_commands(const struct file_server *server)
+{
+    char line[JOINED_SIZE];
+    bool skipped = false;
+    FILE *log = fopen(join(line, server->directory, "server.log"), "re");
+    if (log == NULL)
+        return true;
+    while (!skipped && fgets(line, sizeof(line), log) != NULL)
+        skipped = strstr(line, "AOF-loading-client") != NULL;
+    (void)fclose(log);
+    return skipped;
+}
+
 /* Returns whether the program is installed. If it has loaded the file, it keeps running. */
 static bool try_program(struct file_server *server, const char *program,
                         const struct source *source)
@@ -274,8 +288,11 @@ static bool try_program(struct file_server *server, const char *program,
     if (server->server < 0)
         return false;
     while (waitpid(server->server, &status, WNOHANG) == 0) {
-        if (has_loaded(source))
-            return true;
+        if (has_loaded(source)) {
+            if (!has_skipped_commands(server))
+                return true;
+            (void)kill(server->server, SIGKILL);
+        }
         (void)poll(NULL, 0, POLL_MS);
     }
     server->server = 0;
