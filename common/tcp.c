@@ -1,8 +1,8 @@
 /* tcp.c - see tcp.h. */
 #include "common/tcp.h"
 
+#include <linux/tcp.h>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/socket.h>
 
 #include "common/clock.h"
@@ -50,8 +50,11 @@ bool tcp_is_backing_off(int fd, u64 silence_ns)
     if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
         return false;
     u64 due_ms = (info.tcpi_rtt + 4 * (u64)info.tcpi_rttvar) / 1000 + delayed_ack_ms;
-    return info.tcpi_retransmits >= UNANSWERED_MIN && info.tcpi_last_data_sent >= due_ms &&
-           info.tcpi_last_ack_recv >= silence_ns / NS_PER_MS;
+    bool is_lost = info.tcpi_retransmits >= UNANSWERED_MIN && info.tcpi_last_data_sent >= due_ms;
+    /* Data that cannot leave this host is retried by window probes, although the window is open. */
+    bool is_unsent = info.tcpi_probes >= UNANSWERED_MIN && info.tcpi_backoff >= UNANSWERED_MIN &&
+                     info.tcpi_snd_wnd >= info.tcpi_snd_mss;
+    return (is_lost || is_unsent) && info.tcpi_last_ack_recv >= silence_ns / NS_PER_MS;
 }
 
 u64 tcp_round_trip_ns(int fd)

@@ -16,9 +16,9 @@ void tcp_tune(int fd, u64 idle_s, u64 interval_s);
  * connection whose window is closed for that long, answered or not.) */
 bool tcp_host_is_gone(int fd, u64 silence_ns);
 
-/* Whether two retransmissions in a row are overdue, by the connection's own round-trip time, and
- * nothing was acknowledged for `silence_ns`. The kernel doubles its pause before each further one.
- */
+/* Whether two retransmissions in a row are overdue, by the connection's own round-trip time, or
+ * were stopped by this host's firewall or routes, and nothing was acknowledged for `silence_ns`.
+ * The kernel doubles its pause before each further one. */
 bool tcp_is_backing_off(int fd, u64 silence_ns);
 
 /* 0: unknown. */

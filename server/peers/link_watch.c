@@ -26,6 +26,10 @@ void link_watch_connected(struct link_watch *watch, int socket, u64 now_ns)
     if (watch->gave_up_ns == 0)
         return;
     u64 at_once_ns = AT_ONCE_NS + HANDSHAKE_TRIPS * tcp_round_trip_ns(socket);
-    watch->lossy_until_ns = now_ns - watch->gave_up_ns < at_once_ns ? now_ns + LOSSY_NS : 0;
+    bool is_at_once = now_ns - watch->gave_up_ns < at_once_ns;
+    bool is_suspect = now_ns < u64_max(watch->suspect_until_ns, watch->lossy_until_ns);
+    watch->lossy_until_ns = is_at_once && is_suspect ? now_ns + LOSSY_NS : 0;
+    if (is_at_once)
+        watch->suspect_until_ns = now_ns + LOSSY_NS;
     watch->gave_up_ns = 0;
 }

@@ -2,8 +2,9 @@
  *
  * TCP doubles its pause after each lost retransmission, so a connection stays dead long after its
  * link has healed. Dialling again is faster, but discards a frame that is partly sent. If the new
- * connection comes at once, the link was lossy rather than down, and large frames might never
- * complete: the writer then waits for TCP until the link has been clean for a while.
+ * connection comes at once, a short partition may just have ended. If that happens twice, the link
+ * is lossy rather than down, and large frames might never complete: the writer then waits for TCP
+ * until the link has been clean for a while.
  *
  * Thread: the peer's writer. Never blocks. */
 #ifndef MAILRAFT_PEERS_LINK_WATCH_H
@@ -16,6 +17,7 @@
 /* All zeros at first. */
 struct link_watch {
     u64 gave_up_ns; /* 0: the last connection ended for another reason */
+    u64 suspect_until_ns;
     u64 lossy_until_ns;
 };
 

@@ -124,4 +124,35 @@ START_TEST(tcp_host_is_gone__by_a_host_that_died_with_its_window_closed)
 }
 END_TEST
 
+static bool backs_off_within(u64 ns)
+{
+    u64 until_ns = clock_monotonic_ns() + ns;
+    while (clock_monotonic_ns() < until_ns) {
+        if (tcp_is_backing_off(ours, SILENCE))
+            return true;
+        usleep(10000);
+    }
+    return false;
+}
+
+START_TEST(tcp_is_backing_off__not_for_a_closed_window)
+{
+    connect_both();
+    fill();
+    ck_assert(!backs_off_within(NS_PER_S));
+}
+END_TEST
+
+START_TEST(tcp_is_backing_off__without_a_route)
+{
+    if (!own_network())
+        return;
+    connect_both();
+    struct ifreq no_address = {.ifr_name = "lo", .ifr_addr.sa_family = AF_INET};
+    ck_assert_int_eq(ioctl(ours, SIOCSIFADDR, &no_address), 0);
+    ck_assert_int_eq(send(ours, "x", 1, 0), 1);
+    ck_assert(backs_off_within(10 * NS_PER_S));
+}
+END_TEST
+
 UNIT_MAIN("tcp")
