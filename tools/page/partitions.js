@@ -85,7 +85,8 @@ function totals(data) {
     return values.length ? `${format(values[values.length >> 1])}; ${format(values.at(-1))}` : "";
   };
   const lines = [
-    ["Service with a connected majority", connected, count(result => result.served?.length)],
+    ["Service with a connected majority", connected,
+      results => count(result => result.served.length)(results.filter(result => result.served))],
     ["Outage in those patterns: median; longest", connected, spread("outage_ms", seconds)],
     ["Rejoin: median; longest", data.rows, spread("rejoin_ms", seconds)],
     ["New terms: median; most", data.rows, spread("terms", String)],

@@ -39,7 +39,8 @@ def select(build: str, names: list[str], servers: int | None) -> list[Pattern]:
     known = [one for one in every(build) if servers in (None, one.servers)]
     for name in names:
         if not name or not any(name in (one.name, one.shape) for one in known):
-            raise ValueError(f'no pattern{f" of {servers} servers" if servers else ""} is named "{name}"; see --list')
+            raise ValueError(f'no pattern{f" of {servers} servers" if servers else ""} is named "{name}"; '
+                             "raftstress partitions --list prints one name for all renamings")
     if names:
         return [one for one in known if one.name in names or one.shape in names]
     return [one for one in known if one.servers == 3 or one.shape]

@@ -5,6 +5,7 @@ shapes of five, and links that drop only large packets. "raftsim partitions --he
 
 Exit status: 0 all checks passed; 1 a check failed; 2 a pattern was inconclusive. Other statuses are those of
 raftstress run."""
+import contextlib
 import functools
 import json
 import statistics
@@ -62,7 +63,7 @@ def spread(results: list[Result], field: str) -> str:
 
 
 def totals(patterns: list[Pattern], results: list[Result]) -> dict[str, str]:
-    connected = [result for pattern, result in zip(patterns, results) if pattern.must_serve]
+    connected = [result for pattern, result in zip(patterns, results) if pattern.must_serve and "served" in result]
     return {"service with a connected majority":
             f"{sum(bool(result.get('served')) for result in connected)} of {len(connected)}",
             "outage there: median; longest": spread(connected, "outage_ms"),
@@ -92,17 +93,20 @@ def run(patterns: list[Pattern], setups: list[Setup], out: Path, at_a_time: int)
     jobs = [(pattern, setup, out, f"logs/{column}-{pattern.name.replace('/', '_')}.txt")
             for pattern in patterns for column, setup in enumerate(setups, 1)]
     finished: dict[int, Result] = {}
-    for position, result in workers.call_all([functools.partial(run_one, *job) for job in jobs], at_a_time):
-        finished[position] = result
-        pattern, setup = jobs[position][:2]
-        print(f"{len(finished)} of {len(jobs)}: {setup.target.title}, {pattern.name}: {describe(result)}",
-              file=sys.stderr, flush=True)
-    results = [finished[position] for position in range(len(jobs))]
+    with contextlib.suppress(KeyboardInterrupt):
+        for position, result in workers.call_all([functools.partial(run_one, *job) for job in jobs], at_a_time):
+            finished[position] = result
+            pattern, setup = jobs[position][:2]
+            print(f"{len(finished)} of {len(jobs)}: {setup.target.title}, {pattern.name}: {describe(result)}",
+                  file=sys.stderr, flush=True)
+    results = [finished.get(position, {"unclear": "the sweep was interrupted"}) for position in range(len(jobs))]
     columns = [results[first::len(setups)] for first in range(len(setups))]
     write_report(patterns, setups, columns, out)
     rows = [{"system": setup.target.title, **totals(patterns, column)} for setup, column in zip(setups, columns)]
     print("\n".join(summary.markdown_table(list(rows[0]), [list(row.values()) for row in rows])))
     print(f"\nThe report is {out / PAGE}")
+    if len(finished) < len(jobs):
+        raise KeyboardInterrupt
     if any("failure" in result for result in results):
         return 1
     return 2 if any("unclear" in result for result in results) else 0

@@ -13,6 +13,7 @@ from mailraft.harness import launcher
 def work(function: Callable[[], Any], results: Connection) -> None:
     launcher.die_with_parent()
     signal.signal(signal.SIGINT, signal.SIG_DFL)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])
     try:
         results.send(function())
     except Exception as error:
@@ -28,8 +29,10 @@ def call_all(functions: Sequence[Callable[[], Any]], at_a_time: int) -> Iterator
         while waiting and len(running) < at_a_time:
             reader, writer = multiprocessing.Pipe(duplex=False)
             running[reader], function = waiting.pop(0)
+            signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])  # Python's fork hooks would swallow a Ctrl-C
             with writer:
                 multiprocessing.get_context("fork").Process(target=work, args=(function, writer), daemon=True).start()
+            signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])
         ready: Any = wait(list(running))[0]
         with ready:
             result = ready.recv()
