@@ -4,6 +4,7 @@
 #include <argp.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -14,6 +15,8 @@
 /* The linker provides the page. */
 extern const char report_page[] __asm__("_binary_tools_page_partitions_html_start");
 extern const char report_page_end[] __asm__("_binary_tools_page_partitions_html_end");
+
+static const char default_playground[] = "playground/index.html";
 
 enum { OPTION_LIST = 256, OPTION_SCENARIO, OPTION_PLAYGROUND };
 
@@ -252,11 +255,29 @@ static int fail_to_write(const char *path)
     return error_exit_code(ERROR_IO);
 }
 
+/* Only the default location is checked: --playground may be any URL. */
+static void warn_without_playground(const struct request *request)
+{
+    const char *slash = strrchr(request->html, '/');
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "%.*s%s",
+                   slash != NULL ? (int)(slash + 1 - request->html) : 0, request->html,
+                   default_playground);
+    if (request->playground == default_playground && access(path, F_OK) != 0)
+        (void)fprintf(
+            stderr,
+            "raftsim: the report links to %s, which does not exist. Put the playground there, use "
+            "--playground URL, or open a downloaded scenario with raftsim live.\n",
+            path);
+}
+
 static int sweep(const struct request *request)
 {
     FILE *file = request->html != NULL ? fopen(request->html, "we") : NULL;
     if (request->html != NULL && file == NULL)
         return fail_to_write(request->html);
+    if (request->html != NULL)
+        warn_without_playground(request);
     struct totals totals = {0};
     json_t *rows = json_array();
     for (u32 i = 0; i < request->count; i++) {
@@ -284,7 +305,7 @@ int partitions_main(int argc, char **argv)
     static char name[] = "raftsim partitions";
     static struct request request; /* large */
     request.trial.seed = 1;
-    request.playground = "playground/index.html";
+    request.playground = default_playground;
     request.count = patterns_enumerate(request.patterns);
     argv[0] = name;
     (void)argp_parse(&parser, argc, argv, 0, NULL, &request);

@@ -19,6 +19,7 @@ static const struct {
     {"ring", 5, "13 14 24 25 35 "},
     {"chain", 5, "13 14 15 24 25 35 "},
     {"star", 5, "12 13 14 23 24 34 "},
+    {"star-without-leader", 5, "12 13 14 15 23 24 34 "},
 };
 
 static u32 direction(server_id from, server_id to)
@@ -160,9 +161,14 @@ static bool has_connected_majority(const struct pattern *pattern)
     return false;
 }
 
+bool pattern_keeps_leader(const struct pattern *pattern)
+{
+    return reaches_majority(pattern, 1);
+}
+
 bool pattern_must_serve(const struct pattern *pattern)
 {
-    return reaches_majority(pattern, 1) || has_connected_majority(pattern);
+    return pattern_keeps_leader(pattern) || has_connected_majority(pattern);
 }
 
 bool pattern_may_serve(const struct pattern *pattern)
@@ -176,7 +182,7 @@ bool pattern_may_serve(const struct pattern *pattern)
 
 const char *pattern_prospect(const struct pattern *pattern)
 {
-    if (reaches_majority(pattern, 1))
+    if (pattern_keeps_leader(pattern))
         return "The leader keeps a majority.";
     if (has_connected_majority(pattern))
         return "The leader loses its majority. A fully connected majority can elect another.";

@@ -27,6 +27,8 @@ bool pattern_cuts(const struct pattern *pattern, server_id from, server_id to);
 /* The server, and those that have a two-way link to it. */
 cluster_set pattern_neighbours(const struct pattern *pattern, server_id server);
 
+/* Whether the leader keeps two-way links to a majority. */
+bool pattern_keeps_leader(const struct pattern *pattern);
 /* Whether the leader keeps a majority, or some majority is fully connected. */
 bool pattern_must_serve(const struct pattern *pattern);
 /* Whether any server has two-way links to a majority. */

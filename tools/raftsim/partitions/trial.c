@@ -85,14 +85,17 @@ static void note_reply(void *context, struct client *client)
 static cluster_set write_everywhere(struct trial *trial, char letter, struct probe *probes,
                                     u32 duration_ms)
 {
-    buffer_append_format(&trial->text, "repeat %u {\n", duration_ms / TRIAL_WRITE_EVERY_MS);
     for (server_id id = 1; id <= trial->pattern->servers; id++) {
         const char name[] = {letter, (char)('0' + id), '\0'};
         probes[id].trial = trial;
         client_watch(cluster_client(trial->cluster, name), note_reply, &probes[id]);
-        buffer_append_format(&trial->text, "  async %s incr %s via %u\n", name, name, id);
     }
-    buffer_append_format(&trial->text, "  run %dms\n}\n", TRIAL_WRITE_EVERY_MS);
+    for (u32 ms = 0; ms < duration_ms; ms += TRIAL_WRITE_EVERY_MS) {
+        for (server_id id = 1; id <= trial->pattern->servers; id++)
+            buffer_append_format(&trial->text, "async %c%u incr %c%u via %u\n", letter, id, letter,
+                                 id, id);
+        buffer_append_format(&trial->text, "run %dms\n", TRIAL_WRITE_EVERY_MS);
+    }
     play_rest(trial);
     cluster_set served = 0;
     for (server_id id = 1; id <= trial->pattern->servers; id++) {
@@ -103,13 +106,25 @@ static cluster_set write_everywhere(struct trial *trial, char letter, struct pro
     return served;
 }
 
+/* Elects server 1, and commits a write that the lagging servers miss. */
+static void prepare_logs(struct trial *trial)
+{
+    const struct pattern *pattern = trial->pattern;
+    buffer_append_string(&trial->text, "timers off\nrun 300ms\ntimeout 1\nrun 200ms\ntimers on\n");
+    if (pattern->lagging != 0)
+        buffer_append_format(&trial->text, "isolate %u-%u\n", cluster_set_first(pattern->lagging),
+                             pattern->servers);
+    buffer_append_string(&trial->text, "async first set k a via 1\nrun 40ms\nheal\n");
+    play_rest(trial);
+    if (cluster_leader(trial->cluster) != 1 ||
+        client_answer(cluster_client(trial->cluster, "first"))->kind != ANSWER_OK)
+        cluster_fail(trial->cluster, "availability", 0,
+                     "server 1 did not lead and commit a write before the partition");
+}
+
 static void break_links(struct trial *trial)
 {
     const struct pattern *pattern = trial->pattern;
-    buffer_append_string(&trial->text, "elect 1\nset k a\nrun 200ms\n");
-    if (pattern->lagging != 0)
-        buffer_append_format(&trial->text, "isolate %u-%u\nset k b\nheal\n",
-                             cluster_set_first(pattern->lagging), pattern->servers);
     for (server_id from = 1; from <= pattern->servers; from++) {
         for (server_id to = 1; to <= pattern->servers; to++) {
             if (pattern_cuts(pattern, from, to))
@@ -202,6 +217,7 @@ static json_t *observe_partition(struct trial *trial)
 {
     struct cluster *cluster = trial->cluster;
     static struct reasons reasons; /* large */
+    prepare_logs(trial);
     break_links(trial);
     u64 cut_ns = trial->last_ack_ns = cluster_now_ns(cluster);
     u64 first_term = cluster_term(cluster, 1);
@@ -216,6 +232,9 @@ static json_t *observe_partition(struct trial *trial)
         {"terms", json_u64(term - first_term)}, {"why", diagnosis(cluster, &reasons)},
         {"cut_ns", json_u64(cut_ns)});
     if (!trial->options->paper) {
+        if (pattern_keeps_leader(trial->pattern) && term != first_term)
+            cluster_fail(cluster, "availability", 0,
+                         "the leader kept a majority, but a new term began");
         judge_service(trial, served);
         judge_diagnosis(trial, served, &reasons);
     }

@@ -1,6 +1,7 @@
 /* trial.h - runs one pattern in the simulator, and judges which servers served.
  *
- * The run is a scenario, so `raftsim play` and the playground repeat it exactly. */
+ * The run is a scenario, so `raftsim play` and the playground repeat it exactly. The playground
+ * accepts no `repeat`, and no statement that waits except `run`. */
 #ifndef MAILRAFT_SIM_PARTITIONS_TRIAL_H
 #define MAILRAFT_SIM_PARTITIONS_TRIAL_H
 
