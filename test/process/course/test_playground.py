@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import TOP
+from cluster import BUILD, TOP, run
 from firefox import Firefox
 from live_page import Chromium, Visit, lessons
 from live_session import DESIGNS, ORDERS, Session
@@ -52,6 +52,27 @@ class Playground(Visit, Session):
 
     def test_firefox(self):
         self.check(Firefox(self))
+
+    def test_a_partition_report_opens_its_runs(self):
+        report = Path(self.directory, "partitions.html")
+        status, text = run(Path(BUILD, "raftsim"), "partitions", "--html", report, "--playground", PAGE.as_uri(),
+                           "3/2to1,3to1", "5/1-2,1-3,1-4,1-5/lag")
+        self.assertEqual(status, 0, text)
+        self.page = Chromium(self)
+        self.page.visit(report.as_uri())
+        self.page.run("filter.value = 'all patterns'; filter.onchange()")
+        results = self.page.run("JSON.parse(data.textContent).rows.flatMap(row => row.results)")
+        self.assertEqual(self.page.run("document.querySelectorAll('circle.served').length"),
+                         sum(len(result["served"]) for result in results))
+        links = self.page.run("[...document.querySelectorAll('a.play')].map(link => link.href)")
+        self.assertEqual(len(links), 4)
+        term = "Math.max(...state.servers.map(server => server.term))"
+        for link, result in zip(links, results):
+            self.load(link)
+            self.assertEqual(self.value("state.now"), result["cut_ns"], self.text("#note"))
+            before = self.value(term)
+            self.value(f"await move('seek', '{result['cut_ns'] + 4 * 10 ** 9}ns')")
+            self.assertEqual(self.value(term) - before, result["terms"])
 
     def test_size_and_licences(self):
         self.assertLess(PAGE.stat().st_size, 3 * 10 ** 6)

@@ -3,11 +3,14 @@ import collections
 import itertools
 import json
 import os
+import signal
+import subprocess
 from pathlib import Path
 
 import pytest
 
 from cluster import BUILD, TOP, Case, run
+from live_session import Session
 
 pytestmark = pytest.mark.extended
 RAFTSIM = os.path.join(BUILD, "raftsim")
@@ -49,11 +52,27 @@ class Simulated(Case):
         path = Path(self.directory, "run.scn")
         for row in simulate("--paper", "isolated-leader", "ring"):
             result = row["results"][0]
-            path.write_text(result["scenario"].rpartition("heal\n")[0] + f"expect leader {result['leader']}\n")
+            leader = result["leader"] or "none"
+            path.write_text(result["scenario"].rpartition("heal\n")[0] + f"expect leader {leader}\n")
             status, text = run(RAFTSIM, "why", "--json", path)
             for reason in json.loads(text)["reasons"]:
                 self.assertIn(reason["text"], result["why"])
             self.assertIn(status, (0, 69))
+
+    def test_a_leader_with_a_majority_stays_and_one_without_is_replaced(self):
+        self.assertEqual([result_of(name)["leader"] == 1 for name in ("3/1to2", "3/2to1,3to1")], [True, False])
+
+    def test_only_an_old_log_keeps_the_centre_of_a_star_from_leading(self):
+        equal, lagging = (row["results"][0] for row in simulate("star-without-leader"))
+        self.assertEqual((equal["served"], lagging["served"]), ([2, 3, 4, 5], []))
+
+    def test_a_missing_playground_is_reported(self):
+        words = RAFTSIM, "partitions", "3/1-2", "--html", Path(self.directory, "report.html")
+        playground = Path(self.directory, "playground/index.html")
+        self.assertIn(f"{playground}, which does not exist", run(*words)[1])
+        playground.parent.mkdir()
+        playground.touch()
+        self.assertNotIn("does not exist", run(*words)[1])
 
     def test_bad_input(self):
         for words, expected, says in ((["3/9-9"], 64, "--list"), (["-n3", "ring"], 64, "3 servers"),
@@ -61,6 +80,17 @@ class Simulated(Case):
             status, text = run(RAFTSIM, "partitions", *words)
             self.assertEqual(status, expected, text)
             self.assertIn(says, text)
+
+
+class Live(Session):
+    def test_the_live_page_repeats_the_run(self):
+        self.start()
+        for row in simulate("--paper", "3/1-2", "5/1-2,1-3,1-4,1-5/lag"):
+            result = row["results"][0]
+            self.post("open", result["scenario"])
+            before, after = (max(server["term"] for server in self.post("seek", f"{at}ns")["servers"])
+                             for at in (result["cut_ns"], result["cut_ns"] + 4 * 10 ** 9))
+            self.assertEqual(after - before, result["terms"])
 
 
 class Real(Case):
@@ -91,6 +121,24 @@ class Real(Case):
         status, (result,) = self.sweep("partitions", "--set", "leader-wait 60s", "3/1-2,1-3")
         self.assertEqual(status, 1)
         self.assertIn("server 1 does not serve, but keeps its clients", result["failure"])
+
+    @pytest.mark.nightly
+    def test_why_names_the_link_to_repair(self):
+        status, (_, lagging) = self.sweep("partitions", "star-without-leader")
+        self.assertEqual((status, lagging["served"]), (0, []))
+        self.assertRegex(" ".join(lagging["why"].split()), r"repair the link between servers \d and \d")
+
+    @pytest.mark.nightly
+    def test_an_interrupted_sweep_reports_the_finished_patterns(self):
+        with subprocess.Popen([RAFTSTRESS, "partitions", "-j1", "--network", "inside", "--build", BUILD, "--out",
+                               self.directory, "chain"], stderr=subprocess.PIPE, text=True, start_new_session=True,
+                              preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as sweep:
+            self.assertIn("1 of 4", sweep.stderr.readline())
+            os.killpg(sweep.pid, signal.SIGINT)
+            self.assertNotIn("Traceback", sweep.stderr.read())
+        first, *_, last = json.loads(Path(self.directory, "partitions.json").read_text())["rows"]
+        self.assertEqual((sweep.returncode, len(first["results"][0]["served"])), (130, 2))
+        self.assertIn("interrupted", last["results"][0]["unclear"])
 
     @pytest.mark.nightly
     def test_only_sentinel_loses_writes(self):
