@@ -4,6 +4,7 @@
 #include <math.h>
 #include <stdarg.h>
 
+#include "server/kv/lua/print_integer.h"
 #include "server/kv/lua/real.h"
 #include "server/kv/lua/vm.h"
 
@@ -21,8 +22,9 @@ enum {
  * those many times more slowly, and a loop that does so keeps one in a register. */
 static bool holds_subnormal(lua_State *lua)
 {
-    for (int i = lua_gettop(lua); i > 0; i--)
-        if (lua_type(lua, i) == LUA_TNUMBER && fpclassify(lua_tonumber(lua, i)) == FP_SUBNORMAL)
+    const struct vm_thread *thread = thread_of(lua);
+    for (const struct vm_value *value = thread->base; value < thread->top; value++)
+        if (value->type == LUA_TNUMBER && fpclassify(value->as.number) == FP_SUBNORMAL)
             return true;
     return false;
 }
@@ -235,12 +237,18 @@ static int print(char *to, size_t capacity, const char *format, va_list argument
 {
     va_list copy;
     va_copy(copy, arguments);
-    if (strchr("eEfgG", format[strlen(format) - 1]) != NULL)
-        sandbox_charge_printing(va_arg(copy, double));
+    int size = 0;
+    if (strchr("eEfgG", format[strlen(format) - 1]) != NULL) {
+        double number = va_arg(copy, double);
+        sandbox_charge_printing(number);
+        if (capacity > VALUE_NUMBER_SIZE && strcmp(format, "%.14g") == 0)
+            size = print_integer(to, number);
+    }
     va_end(copy);
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wformat-nonliteral"
-    int size = vsnprintf(to, u64_min(capacity, FORMAT_ITEM_MAX), format, arguments);
+    if (size == 0)
+        size = vsnprintf(to, u64_min(capacity, FORMAT_ITEM_MAX), format, arguments);
 #pragma GCC diagnostic pop
     sandbox_charge(size > 0 ? 3 * (u64)size : 0);
     return size;
@@ -348,7 +356,8 @@ const char *meter_json_input(lua_State *lua, int index, size_t *size)
 int meter_fpconv_g_fmt(char *to, double number, int precision)
 {
     sandbox_charge_printing(number);
-    return fpconv_g_fmt(to, number, precision);
+    int size = precision >= PRINT_INTEGER_DIGITS ? print_integer(to, number) : 0;
+    return size != 0 ? size : fpconv_g_fmt(to, number, precision);
 }
 
 double meter_fpconv_strtod(const char *text, char **end)

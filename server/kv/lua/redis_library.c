@@ -5,6 +5,7 @@
 #include <openssl/sha.h>
 
 #include "server/kv/lua/libraries.h"
+#include "server/kv/lua/print_integer.h"
 
 enum { WORDS_ON_STACK = 16, LOG_WARNING = 3, REPLICATE_ALL = 3 };
 
@@ -65,7 +66,8 @@ static bool execute(lua_State *lua)
         if (lua_type(lua, i) == LUA_TNUMBER) { /* Lua's own conversion keeps only 14 digits */
             char text[32];
             sandbox_charge_printing(lua_tonumber(lua, i));
-            (void)snprintf(text, sizeof(text), "%.17g", lua_tonumber(lua, i));
+            if (print_integer(text, lua_tonumber(lua, i)) == 0)
+                (void)snprintf(text, sizeof(text), "%.17g", lua_tonumber(lua, i));
             lua_pushstring(lua, text);
             lua_replace(lua, i);
         }

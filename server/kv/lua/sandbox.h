@@ -30,7 +30,8 @@ struct sandbox_image {
     u64 steps;        /* that compiling took */
     size_t heap_size; /* 0: unused */
     u32 source_size;
-    u8 data[SANDBOX_IMAGE_BYTES]; /* the heap, then the source */
+    /* The heap, then the source. Every run copies it, so it starts on a cache line. */
+    _Alignas(64) u8 data[SANDBOX_IMAGE_BYTES];
 };
 
 struct sandbox_memory {
