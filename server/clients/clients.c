@@ -307,10 +307,10 @@ static void note_publication(void *context)
 }
 
 static void note_key_ready(void *context, u8 database, const struct kv_argument *key,
-                           enum kv_type type)
+                           enum kv_type type, bool filled)
 {
     struct clients *clients = context;
-    if (waiters_signal(&clients->waiters, database, key, type))
+    if (waiters_signal(&clients->waiters, database, key, type, filled))
         clients_wake(clients);
 }
 

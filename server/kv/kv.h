@@ -211,8 +211,10 @@ struct kv_view {
                    const struct kv_argument *object);
     /* Called for every entry that may have given a list, sorted set or stream something to take, or
      * removed a consumer group, even if the entry is later undone. The key is NULL after a flush,
-     * and after the whole state was replaced. Otherwise as above. */
-    void (*ready)(void *context, u8 database, const struct kv_argument *key, enum kv_type type);
+     * and after the whole state was replaced. `filled`: a pop of any waiter would succeed now.
+     * Otherwise as above. */
+    void (*ready)(void *context, u8 database, const struct kv_argument *key, enum kv_type type,
+                  bool filled);
     /* A snapshot has replaced entries that this server never applied. */
     void (*skipped)(void *context);
     void (*notify_changed)(void *context, u64 index); /* for the entries after that one */

@@ -170,7 +170,7 @@ static void kv_applied(struct machine *machine, u64 index)
     report_skipped_entries(kv, index);
     if (!kv->announced && kv->view != NULL && kv->view->ready != NULL) {
         kv->announced = true;
-        kv->view->ready(kv->view->context, 0, NULL, KV_TYPE_STRING);
+        kv->view->ready(kv->view->context, 0, NULL, KV_TYPE_STRING, false);
     }
     if (kv->history != NULL) {
         kv_history_publish(kv->history, index);

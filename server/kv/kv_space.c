@@ -235,11 +235,11 @@ static void live(struct kv *kv, const struct kv_item *old, struct kv_item *item,
 
 /* A NULL key stands for all keys. */
 static void wake_waiters(const struct kv *kv, u8 database, const struct kv_argument *key,
-                         enum kv_type type)
+                         enum kv_type type, bool filled)
 {
     const struct kv_view *view = kv->view;
     if (view != NULL && view->ready != NULL && !kv->restoring.head_read)
-        view->ready(view->context, database, key, type);
+        view->ready(view->context, database, key, type, filled);
 }
 
 /* The item loses its key. Consumers that wait in one of its groups must get an error. */
@@ -252,7 +252,7 @@ static void wake_consumers(const struct kv *kv, const struct kv_item *item)
     struct kv_records groups;
     if (kv_groups_open(&groups, &stream) > 0)
         wake_waiters(kv, item->database, &(struct kv_argument){item->data, item->key_size},
-                     KV_TYPE_STREAM);
+                     KV_TYPE_STREAM, false);
 }
 
 /* Whether waiters must look at a collection that the current command has changed. */
@@ -501,6 +501,26 @@ void kv_note_event(struct kv *kv, const struct kv_argument *key, enum kv_type ty
     kv_emit(kv, &change, NULL);
 }
 
+/* Whether XADD has given each of a few consumer groups an entry to deliver. Charges nothing. */
+static bool feeds_all_groups(const struct kv *kv, const struct kv_item *item)
+{
+    enum { GROUPS_MAX = 8 };
+    struct kv_forest uncounted = {0};
+    const struct kv_collection stream = kv_item_collection(item, &uncounted);
+    if (kv->executing != KV_XADD || kv_collection_count(&stream) == 0)
+        return false;
+    struct kv_records groups;
+    u64 count = kv_groups_open(&groups, &stream);
+    if (count == 0 || count > GROUPS_MAX)
+        return false;
+    const struct kv_entry newest = kv_tree_at(&stream.entries, kv_collection_count(&stream) - 1);
+    const struct kv_stream_id last = kv_stream_id_load(&newest.key);
+    for (struct kv_group group; kv_groups_next(&groups, &group);)
+        if (!kv_stream_id_is_less(group.delivered, last))
+            return false;
+    return true;
+}
+
 static void note_collection(struct kv *kv, const struct kv_item *item,
                             const struct kv_collection *collection, bool is_new, const char *event)
 {
@@ -509,7 +529,8 @@ static void note_collection(struct kv *kv, const struct kv_item *item,
     kv->journal.bytes += (u64)key.size + KV_KEY_OVERHEAD;
     kv_note_event(kv, &key, type, is_new, event);
     if (concerns_waiters(kv, collection))
-        wake_waiters(kv, item->database, &key, type);
+        wake_waiters(kv, item->database, &key, type,
+                     type != KV_TYPE_STREAM || feeds_all_groups(kv, item));
 }
 
 void kv_put_collection(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
@@ -679,7 +700,7 @@ static void clear_database(struct kv *kv, u8 number, u64 flushed)
     if (!kv->journal.active)
         kv_log_flush(kv, number, keys);
     kv_note_work(kv, sizeof(struct kv_tables));
-    wake_waiters(kv, number, NULL, KV_TYPE_STREAM);
+    wake_waiters(kv, number, NULL, KV_TYPE_STREAM, false);
     if (kv->history != NULL)
         kv_emit(kv, &change, NULL);
 }

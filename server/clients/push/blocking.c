@@ -132,6 +132,9 @@ static void resume(void *context, struct blocking_steps *steps, enum blocking_wa
         blocked_fail_stale(clients, blocked->connection);
         return;
     }
+    /* The client may have left before the push, during this round. A probe lets the port notice. */
+    if (steps->waiter.is_offered && has_closed_unnoticed(blocked->connection))
+        steps->waiter.is_offered = false;
     bool expired = why == BLOCKING_EXPIRED;
     struct reply reply = {&clients->reply, blocked->connection->protocol};
     buffer_clear(reply.to);

@@ -5,7 +5,8 @@
  * nothing to the log. If a key exists, the client's own command is sent as an ordinary write, which
  * never blocks in the store and is executed at most once. A null reply means that another client
  * was faster, and the wait continues. XREAD is a read itself, once each `$` is replaced by an ID.
- * XREADGROUP is a pop that looks with RAFT.XREADY.
+ * XREADGROUP is a pop that looks with RAFT.XREADY. The first waiter that an applied push wakes pops
+ * without looking.
  *
  * Nothing but the end of the connection interrupts a command in flight. Timeouts and CLIENT UNBLOCK
  * take effect after it has found nothing, so they cannot lose an element.

@@ -71,6 +71,9 @@ void blocking_steps_end(struct blocking_steps *steps, struct waiters *waiters, b
 void blocking_steps_request(struct blocking_steps *steps, struct blocking_request *request)
 {
     const struct kv_argument *keys = keys_of(steps);
+    if (steps->step == STEP_PROBE && steps->waiter.is_offered)
+        steps->step = STEP_EXECUTE;
+    steps->waiter.is_offered = false;
     if (steps->step == STEP_RESOLVE) {
         *request = (struct blocking_request){.command = KV_XREVRANGE,
                                              .arguments = request->storage,

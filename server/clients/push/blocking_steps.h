@@ -43,7 +43,7 @@ u64 blocking_steps_begin(struct blocking_steps *steps, struct waiters *waiters, 
 /* Ends the command in any state. `served`: its last step has succeeded. */
 void blocking_steps_end(struct blocking_steps *steps, struct waiters *waiters, bool served);
 
-/* The step to submit now. */
+/* The step to submit now. A waiter that is offered an element skips its probe, once. */
 void blocking_steps_request(struct blocking_steps *steps, struct blocking_request *request);
 
 enum blocking_next {

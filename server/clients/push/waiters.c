@@ -9,13 +9,14 @@
 
 enum { WAKE_MAX = 256 /* consumers woken by one signal; bounds the pops that find nothing */ };
 
-/* Only the port changes a queue, except for the two fields about signals. */
+/* Only the port changes a queue, except for the three fields about signals. */
 struct waiter_queue {
     struct topic_link link;
     struct waiter_link *first;
     struct waiter_link *last;
     struct waiter_queue *next_signalled; /* Guarded by the lock. */
     bool is_signalled; /* Guarded by the lock. An empty queue lives until this is false. */
+    bool is_filled;    /* Guarded by the lock. As the latest pending signal says. */
     u8 database;
     enum kv_type type;
     u32 streak; /* successful attempts since one found nothing */
@@ -149,8 +150,9 @@ static void free_if_unused_locked(struct waiters *waiters, struct waiter_queue *
     memory_free(queue);
 }
 
-static void signal_locked(struct waiters *waiters, struct waiter_queue *queue)
+static void signal_locked(struct waiters *waiters, struct waiter_queue *queue, bool filled)
 {
+    queue->is_filled = filled;
     if (queue->is_signalled || queue->first == NULL)
         return;
     queue->is_signalled = true;
@@ -192,7 +194,7 @@ void waiters_remove(struct waiters *waiters, struct waiter *waiter, bool served)
         *(link->next != NULL ? &link->next->previous : &queue->last) = link->previous;
         if (waiter->has_signal && consumes(queue)) {
             queue->streak += served && queue->streak < WAKE_MAX;
-            signal_locked(waiters, queue);
+            signal_locked(waiters, queue, false);
         }
         free_if_unused_locked(waiters, queue);
         mutex_unlock(&waiters->lock);
@@ -254,23 +256,23 @@ static void signal_all_locked(struct waiters *waiters)
 {
     for (u32 i = 0; i < waiters->queues.capacity; i++) {
         for (struct topic_link *link = waiters->queues.buckets[i]; link != NULL; link = link->next)
-            signal_locked(waiters, CONTAINER_OF(link, struct waiter_queue, link));
+            signal_locked(waiters, CONTAINER_OF(link, struct waiter_queue, link), false);
     }
 }
 
 static void signal_key_locked(struct waiters *waiters, u8 database, const struct kv_argument *key,
-                              enum kv_type type)
+                              enum kv_type type, bool filled)
 {
     struct topic_link *link = topic_table_first(&waiters->queues, hash_key(waiters, key));
     for (; link != NULL; link = topic_table_next(link)) {
         struct waiter_queue *queue = CONTAINER_OF(link, struct waiter_queue, link);
         if (is_for_key(queue, database, key, type))
-            signal_locked(waiters, queue);
+            signal_locked(waiters, queue, filled);
     }
 }
 
 bool waiters_signal(struct waiters *waiters, u8 database, const struct kv_argument *key,
-                    enum kv_type type)
+                    enum kv_type type, bool filled)
 {
     /* A waiter that is added later sees this change in its first attempt. */
     if (atomic_load(&waiters->count) == 0)
@@ -280,7 +282,7 @@ bool waiters_signal(struct waiters *waiters, u8 database, const struct kv_argume
     if (key == NULL)
         signal_all_locked(waiters);
     else
-        signal_key_locked(waiters, database, key, type);
+        signal_key_locked(waiters, database, key, type, filled);
     bool wake = !was_pending && waiters->signalled != NULL;
     mutex_unlock(&waiters->lock);
     return wake;
@@ -306,9 +308,13 @@ void waiters_deliver(struct waiters *waiters)
     mutex_unlock(&waiters->lock);
     while (next != NULL) {
         struct waiter_queue *queue = next;
+        struct waiter *head = queue->first != NULL ? queue->first->waiter : NULL;
+        bool was_parked = head != NULL && head->state == WAITER_PARKED;
         /* A signal that comes before the flag is cleared also precedes the attempts of these. */
         wake_queue(waiters, queue);
         mutex_lock(&waiters->lock);
+        if (was_parked)
+            head->is_offered = queue->is_filled;
         next = queue->next_signalled;
         queue->is_signalled = false;
         free_if_unused_locked(waiters, queue);

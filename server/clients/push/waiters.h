@@ -50,6 +50,7 @@ struct waiter {
     enum waiter_state state;
     bool signalled;  /* since its latest attempt began */
     bool has_signal; /* since it was last parked */
+    bool is_offered; /* it was parked at the head of a queue whose key was filled */
     bool has_waited; /* an attempt has found nothing */
 };
 
@@ -85,9 +86,9 @@ void waiters_continue(struct waiters *waiters, struct waiter *waiter);
 void waiters_expire(struct waiters *waiters, struct waiter *waiter);
 
 /* The key may have something for its waiters; NULL: any key may. Returns whether the port must be
- * woken to call waiters_deliver. Thread: any. */
+ * woken to call waiters_deliver. `filled`: it certainly has. Thread: any. */
 bool waiters_signal(struct waiters *waiters, u8 database, const struct kv_argument *key,
-                    enum kv_type type);
+                    enum kv_type type, bool filled);
 /* Hands the pending signals to waiters. */
 void waiters_deliver(struct waiters *waiters);
 

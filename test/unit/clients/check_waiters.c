@@ -40,7 +40,7 @@ static const char *take_all(u64 now_ns)
 
 static void push(void)
 {
-    (void)waiters_signal(&waiters, 0, &keys[0], KV_TYPE_LIST);
+    (void)waiters_signal(&waiters, 0, &keys[0], KV_TYPE_LIST, false);
 }
 
 static void remove_range(u32 first, u32 end, bool served)
@@ -53,11 +53,11 @@ START_TEST(signal__wakes_the_head_of_that_queue)
 {
     waiters_init(&waiters);
     block(0, 3, KV_TYPE_LIST, NEVER);
-    ck_assert(!waiters_signal(&waiters, 1, &keys[0], KV_TYPE_LIST));
-    ck_assert(!waiters_signal(&waiters, 0, &keys[1], KV_TYPE_LIST));
-    ck_assert(!waiters_signal(&waiters, 0, &keys[0], KV_TYPE_ZSET));
+    ck_assert(!waiters_signal(&waiters, 1, &keys[0], KV_TYPE_LIST, false));
+    ck_assert(!waiters_signal(&waiters, 0, &keys[1], KV_TYPE_LIST, false));
+    ck_assert(!waiters_signal(&waiters, 0, &keys[0], KV_TYPE_ZSET, false));
     ck_assert_uint_eq(waiters_due_ns(&waiters), NEVER);
-    ck_assert(waiters_signal(&waiters, 0, &keys[0], KV_TYPE_LIST));
+    ck_assert(waiters_signal(&waiters, 0, &keys[0], KV_TYPE_LIST, false));
     ck_assert_uint_eq(waiters_due_ns(&waiters), 0);
     ck_assert_str_eq(take_all(1), "0");
     waiters_park(&waiters, &all[0], 1); /* it lost a race, and keeps its turn */
@@ -97,7 +97,7 @@ START_TEST(signal__wakes_all_stream_readers)
     waiters_init(&waiters);
     block(0, 3, KV_TYPE_STREAM, NEVER);
     block(3, 5, KV_TYPE_LIST, NEVER);
-    ck_assert(waiters_signal(&waiters, 0, NULL, KV_TYPE_STRING));
+    ck_assert(waiters_signal(&waiters, 0, NULL, KV_TYPE_STRING, false));
     ck_assert_str_eq(take_all(1), "0123");
     remove_range(0, 5, false);
     waiters_deinit(&waiters);
@@ -197,7 +197,7 @@ static bool apply(struct model *model, u32 key)
     if (model->unapplied[key] == 0)
         return false;
     model->unapplied[key]--;
-    (void)waiters_signal(&waiters, 0, &keys[key], KV_TYPE_LIST);
+    (void)waiters_signal(&waiters, 0, &keys[key], KV_TYPE_LIST, false);
     return true;
 }
 

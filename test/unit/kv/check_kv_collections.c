@@ -654,8 +654,10 @@ END_TEST
 
 /* ---- observers ---- */
 
-static void note_ready(void *to, u8 database, const struct kv_argument *key, enum kv_type type)
+static void note_ready(void *to, u8 database, const struct kv_argument *key, enum kv_type type,
+                       bool filled)
 {
+    ck_assert(filled == (key != NULL));
     if (key == NULL)
         buffer_append_string(to, "all ");
     else

@@ -96,10 +96,11 @@ static void wake_port(struct waiting_port *port)
     schedule_round(port, rng_range(&port->all->rng, 0, ROUND_DELAY_US_MAX) * NS_PER_US);
 }
 
-static void key_ready(void *context, u8 database, const struct kv_argument *key, enum kv_type type)
+static void key_ready(void *context, u8 database, const struct kv_argument *key, enum kv_type type,
+                      bool filled)
 {
     struct waiting_port *port = context;
-    if (waiters_signal(&port->waiters, database, key, type))
+    if (waiters_signal(&port->waiters, database, key, type, filled))
         wake_port(port);
 }
 
