@@ -4,6 +4,7 @@
 #include "server/rules/identity/trust.h"
 #include "server/rules/install.h"
 #include "server/rules/requests/read_lease.h"
+#include "server/rules/requests/read_quorum.h"
 #include "server/rules/safeguards/lost_commit.h"
 
 enum {
@@ -185,6 +186,7 @@ void leadership_begin_round(struct raft *raft, struct leadership *leadership)
     leadership_forget_parted(raft, leadership);
     if (!leadership->round_due || reads_confirmed_round(raft, leadership) < leadership->round)
         return;
+    read_quorum_choose_spares(raft, leadership);
     leadership->round++;
     leadership->round_due = false;
 }
@@ -358,6 +360,8 @@ static u64 next_message_ns(const struct raft *raft, const struct progress *progr
         u64 waited_ns = progress->sent_ns - u64_min(progress->sent_ns, progress->refused_ns);
         interval_ns = u64_min(interval_ns, waited_ns + interval_ns / FIRST_RETRY_DIVISOR);
     }
+    if (progress->round_sent < progress->spare_round && progress->mode != PROGRESS_SNAPSHOT)
+        interval_ns = u64_min(interval_ns, READ_SPARE_INTERVAL_NS);
     return progress->sent_ns + interval_ns;
 }
 
@@ -367,7 +371,7 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
                                  struct progress *progress, u64 now_ns, struct message *message)
 {
     bool due = progress->sent_ns == 0 || now_ns >= next_message_ns(raft, progress) ||
-               progress->round_sent < leadership->round;
+               u64_max(progress->round_sent, progress->spare_round) < leadership->round;
     if (progress->repair_index != 0)
         install_continue_repair(raft, progress);
     if (progress->ahead.index != 0)

@@ -87,6 +87,9 @@ static void encode_commands(const struct raft *raft, const struct command_list *
                      (c->logged_read ? FLAG_LOGGED_READ : 0));
         if (c->by_own_log && raft->configuration.feature >= FEATURE_REFUSALS)
             to[1] |= FLAG_OWN_LOG;
+        /* The mark forces a round: this server's term is no evidence (read_quorum.h). */
+        if (c->class == COMMAND_READ && c->body.size == 0 && raft->trust.own.non_voter)
+            to[1] |= FLAG_AFTER_WRITE;
         store_u16(to + 2, 0);
         store_u32(to + 4, c->body.size);
         if (c->body.size > 0)

@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "server/replica/batch.h"
 #include "server/replica/commands/answers.h"
+#include "server/replica/commands/barrier.h"
 #include "server/replica/commands/local.h"
 #include "server/replica/commands/own_writes.h"
 #include "server/replica/commands/parked.h"
@@ -16,6 +17,7 @@
 #include "server/replica/reporting/events.h"
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/replicate.h"
+#include "server/rules/requests/read_quorum.h"
 
 void lead_begin(struct server *server, struct leader_pending *lead, u64 now_ns)
 {
@@ -160,6 +162,23 @@ void lead_take_commands(struct server *server, struct leader_pending *lead,
         lead_take(server, lead, command, now_ns);
 }
 
+static void take_index_request(struct server *server, struct leader_pending *lead,
+                               const struct message *request, struct command *read, u64 now_ns)
+{
+    const struct raft *raft = &server->raft;
+    struct progress *sender = leadership_peer(&lead->leadership, request->from);
+    /* The reader may go on to wait for an entry that its server received before it came. */
+    if (raft->commit_index < raft->log.last_index)
+        sender->commit_awaited = raft->log.last_index;
+    if (read->after_write || !read_quorum_confirms(raft, sender, request)) {
+        lead_take(server, lead, read, now_ns);
+        return;
+    }
+    read->wait_round = 0;
+    read->wait_index = reads_index(raft, &lead->leadership, false);
+    command_list_put(&lead->reads, read);
+}
+
 void lead_take_forward(struct server *server, struct leader_pending *lead,
                        const struct message *request, u64 now_ns)
 {
@@ -184,6 +203,10 @@ void lead_take_forward(struct server *server, struct leader_pending *lead,
     if (request->as.forward_request.first_write == 0 &&
         server->raft.configuration.feature >= FEATURE_REFUSALS)
         forward_allow_chunks(&commands, chunk_bytes != 0 ? chunk_bytes : REPLY_CHUNK_BYTES);
+    if (commands.count == 1 && barrier_is(commands.first)) {
+        take_index_request(server, lead, request, command_list_take(&commands), now_ns);
+        return;
+    }
     /* Resent writes are exempt from the limit on held writes, so each is held only once. */
     struct command_list copies = {0};
     struct command *command;

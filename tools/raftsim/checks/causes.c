@@ -1,6 +1,7 @@
 /* causes.c - see causes.h. */
 #include "tools/raftsim/checks/causes.h"
 
+#include "server/replica/commands/forward_format.h"
 #include "tools/raftsim/checks/checks_see.h"
 
 /* Requests staged in one round need not leave in the order of their call numbers. */
@@ -15,6 +16,22 @@ static struct causes *causes_of(const struct sim_server *server)
 
 static void vouch(struct sim_server *leader, server_id follower);
 
+static bool asks_for_index(const struct message *message)
+{
+    return message->kind == MESSAGE_FORWARD && message->as.forward_request.first_write == 0 &&
+           message_payload_size(message) == COMMAND_HEADER_SIZE;
+}
+
+/* When the request was sent; 0 if a substitute sent it. */
+static u64 asked_ns(const struct cluster *cluster, const struct message *request)
+{
+    const struct causes *sender = &cluster->checks.causes[request->from];
+    for (u64 i = sender->asked_count; i > 0; i--)
+        if (sender->asked[i - 1].call == request->call)
+            return sender->asked[i - 1].sent_ns;
+    return 0;
+}
+
 void causes_sent(struct sim_server *server, const struct message *message)
 {
     struct causes *causes = causes_of(server);
@@ -26,6 +43,11 @@ void causes_sent(struct sim_server *server, const struct message *message)
     }
     if (message->kind == MESSAGE_FORWARD_REPLY && message->as.forward_reply.result == FORWARD_DONE)
         vouch(server, message->to);
+    if (asks_for_index(message)) {
+        causes->asked = sim_grow(causes->asked, &causes->asked_capacity, causes->asked_count,
+                                 sizeof(*causes->asked));
+        causes->asked[causes->asked_count++] = (struct index_request){message->call, now_ns};
+    }
     bool appends = message->kind == MESSAGE_APPEND_ENTRIES;
     if (!appends && message->kind != MESSAGE_INSTALL_SNAPSHOT)
         return;
@@ -46,6 +68,9 @@ void causes_sent(struct sim_server *server, const struct message *message)
 void causes_received(struct sim_server *server, const struct message *message)
 {
     struct causes *causes = causes_of(server);
+    if (asks_for_index(message) && message->term == causes->term)
+        causes->supported_ns[message->from] =
+            u64_max(causes->supported_ns[message->from], asked_ns(server->cluster, message));
     bool appends = message->kind == MESSAGE_APPEND_ENTRIES_REPLY;
     u64 at = message->call - causes->first_call;
     if ((!appends && message->kind != MESSAGE_INSTALL_SNAPSHOT_REPLY) ||
@@ -179,5 +204,6 @@ void causes_ran(struct sim_server *server)
 void causes_deinit(struct causes *causes)
 {
     sim_free(causes->requests);
+    sim_free(causes->asked);
     sim_free(causes->starts);
 }

@@ -5,6 +5,7 @@
  *   - A read is served only after a quorum answered requests sent after the read arrived, or
  *     promised a lease that lasted until then. The evidence is the messages on the network, not the
  *     leader's round counters. A follower needs a reply from a leader that had this evidence.
+ *     A request for a read index counts as its sender's answer, as of the time when it was sent.
  *   - Each registration of a server names a later start than its previous registration. */
 #ifndef MAILRAFT_SIM_CAUSES_H
 #define MAILRAFT_SIM_CAUSES_H
@@ -16,6 +17,11 @@ struct sim_server;
 struct leader_request {
     u64 sent_ns; /* 0: this call number was not an AppendEntries or InstallSnapshot */
     u64 lease_ns;
+};
+
+struct index_request {
+    u64 call;
+    u64 sent_ns;
 };
 
 /* What is known about one server. Times are world times. */
@@ -30,6 +36,10 @@ struct causes {
     u64 vouched_ns; /* the latest confirmed_ns of a leader that replied to this server's FORWARD */
     u64 configuration_index;
     cluster_set voters[2]; /* new and old, in that configuration */
+
+    struct index_request *asked; /* all that it has sent from its own directory */
+    u64 asked_count;
+    u64 asked_capacity;
 
     u64 substitute_ns; /* since when it runs on a directory that is not its own; 0: it does not */
 
