@@ -40,4 +40,35 @@ START_TEST(take_reply__resolves_again_when_a_string_has_become_a_stream)
 }
 END_TEST
 
+static void wake(const struct kv_argument *key, bool filled)
+{
+    bool expired;
+    (void)waiters_signal(&waiters, 0, key, KV_TYPE_LIST, filled);
+    waiters_deliver(&waiters);
+    ck_assert_ptr_eq(waiters_take(&waiters, 0, &expired), &steps.waiter);
+}
+
+START_TEST(request__skips_the_probe_only_after_a_push)
+{
+    const struct kv_argument arguments[] = {{(const u8 *)"k", 1}, {(const u8 *)"0", 1}};
+    const struct kv_command_info *info = kv_command_info(KV_BLPOP);
+    struct blocking_form form;
+    ck_assert(blocking_form_parse(info, arguments, 2, &form));
+    waiters_init(&waiters);
+    (void)blocking_steps_begin(&steps, &waiters, 0, info, arguments, 2, &form, 0);
+
+    ck_assert_int_eq(reply_to(KV_EXISTS, ":0\r\n"), BLOCKING_WAIT);
+    wake(arguments, true);
+    ck_assert_int_eq(reply_to(KV_BLPOP, "*-1\r\n"), BLOCKING_WAIT);
+    wake(arguments, false);
+    ck_assert_int_eq(reply_to(KV_EXISTS, ":0\r\n"), BLOCKING_WAIT);
+    (void)waiters_signal(&waiters, 0, arguments, KV_TYPE_LIST, true);
+    wake(NULL, false); /* a flush follows the push */
+    ck_assert_int_eq(reply_to(KV_EXISTS, ":0\r\n"), BLOCKING_WAIT);
+
+    blocking_steps_end(&steps, &waiters, false);
+    waiters_deinit(&waiters);
+}
+END_TEST
+
 UNIT_MAIN("blocking_steps")

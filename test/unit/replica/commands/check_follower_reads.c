@@ -1,5 +1,6 @@
 /* check_follower_reads.c - a follower executes reads itself, or leaves them to the leader. */
 #include "server/replica/commands/follow.h"
+#include "server/replica/commands/forward_format.h"
 #include "server/replica/commands/read_index_format.h"
 #include "test/unit/support/server_unit.h"
 
@@ -179,6 +180,19 @@ START_TEST(follower_reads__an_error_of_the_leader_ends_the_batch)
     follow_take_command(server, read_of('A', 1, "a"));
     reply_with(pile('A', 2, "b"), "-TIMEOUT\r\n", 10);
     CK_TAPE("answer A1:-TIMEOUT, answer A2:-TIMEOUT, flush A");
+    end_following();
+}
+END_TEST
+
+START_TEST(follower_reads__a_barrier_of_a_non_voter_asks_for_a_round)
+{
+    begin_following();
+    server->raft.trust.own.non_voter = true;
+    follow_take_command(server, read_of('A', 1, ""));
+    struct message message;
+    ck_assert(forwarding_next(&server->forwarding, &server->raft, MIB, UINT64_MAX, &message));
+    ck_assert_uint_eq(message.spans[0].data[1], FLAG_AFTER_WRITE);
+    message_release(&message);
     end_following();
 }
 END_TEST
