@@ -308,13 +308,13 @@ void waiters_deliver(struct waiters *waiters)
     mutex_unlock(&waiters->lock);
     while (next != NULL) {
         struct waiter_queue *queue = next;
-        struct waiter *head = queue->first != NULL ? queue->first->waiter : NULL;
-        bool was_parked = head != NULL && head->state == WAITER_PARKED;
+        const struct waiter_link *head = queue->first;
+        bool was_parked = head != NULL && head->waiter->state == WAITER_PARKED;
         /* A signal that comes before the flag is cleared also precedes the attempts of these. */
         wake_queue(waiters, queue);
         mutex_lock(&waiters->lock);
         if (was_parked)
-            head->is_offered = queue->is_filled;
+            head->waiter->is_offered = queue->is_filled;
         next = queue->next_signalled;
         queue->is_signalled = false;
         free_if_unused_locked(waiters, queue);

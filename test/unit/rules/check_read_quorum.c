@@ -77,7 +77,7 @@ START_TEST(spares__replace_a_stalled_peer_after_the_interval)
     peer(2)->trip_ns = T_MS;
     begin_round();
     (void)sent_to(3, T_BEGIN);
-    u64 due_ns = T_BEGIN + READ_SPARE_INTERVAL_NS;
+    u64 due_ns = T_BEGIN + T_MS;
     nothing_to(2, due_ns - 1);
     ck_assert_uint_eq(leadership_next_heartbeat_ns(&raft, &leadership), due_ns);
     answers(2, due_ns);
