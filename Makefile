@@ -242,7 +242,7 @@ $(B)/tools/mailraft/bench/bound.o: COMPILE += -Wno-null-dereference
 $(B)/bound: $(B)/tools/mailraft/bench/bound.o $(B)/librooms.a
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $^ -luring -o $@
-$(B)/load: $(addprefix $(B)/tools/mailraft/bench/,load.o load_resp.o load_etcd.o load_groups.o load_secure.o waits.o) $(B)/librooms.a $(B)/libworld.a
+$(B)/load: $(addprefix $(B)/tools/mailraft/bench/,load.o load_resp.o load_etcd.o load_groups.o load_commands.o load_secure.o waits.o) $(B)/librooms.a $(B)/libworld.a
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(SHARED_LIBS) -lnghttp2 -lm -o $@
 $(B)/machine: $(B)/tools/mailraft/bench/machine.o

@@ -26,7 +26,7 @@ bench-disks: all bound ## check the targets for slow and stopped disks, against 
 	tools/raftbench --build $(B) --only disk-targets --rounds 10 \
 	    --versus build/previous/$(firstword $(RELEASE))-optimised/build/release
 FIGURES ?=
-figures: all bound ## measure the results in docs/performance.md and README.md (16 minutes; root; FIGURES=--resume|--smoke)
+figures: all bound ## measure the results in docs/performance.md and README.md (30 minutes; root; FIGURES=--only PART|--resume|--smoke)
 	tools/mailraft/bench/figures.py --build $(B) $(FIGURES)
 BENCH ?= 4000000 256
 bench-kv: $(B)/test/unit/bench_kv ## measure pauses and speed of a large store (BENCH="4000000 256" needs 5 GB)

@@ -91,6 +91,22 @@ class Load(Case):
         said = json.loads(text[text.index("{"):])
         self.assertIn(said["sent"] - said["errors"] * 3 // 2, (0, 1), text)
 
+    def test_nested_replies_to_given_commands_are_checked(self):
+        server = Answers(itertools.cycle([b"*2\r\n*1\r\n$3\r\n*\r\n\r\n$-1\r\n", b"*0\r\n", b"-ERR 12\r\n"]))
+        code, text = run(LOAD, "--command", "GET v", "--expect", "*2", str(server.port), "1", "1", "0.3")
+        server.thread.join()
+        said = json.loads(text[text.index("{"):])
+        self.assertEqual((code, said["errors"]), (0, said["sent"] * 2 // 3), text)
+
+    def test_every_job_must_reach_a_worker(self):
+        leader = self.cluster(1).start().wait_for_leader()
+        words = "--receive", "BRPOP jobs 0", "--receivers", "3", str(leader.port), "1", "1", "0.1"
+        code, text = run(LOAD, "--command", "LPUSH jobs v", *words)
+        self.assertEqual((code, json.loads(text)["errors"], leader.client().llen("jobs")), (0, 0, 0), text)
+        code, text = run(LOAD, "--command", "LPUSH other v", *words)
+        self.assertEqual((code, leader.client().llen("other")), (69, 1), text)
+        self.assertIn("was not delivered", text)
+
     def test_a_server_that_fails_gives_no_result(self):
         for answers, why in (([b"+OK\r\n"] * 10, "a connection closed"),
                              ([b"+OK\r\n+OK\r\n"], "unexpected extra reply")):

@@ -7,24 +7,27 @@ import shutil
 import unittest
 from pathlib import Path
 from unittest import mock
+from xml.etree import ElementTree
 
 import pytest
 from cluster import BUILD, CALM, TOP, Case, run
 
 from mailraft.bench import blocks, clusters, data_types, disks, faults, figures, host, publish, recovery, snapshots
-from mailraft.bench import spread, turns
+from mailraft.bench import chart, everyday, replicated, spread, turns
 from mailraft.stress import checks
 
 pytestmark = pytest.mark.extended
 
 PUBLISH = Path(TOP, "tools/mailraft/bench/publish.py")
 RATES = {"bound": (400, 800, 4000), "Redis": (100, 200, 1000), "per-state": (80, 190, 500), "etcd": (10, 10, 10),
-         "dispatch": (40, 95, 250), "step": (80, 190, 500), "mailraft": (80, 190, 500)}
+         "dispatch": (40, 95, 250), "step": (80, 190, 500), "mailraft": (80, 190, 500),
+         replicated.THEIRS: (40, 95, 250), everyday.THROUGH_LOG: (10, 20, 100)}
+SERIES = {"series": [[90, 2.5], [0, 0], [70, 1200]], "compactions": 2}
 
 
 def rows(loads, *servers):
     return turns.summary({(load, server): [{**dict.fromkeys(turns.TIMED, 1), "rate": rate, "errors": 0, "moved": False,
-                                            "others": 0.1} for rate in RATES[server]]
+                                            "others": 0.1, **SERIES} for rate in RATES[server]]
                           for load in loads for server in servers}, {})
 
 
@@ -52,6 +55,10 @@ class Results(Case):
                     "date": "2001-02-03", "commit": "abcdef0", "seconds": {}, "failed": []},
             "headline": rows(turns.HEADLINE, *everybody), "designs": rows(turns.OF_DESIGNS, *clusters.DESIGNS),
             "multiplexed": {"ratios": [{"load": "pairs", "target": 0.4, "rounds": [0.3, 0.4, 0.5]}]},
+            "everyday": rows(everyday.TARGETS, "Redis", "mailraft", everyday.THROUGH_LOG),
+            "replicated": rows(replicated.LOADS, "mailraft", replicated.THEIRS, "Redis", "etcd"),
+            "zones": rows([*replicated.LOADS, replicated.FOLLOWER_GET], "mailraft", replicated.THEIRS),
+            "sustained": {"keys": 1000, "rows": rows([replicated.SUSTAINED], "mailraft", replicated.THEIRS)},
             "kills": {"per-state": [10, 12, 51]},
             "disks": {"5 ms": rows([disks.MOSTLY_READS], *everybody)}, "disk-targets": {"elections": [0]},
             "tails": rows([disks.WRITERS], "per-state"), "locks": rows([disks.WRITERS], "Redis", "mailraft"),
@@ -77,6 +84,18 @@ class Blocks(Results):
         self.assertIn("| dispatch | 0.50 (0.50–0.50) |", texts["designs"])
         self.assertIn("12.0 (10.0–51.0) ms. Target for the median: ≤ 15, met; for the worst: ≤ 50, **missed**",
                       texts["failover"])
+
+    def test_comparisons_with_the_current_redis(self):
+        texts = blocks.render(self.results())
+        self.assertRegex(texts["zones"], r"SET, 64 \| Redis with replicas \|.*\| 2.00 \(2.00–2.00\); target ≥ 1, met")
+        self.assertRegex(texts["everyday"], r"\| HGETALL.*\| 0.80 \(0.50–0.95\); target ≥ 0.85, \*\*missed")
+        self.assertRegex(texts["everyday"], r"\| PUBLISH, 32 x 8, `publish-path log` \|.*\| 0.10 \(0.10–0.10\) \|")
+        self.assertIn("| mailraft | 80.0 | 0 | 1.00 | 1.00 | 2 | 0 |", texts["sustained"])
+
+    def test_a_second_without_replies_has_a_rate_but_no_latency_in_the_chart(self):
+        picture = ElementTree.fromstring(chart.draw(dict.fromkeys("ab", SERIES["series"])))
+        rate, p99 = (line.get("d") for line in picture if line.get("stroke") == chart.COLOURS[0])
+        self.assertEqual((re.findall("[ML]", rate), re.findall("[ML]", p99)), (list("MLL"), list("MM")))
 
     def test_a_round_without_replies_gives_no_finite_ratio(self):
         found = rows([disks.WRITERS], "per-state", "etcd")
@@ -125,7 +144,8 @@ class Blocks(Results):
             texts = blocks.render({name: found for name, found in results.items() if name != part})
             changed = {name for name in whole if texts[name] != whole[name]} - {"run"}
             self.assertTrue(changed, f"{part} is measured, but not shown")
-            self.assertLessEqual({texts[name] for name in changed - {"targets"}}, {blocks.NOT_MEASURED})
+            self.assertLessEqual({texts[name] for name in changed - {"targets", "readme-speed"}},
+                                 {blocks.NOT_MEASURED})
 
 
 class Publishing(Results):
@@ -145,6 +165,8 @@ class Publishing(Results):
         out = Path(self.directory, "out")
         self.assertEqual(run(PUBLISH, self.saved(self.results()), "--out", out), (0, ""))
         self.assertEqual(run(PUBLISH, "--check", "--out", out), (0, ""))
+        (out / "docs" / blocks.CHART).unlink()
+        self.assert_result(run(PUBLISH, "--check", "--out", out), 1, "sustained.svg differs")
         readme = (out / "README.md").read_text()
         self.assertLessEqual(len(readme.splitlines()), 130)
         self.assertLess(readme.index("500 of 2,000"), readme.index("ops/s"))
@@ -168,9 +190,24 @@ class Measuring(Results):
                 contextlib.redirect_stderr(io.StringIO()):
             figures.measure(results, Path(self.directory, "figures.json"), [])
 
-    def test_the_plan_has_nine_headline_rounds_and_fits_18_minutes(self):
+    def test_the_plan_has_nine_headline_rounds_and_fits_30_minutes(self):
         self.assertGreaterEqual(int(re.search(r"--rounds (\d+)", figures.PLAN["headline"].options)[1]), 9)
-        self.assertLess(sum(part.seconds for part in figures.PLAN.values()), 18 * 60)
+        self.assertLess(sum(part.seconds for part in figures.PLAN.values()), 30 * 60)
+
+    def test_other_parts_keep_their_figures_and_their_commit(self):
+        published = self.results()
+        published["run"]["seconds"] = dict.fromkeys(figures.PLAN, 1)
+        for commit, parts in (("second", ["kills", "locks"]), ("third", ["kills"])):
+            results = {"run": {**self.results()["run"], "commit": commit}}
+            figures.keep_others(results, published, parts)
+            fresh = {"kills": {"per-state": [len(commit)]}, "locks": published["locks"]}
+            self.measure(results, lambda name, _: fresh[name])
+            self.assertEqual(results, {**published, **fresh, "run": mock.ANY})
+            published = results
+        text = blocks.render(published)["run"]
+        for words in ("commit third: `kills`.", "commit second: `locks`.", "commit abcdef0: `faults`, `headline`"):
+            self.assertIn(words, text)
+        self.assertEqual(text.count("`kills`"), 1)
 
     def test_a_failed_part_is_repeated_once_after_the_others(self):
         calls, results = [], figures.begin(Path(self.directory, "figures.json"), {"smoke": False}, False)
@@ -194,6 +231,14 @@ class Measuring(Results):
         self.assertEqual([saved[name] for name in figures.PLAN], [[1], [2]] + [[3]] * (len(figures.PLAN) - 2))
         self.assertEqual(list(figures.begin(path, description, False)), ["run"])
         self.assertEqual(json.loads(path.with_suffix(".previous.json").read_text()), saved)
+
+    @pytest.mark.nightly
+    @unittest.skipIf(shutil.which(clusters.CURRENT_REDIS) is None, "needs tools/setup newer")
+    def test_loads_against_the_current_redis(self):
+        for part in ("everyday", "sustained"):
+            found = figures.run_part(part, ["--build", BUILD, "--directory", self.directory, *figures.SMOKE.split()])
+            for one in blocks.timed_runs(found):
+                self.assertLess(one["errors"], one["sent"], one)  # an election can cause some
 
     @pytest.mark.nightly
     def test_recovery_of_real_servers(self):

@@ -5,6 +5,7 @@ from statistics import median
 from typing import Any, NamedTuple
 
 from mailraft.bench import applications, bitmaps, data_types, disks, groups, locks, memory, recovery, targets
+from mailraft.bench import chart, everyday, replicated, turns
 from mailraft.bench.spread import figure, spread
 from mailraft.stress import checks
 
@@ -16,6 +17,7 @@ README_LOADS = ("SET, 1 client", "SET, 64", "GET, 64")
 FAULT_NAMES = {"partition:leader": "isolated", "kill:leader": "killed", "pause:leader": "paused",
                "stall:leader": "stalled"}
 NOT_MEASURED = "*Not measured: run `make figures`.*"
+CHART = "figures/sustained.svg"  # relative to docs/
 MET, MISSED = ", met", ", **missed**"
 
 
@@ -133,6 +135,76 @@ def failing_disks(results: Results) -> str:
     return measure_table("mailraft alone", (
         Measure(words[0].upper() + words[1:], found[key], Target(side, limit))
         for key, words, side, limit in disks.TARGETS if key in found and not key.startswith("mixed")))
+
+
+# ---- against the current Redis ----
+
+def everyday_loads(results: Results) -> str:
+    rows, logged = results["everyday"], everyday.THROUGH_LOG
+    suffixes = {everyday.OURS: "", logged: f", `{logged}`"}
+    shown = [*((load.name, everyday.OURS, limit) for load, limit in everyday.TARGETS.items()),
+             *((load.name, logged, None) for load in everyday.ALSO_THROUGH_LOG if load != everyday.SETS)]
+    rates = table([f"Load ({rounds_of(rows)} rounds)", "mailraft ops/s", "Redis ops/s", "÷ Redis"], (
+        [load + suffixes[server], spread(values_of(rows, load, server)), spread(values_of(rows, load, "Redis")),
+         cell(ratios(rows, load, "Redis", server=server), at_least(limit) if limit else None)]
+        for load, server, limit in shown))
+    of_set = [publishes / max(sets, 1) for publishes, sets in
+              zip(values_of(rows, everyday.PUBLISHES.name, logged), values_of(rows, everyday.SETS.name, logged))]
+    remote = [*((load.name, everyday.OURS) for load in everyday.REMOTE), (everyday.MESSAGE.name, logged)]
+    return rates + "\n\n" + measure_table("mailraft alone", [
+        Measure(f"{everyday.PUBLISHES.name}{suffixes[logged]}: ops/s ÷ SET", of_set, at_least(everyday.LOG_OF_SET)),
+        *(Measure(f"{load}{suffixes[server]}: p99 in ms", values_of(rows, load, server, "p99"),
+                  at_most(everyday.REMOTE_P99_MS)) for load, server in remote)])
+
+
+def comparison(rows: Rows) -> str:
+    def ratio(load: turns.Load, other: str) -> str:
+        target = at_least(1) if other.startswith(replicated.THEIRS) and not load.gets else None
+        return "" if other == replicated.OURS else cell(ratios(rows, load.name, other, server=replicated.OURS), target)
+    return table([f"Load ({rounds_of(rows)} rounds)", "System", "ops/s", "p50 ms", "p99 ms", "mailraft ÷ system"], (
+        [load.name, server, *(spread(values_of(rows, load.name, server, key)) for key in ("rate", "p50", "p99")),
+         ratio(load, server)] for load in replicated.LOADS
+        for server in (row["server"] for row in rows if row["load"] == load.name)))
+
+
+def zones(results: Results) -> str:
+    rows = results["zones"]
+    times = values_of(rows, replicated.FOLLOWER_GET.name, replicated.OURS, "p50")
+    return (f"{comparison(rows)}\n\nA lone GET at a follower has a p50 of {spread(times)} ms. Target, which two round "
+            f"trips would exceed: {at_most(2 * replicated.ZONES.trip // 1000).verdict(times)}.")
+
+
+def sustained_table(found: dict[str, Any]) -> str:
+    runs, load = {row["server"]: row["runs"][0] for row in found["rows"]}, replicated.SUSTAINED.name
+    titles = [f"{load} ({found['keys']:,} keys, {len(runs[replicated.OURS]['series'])} s)", "ops/s",
+              "Slowest second, ops", "p99 ms", "Slowest write, ms", "Snapshots or rewrites begun", "Errors"]
+    ratio = ratios(found["rows"], load, replicated.THEIRS, server=replicated.OURS)
+    return table(titles, (
+        [name, *map(figure, (run["rate"], min(rate for rate, _ in run["series"]), run["p99"], run["longest"])),
+         str(run["compactions"]), f"{run['errors']:,}"] for name, run in runs.items())
+    ) + f"\n\nops/s ÷ {replicated.THEIRS}: {cell(ratio, at_least(1))}."
+
+
+def sustained(results: Results) -> str:
+    return f"{sustained_table(results['sustained'])}\n\n![Throughput and p99 of each second]({CHART})"
+
+
+def charts(results: Results) -> dict[str, str]:
+    """The text of each chart, by its path in the checkout."""
+    if "sustained" not in results:
+        return {}
+    rows = results["sustained"]["rows"]
+    return {f"docs/{CHART}": chart.draw({row["server"]: row["runs"][0]["series"] for row in rows})}
+
+
+def show(part: str, rows: Rows) -> None:
+    """Prints a part for raftbench."""
+    turns.show_costs(rows)
+    print(BLOCKS[part][1]({part: rows}) + "\n")
+
+
+def show_sustained(found: dict[str, Any]) -> None:
+    print(sustained_table(found) + "\n")
 
 
 # ---- faults and recovery ----
@@ -260,21 +332,34 @@ def timed_runs(found: Any) -> Iterator[dict[str, Any]]:
             yield from timed_runs(inner)
 
 
+def origins(runs: Sequence[dict[str, Any]]) -> Iterator[str]:
+    """The machine and the programs of each run that contributed parts."""
+    machine: dict[str, str] = {}
+    for run in runs:
+        if run["machine"] != machine:
+            machine = run["machine"]
+            yield (f"- **Machine:** one {machine['kind']} with {machine['cores']} cores ({machine['cpu']}), "
+                   f"{machine['memory']} of memory and {machine['file_system']}; {machine['system']}, Linux "
+                   f"{machine['kernel']}. **All servers and the load generator share these {machine['cores']} cores "
+                   "and one disk.**")
+        versions = ", ".join(" ".join(pair) for pair in run["versions"].items())
+        parts = ": " + ", ".join(f"`{part}`" for part in run["seconds"]) if len(runs) > 1 else ""
+        yield f"- **Programs:** {versions}. Measured on {run['date']} at commit {run['commit']}{parts}."
+
+
+def all_runs(results: Results) -> list[dict[str, Any]]:
+    return [results["run"], *results["run"].get("earlier", [])]
+
+
 def description(results: Results, tables: str) -> str:
-    run, runs = results["run"], list(timed_runs(results))
-    machine, versions = run["machine"], ", ".join(" ".join(pair) for pair in run["versions"].items())
-    lines = [f"- **Machine:** one {machine['kind']} with {machine['cores']} cores ({machine['cpu']}), "
-             f"{machine['memory']} of memory and {machine['file_system']}; {machine['system']}, Linux "
-             f"{machine['kernel']}. **All servers and the load generator share these {machine['cores']} cores and "
-             "one disk.**",
-             f"- **Programs:** {versions}. Measured on {run['date']} at commit {run['commit']}.",
-             f"- **Targets:** {tables.count(MET)} met, {tables.count(MISSED)} missed."]
+    runs = list(timed_runs(results))
+    lines = [*origins(all_runs(results)), f"- **Targets:** {tables.count(MET)} met, {tables.count(MISSED)} missed."]
     if runs:
         lines.append(f"- **Disturbances** in {len(runs):,} timed loads: {sum(one['errors'] for one in runs):,} error "
                      f"replies and {sum(one['moved'] for one in runs)} leader changes. Other work, such as write-back "
                      f"and the waiting systems' snapshots, used {spread([one['others'] for one in runs])} cores.")
-    if run["failed"]:
-        lines[-1] += f" Parts that failed at least once: {', '.join(dict.fromkeys(run['failed']))}."
+    if failed := [part for run in all_runs(results) for part in run["failed"]]:
+        lines[-1] += f" Parts that failed at least once: {', '.join(dict.fromkeys(failed))}."
     return "\n".join(lines)
 
 
@@ -283,11 +368,18 @@ def readme_faults(results: Results) -> str:
 
 
 def readme_speed(results: Results) -> str:
-    rows, machine = results["headline"], results["run"]["machine"]
+    """From the comparison with replicas, or else from the short loads."""
+    part, ours = ("replicated", replicated.OURS) if "replicated" in results else ("headline", OURS)
+    if part not in results:
+        return NOT_MEASURED
+    rows = results[part]
+    machine = next((run for run in all_runs(results) if part in run["seconds"]), results["run"])["machine"]
+    titles = {replicated.THEIRS: "three Redis with WAITAOF", "Redis": "one Redis", "etcd": "three etcd"}
+    others = [other for other in titles if any(row["server"] == other for row in rows)]
     return table([f"Load, clients ({machine['cores']} cores, {rounds_of(rows)} rounds)", "ops/s", "p99 ms",
-                  "ops/s ÷ one Redis", "ops/s ÷ three etcd"],
-                 ([load, spread(values_of(rows, load, OURS)), spread(values_of(rows, load, OURS, "p99")),
-                   spread(ratios(rows, load, "Redis")), spread(ratios(rows, load, "etcd"))] for load in README_LOADS))
+                  *(f"ops/s ÷ {titles[other]}" for other in others)],
+                 ([load, spread(values_of(rows, load, ours)), spread(values_of(rows, load, ours, "p99")),
+                   *(spread(ratios(rows, load, other, server=ours)) for other in others)] for load in README_LOADS))
 
 
 # The name in the page's marker: the part that the block needs, and its text.
@@ -296,7 +388,9 @@ BLOCKS: dict[str, tuple[str, Callable[[Results], str]]] = {
     "designs": ("designs", designs), "failover": ("kills", failover),
     "slow-disks": ("disks", slow_disks), "failing-disks": ("disk-targets", failing_disks),
     "restart": ("recovery", restart), "memory": ("memory", memory_per_key), "targets": ("run", other_targets),
-    "readme-faults": ("faults", readme_faults), "readme-speed": ("headline", readme_speed),
+    "readme-faults": ("faults", readme_faults), "readme-speed": ("run", readme_speed),
+    "replicated": ("replicated", lambda results: comparison(results["replicated"])), "zones": ("zones", zones),
+    "sustained": ("sustained", sustained), "everyday": ("everyday", everyday_loads),
 }
 
 

@@ -18,9 +18,10 @@ import signal
 import sys
 import tempfile
 import time
+from functools import partial
 
 from mailraft.bench import applications, clusters, costs, fail_over, hostile, idle, loads, networks, reference
-from mailraft.bench import bitmaps, faults, memory, recovery, regression, scale, secure
+from mailraft.bench import bitmaps, blocks, everyday, faults, memory, recovery, regression, replicated, scale, secure
 from mailraft.bench import data_types, disks, groups, large_values, locks, sentinel, snapshots, tails, targets
 from mailraft.harness import BUILD, INSTALLED, inputs, open_standard_streams, progress, release
 
@@ -40,6 +41,11 @@ PARTS = {
     "quick": (reference.measure, reference.show, False),
     "small": (loads.small, loads.show, False),
     "headline": (loads.headline, loads.show, False),
+    "everyday": (everyday.measure, partial(blocks.show, "everyday"), False),
+    "replicated": (replicated.measure, partial(blocks.show, "replicated"), False),
+    "zones": (partial(replicated.measure, in_zones=True), partial(blocks.show, "zones"), False),
+    "sustained": (replicated.measure_sustained, blocks.show_sustained, False),
+    "sustained-zones": (partial(replicated.measure_sustained, in_zones=True), blocks.show_sustained, False),
     "designs": (loads.designs, loads.show, False),
     "recovery": (recovery.measure, recovery.show, False),
     "memory": (memory.measure, memory.show, False),
@@ -105,7 +111,9 @@ def read_options():
     target.add_argument("--only", choices=list(PARTS), action="append",
                         help="run only this part; repeatable. headline: SET and GET against Redis and etcd; faults: "
                              "writes lost here, in etcd and in Redis with Sentinel (needs root); recovery: restart, "
-                             "catch-up and snapshots; memory: bytes per key; "
+                             "catch-up and snapshots; memory: bytes per key; everyday: messages, jobs, scripts and "
+                             "large replies; replicated: against Redis with two replicas and WAITAOF; zones: the "
+                             "same, 1 ms apart; sustained, sustained-zones: the same, through snapshots; "
                              "small: writes of one design; bound: variants of the "
                              "baseline; disks: 1 ms and 5 ms syncs; disk-targets: slow and stopped disks, with "
                              "--versus; multiplexed: writes and reads on one connection; leader: the leader's CPU "
@@ -123,12 +131,13 @@ def read_options():
     sizing.add_argument("--connections", type=int, default=10000, help="idle client connections")
     sizing.add_argument("--data", type=int, default=1024, help="MiB of values for snapshots and recovery (default 1024)")
     sizing.add_argument("--keys", type=int, default=10000000,
-                        help="maximum keys for scale; memory stores a tenth (default: 10,000,000; needs 5 GB of "
-                             "memory, 4 GB of disk)")
+                        help="maximum keys for scale, replicated, zones and sustained; memory stores a tenth "
+                             "(default: 10,000,000; needs 5 GB of memory, 4 GB of disk)")
     sizing.add_argument("--elements", type=int, default=10000000,
                         help="elements in the key of large-values (default: 10,000,000)")
     target.add_argument("--type", choices=list(large_values.TYPES), action="append",
                         help="data type for large-values; repeatable (default: list and zset)")
+    sizing.add_argument("--sustain", type=int, default=120, help="seconds of the sustained load (default: 120)")
     sizing.add_argument("--attack", type=int, default=20, help="seconds of adversaries (default 20)")
     sizing.add_argument("--fault-seconds", type=int, default=10, help="duration of each fault in faults (default: 10)")
     output.add_argument("--keep", action="store_true",
@@ -144,6 +153,8 @@ def read_options():
         parser.error("--divide and --rounds must be at least 1")
     if options.elements < 1:
         parser.error("--elements must be at least 1")
+    if options.sustain < 1:
+        parser.error("--sustain must be at least 1")
     if options.fault_seconds < 1:
         parser.error("--fault-seconds must be at least 1")
     for path in [options.directory] + ([reference.FILE] if options.keep else []):

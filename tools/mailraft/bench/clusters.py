@@ -6,20 +6,23 @@ import re
 import shutil
 import subprocess
 
-from mailraft.harness import etcd, launcher, resp
+from mailraft.harness import TOP, etcd, launcher, resp
 from mailraft.harness.launcher import Process
 from mailraft.harness.patience import Stuck as Failed, free_ports
 
 DESIGNS = list(launcher.DESIGNS)
 # A file of the log has to hold the largest command: with these settings 2 MiB are enough for it.
 SMALL_FILES = ["max-value-bytes 512KiB", "client-input-bytes 1MiB"]
+CURRENT_REDIS = os.environ.get("CURRENT_REDIS") or os.path.join(TOP, "build/references/redis/bin/redis-server")
+WITH_CURRENT_REDIS = {"everyday", "replicated", "zones", "sustained", "sustained-zones"}
 
 
 class Contender:
     """Servers of one kind. `find` returns the port to load and the pids of all of them, the leader's
     first. `counts` is the file that count.c writes for them, if they are there to be counted.
     `speech` are words for load.c."""
-    speech, reads, count = (), True, 3
+    speech: tuple[str, ...] = ()
+    reads, count = True, 3
 
     def __init__(self, name, find=None, counts=None):
         self.name, self.counts = name, counts
@@ -124,12 +127,12 @@ class Redis(Single):
     """One server that syncs each write before it answers."""
     count = 1
 
-    def __init__(self, directory, build, counted=False):
+    def __init__(self, directory, build, counted=False, program="redis-server"):
         directory, counts = place(directory, "Redis", counted)
         super().__init__("Redis", counts=counts)
         port, = free_ports(1)
         self.process = Process(
-            ["redis-server", "--port", str(port), "--dir", directory, "--save", "", "--appendonly", "yes",
+            [program, "--port", str(port), "--dir", directory, "--save", "", "--appendonly", "yes",
              "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0", "--bind", "127.0.0.1",
              "--maxclients", "12000"], directory + ".log", port)
         self.process.environment = self.environment(build)
@@ -192,12 +195,17 @@ def missing(build, parts):
         needs.append("redis-benchmark")
     if "secure" in parts:
         needs.append("openssl")
-    if set(parts) & {"loads", "headline", "disks", "faults"}:
+    if set(parts) & {"loads", "headline", "disks", "faults", "replicated"}:
         needs.append("etcd")
     if "disks" in parts:
         needs.append("strace")
     if set(parts) & {"disks", "disk-targets", "multiplexed"}:
         own.append("slow.so")
+    if set(parts) & WITH_CURRENT_REDIS:
+        needs.append(CURRENT_REDIS)
+        own.append("proxy")
+    if "everyday" in parts:
+        needs.append("node")
     if "faults" in parts:
         own += ["raftcheck", "raftdump", "proxy", "switch"]
     return [name for name in needs if shutil.which(name) is None] + [

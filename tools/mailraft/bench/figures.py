@@ -13,6 +13,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -27,7 +28,7 @@ class Part(NamedTuple):
     seconds: int  # on an idle machine with two cores
 
 
-# Where systems take turns, the rounds are a multiple of their number, so that each takes each position equally often.
+# With short loads, the rounds are a multiple of the number of systems, so that each takes each position equally often.
 PLAN = {
     "faults": Part("--fault-seconds 10", 275),
     "headline": Part("--rounds 12 --seconds 0.5", 275),
@@ -43,8 +44,12 @@ PLAN = {
     "collections": Part("--rounds 6 --seconds 0.25", 25),
     "recovery": Part("--rounds 3 --data 128", 30),
     "memory": Part("--rounds 2 --keys 10000000", 30),
+    "everyday": Part("--rounds 3 --seconds 0.4", 125),
+    "replicated": Part("--rounds 3 --seconds 5", 235),
+    "zones": Part("--rounds 3 --seconds 5", 105),
+    "sustained": Part("--sustain 120", 340),
 }
-SMOKE = "--rounds 1 --seconds 0.1 --kills 2 --data 8 --keys 200000 --fault-seconds 3"
+SMOKE = "--rounds 1 --seconds 0.1 --kills 2 --data 8 --keys 20000 --fault-seconds 3 --sustain 3"
 TIMEOUT_FACTOR, TIMEOUT_SECONDS_MIN = 3, 180
 
 
@@ -85,7 +90,7 @@ def measure(results: blocks.Results, path: Path, common: list[str]) -> None:
     """Adds the parts that `results` lacks."""
     run = results["run"]
     for name, part in [*PLAN.items()] * 2:
-        if name in results:
+        if name in results or name not in run.get("parts", PLAN):
             continue
         words = shlex.split(part.options) + (shlex.split(SMOKE) if run["smoke"] else [])
         note(shlex.join(["raftbench", "--only", name, *words]))
@@ -114,14 +119,26 @@ def begin(path: Path, description: dict[str, Any], resume: bool) -> blocks.Resul
                     "failed": []}}
 
 
-def missing_programs(build: str, description: dict[str, Any]) -> list[str]:
+def keep_others(results: blocks.Results, published: blocks.Results, parts: Sequence[str]) -> None:
+    """Limits a new run to `parts`. It takes over the other published parts, with the descriptions of their runs."""
+    results["run"].update(parts=list(parts), earlier=[])
+    for run in blocks.all_runs(published):
+        if kept := {name: seconds for name, seconds in run["seconds"].items() if name not in parts}:
+            results.update({name: published[name] for name in kept})
+            results["run"]["earlier"].append({**run, "earlier": [], "seconds": kept,
+                                              "failed": [name for name in run["failed"] if name in kept]})
+
+
+def missing_programs(build: str, description: dict[str, Any], parts: Sequence[str]) -> list[str]:
     unknown = [name for name, version in description["versions"].items() if version == "unknown"]
-    return [*clusters.missing(build, list(PLAN)), *unknown]
+    return [*clusters.missing(build, parts), *unknown]
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--build", default=BUILD, help="directory of raftd (default: build/release)")
+    parser.add_argument("--only", nargs="+", choices=list(PLAN), metavar="PART",
+                        help=f"measure these parts, and keep the other published ones: {', '.join(PLAN)}")
     parser.add_argument("--resume", action="store_true", help="measure only the parts that the last run lacks")
     parser.add_argument("--smoke", action="store_true",
                         help="test this program with tiny loads; writes only to BUILD/figures-smoke")
@@ -131,16 +148,18 @@ def main() -> int:
     path = Path(options.build, "figures-smoke.json" if options.smoke else "figures.json")
     try:
         description = describe(options.build, directory, options.smoke)
-        if missing := missing_programs(options.build, description):
+        if missing := missing_programs(options.build, description, options.only or list(PLAN)):
             sys.exit(f"figures: missing {', '.join(missing)}; run tools/setup bench")
         results = begin(path, description, options.resume)
+        if options.only and not options.resume:
+            keep_others(results, publish.read_results(Path(TOP, publish.RESULTS)), options.only)
         measure(results, path, ["--build", options.build, "--directory", directory])
         note(f"the results are in {path}; tools/mailraft/bench/publish.py publishes them again")
         publish.publish(results, out)
     except (OSError, inputs.BadInput) as error:
         sys.exit(f"figures: {error}")
     problems = [f"{name} was not measured; add --resume to FIGURES to repeat it"
-                for name in PLAN if name not in results] + blocks.violations(results)
+                for name in results["run"].get("parts", PLAN) if name not in results] + blocks.violations(results)
     for problem in problems:
         note(problem)
     note(f"published in {out}, after {sum(results['run']['seconds'].values())} s of measurements")

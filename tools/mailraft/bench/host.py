@@ -4,9 +4,10 @@ import os
 import platform
 import re
 import subprocess
+import sys
 from pathlib import Path
 
-from mailraft.bench import turns
+from mailraft.bench import clusters, turns
 from mailraft.harness import TOP
 
 
@@ -37,11 +38,17 @@ def machine(directory: str) -> dict[str, str]:
             "file_system": output_of("findmnt", "-nfo", "FSTYPE", "--target", directory) or "unknown"}
 
 
+def node_package_version(name: str) -> str:
+    path = Path(turns.NODE_PATH, name, "package.json")
+    return str(json.loads(path.read_text())["version"]) if path.exists() else "unknown"
+
+
 def versions(build: str) -> dict[str, str]:
-    ioredis = Path(turns.NODE_PATH, "ioredis", "package.json")
     return {"mailraft": version_of(os.path.join(build, "raftd")), "Redis": version_of("redis-server"),
-            "etcd": version_of("etcd"), "Node.js": version_of("node"),
-            "ioredis": json.loads(ioredis.read_text())["version"] if ioredis.exists() else "unknown"}
+            "current Redis": version_of(clusters.CURRENT_REDIS), "etcd": version_of("etcd"),
+            "Node.js": version_of("node"), "ioredis": node_package_version("ioredis"),
+            "BullMQ": node_package_version("bullmq"),
+            "RQ": output_of(sys.executable, "-c", "import rq; print(rq.VERSION)") or "unknown"}
 
 
 def commit() -> str:

@@ -16,6 +16,14 @@
  *   --setbit      writes set a bit of one string; the key's number is the offset
  *   --pfadd       writes add a new element to a HyperLogLog
  *   --multi       writes are transactions that set the key and the next one
+ *   --waitaof     WAITAOF 1 1 follows each pipeline of SETs, which count when it returns
+ *   --wait-first  WAIT 1 precedes each WAITAOF
+ *   --series      also reports the rate and p99 of each whole second
+ *   --command WORDS   an operation is this command, or up to four; __rand_int__ is the key's number
+ *   --receive WORDS   receivers repeat this blocking command, or send this SUBSCRIBE once. They
+ * must get every job or message; a lone client without a pipeline waits for each.
+ *   --expect TEXT     replies to the preceding --command or --receive begin with this text
+ *   --receivers N, --receiver-port N   their number (1) and their server (PORT)
  *   --tls FILE    speaks TLS, and trusts the authorities in this file
  *   --user NAME   logs in as this user, with the password in LOAD_PASSWORD
  *
@@ -34,12 +42,14 @@
  *   cpu         microseconds of processor that the load itself took for a command
  *   sleeps      how often it had to be woken
  *
- * Ends with 69 when a connection ends, or nothing is answered for ten seconds. */
+ * Ends with 69 when a connection ends, or nothing is answered for ten seconds (a minute with
+ * --fill or --series). */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <getopt.h>
 #include <math.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -53,15 +63,17 @@
 
 enum { CLIENTS_MAX = 10000, PIPELINE_MAX = 9999, RATE_MAX = 10 * 1000 * 1000, VALUE_MAX = 8 << 20 };
 #define WARM_UP_NS  (200 * NS_PER_MS)
-#define PATIENCE_NS (10 * NS_PER_S)
+#define PATIENCE_NS ((fill || has_series ? 60U : 10U) * NS_PER_S)
 
 u32 load_value_size = 256;
 static const struct protocol *protocol = &load_resp;
 static u32 count, pipeline, keys = 100000, first, gets, rate; /* rate 0: a closed loop */
-static bool fill, pairs;
-static const char *authorities, *user; /* NULL: no TLS, no AUTH */
+static bool fill, pairs, has_series, has_receivers;
+static u32 receiver_count = 1, receiver_port; /* port 0: that of the clients */
+static const char *authorities, *user;        /* NULL: no TLS, no AUTH */
 
-static struct client clients[CLIENTS_MAX];
+static struct client clients[CLIENTS_MAX], receivers[CLIENTS_MAX];
+static struct waits waits, *series; /* of the run, and of the correct replies in each second */
 static int epoll;
 static u64 sent, owed, right, errors, filled;
 static u64 begin_ns, end_ns; /* of what is measured */
@@ -149,6 +161,8 @@ static void ask_next(struct client *client)
     u64 now = now_ns();
     for (u32 i = 0; i < pipeline && (fill ? filled < keys : now < end_ns); i++)
         ask(client, now);
+    if (load_waits_for_aof && gets == 0 && client->owed > 0)
+        load_ask_for_aof(client);
     flush(client);
 }
 
@@ -177,7 +191,9 @@ void load_answered(struct client *client, const struct asked *asked, const char 
     errors += wrong != NULL;
     right += wrong == NULL && now >= begin_ns && now < end_ns;
     if (asked->due_ns >= begin_ns)
-        waits_add(now - asked->due_ns);
+        waits_add(&waits, now - asked->due_ns);
+    if (has_series && wrong == NULL && now >= begin_ns && now < end_ns)
+        waits_add(&series[(now - begin_ns) / NS_PER_S], now - asked->due_ns);
     last_answer_ns = now;
     client->owed--;
     owed--;
@@ -212,6 +228,20 @@ static void join(struct client *client, u16 port)
     protocol->join(client);
 }
 
+/* Returns when a subscription is confirmed, so that no message precedes it. */
+static void join_receiver(struct client *client, u16 port)
+{
+    client->is_receiver = true;
+    join(client, port);
+    flush(client);
+    while (client->owed > 0) {
+        struct pollfd readable = {.fd = client->fd, .events = POLLIN};
+        errno = ETIMEDOUT;
+        load_check(poll(&readable, 1, (int)(PATIENCE_NS / NS_PER_MS)) == 1, "SUBSCRIBE");
+        take_answers(client, now_ns());
+    }
+}
+
 /* Waits for answers, but not beyond the next command of an open loop. */
 static void wait_and_take(u64 next_due_ns)
 {
@@ -227,12 +257,16 @@ static void wait_and_take(u64 next_due_ns)
         now = now_ns();
         if (events[i].events & ~(u32)EPOLLOUT)
             take_answers(client, now);
-        if (client->owed == 0 && rate == 0)
+        if (client->owed == 0 && rate == 0 && !client->is_receiver)
             ask_next(client);
         else if (client->blocked || client->begin < client->end)
             flush(client);
     }
+    if (load_awaits_delivery && clients[0].owed == 0)
+        ask_next(&clients[0]);
     errno = ETIMEDOUT;
+    load_check(load_undelivered <= 0 || now_ns() < last_answer_ns + PATIENCE_NS,
+               "a job or message was not delivered");
     load_check(owed == 0 || now_ns() < last_answer_ns + PATIENCE_NS, "no answer");
 }
 
@@ -244,9 +278,10 @@ static void run(double seconds)
     if (rate == 0)
         for (u32 i = 0; i < count; i++)
             ask_next(&clients[i]);
-    for (u64 now = now_ns(); owed > 0 || (rate > 0 && now < end_ns); now = now_ns()) {
+    for (u64 now = now_ns(); owed > 0 || load_undelivered > 0 || (rate > 0 && now < end_ns);
+         now = now_ns()) {
         u64 next_ns = rate > 0 ? ask_due(now) : UINT64_MAX;
-        last_answer_ns = owed > 0 ? last_answer_ns : now;
+        last_answer_ns = owed > 0 || load_undelivered > 0 ? last_answer_ns : now;
         next_ns = next_ns < end_ns ? next_ns : end_ns;
         wait_and_take(now < end_ns ? next_ns : UINT64_MAX);
     }
@@ -260,10 +295,18 @@ static void report(double seconds)
                     (double)(used.ru_utime.tv_usec + used.ru_stime.tv_usec);
     seconds = fill ? (double)(now_ns() - begin_ns) / 1e9 : seconds;
     printf("{\"sent\": %llu, \"rate\": %.1f, \"p50\": %.4f, \"p99\": %.4f, \"p999\": %.4f, "
-           "\"longest\": %.4f, \"errors\": %llu, \"cpu\": %.3f, \"sleeps\": %ld}\n",
-           (unsigned long long)sent, (double)right / seconds, waits_part_ms(0.5),
-           waits_part_ms(0.99), waits_part_ms(0.999), waits_longest_ms(),
+           "\"longest\": %.4f, \"errors\": %llu, \"cpu\": %.3f, \"sleeps\": %ld",
+           (unsigned long long)sent, (double)right / seconds, waits_part_ms(&waits, 0.5),
+           waits_part_ms(&waits, 0.99), waits_part_ms(&waits, 0.999), waits_longest_ms(&waits),
            (unsigned long long)errors, cpu_us / (double)sent, used.ru_nvcsw);
+    if (has_series) {
+        printf(", \"series\": [");
+        for (u32 i = 0; i < (u32)seconds; i++)
+            printf("%s[%llu, %.3f]", i > 0 ? ", " : "", (unsigned long long)series[i].count,
+                   waits_part_ms(&series[i], 0.99));
+        printf("]");
+    }
+    printf("}\n");
 }
 
 /* ---- the command line ---- */
@@ -285,19 +328,54 @@ static void usage(void)
     fprintf(stderr,
             "usage: load [--keys N] [--first N] [--value N] [--gets N] [--rate N] [--fill] [--etcd]"
             " [--pairs] [--multi] [--lock SHA] [--group] [--setbit] [--pfadd]"
+            " [--waitaof] [--series] [--command WORDS] [--receive WORDS] [--expect TEXT]"
+            " [--wait-first] [--receivers N] [--receiver-port N]"
             " [--tls FILE] [--user NAME] PORT CLIENTS PIPELINE SECONDS\n");
     exit(EX_USAGE);
+}
+
+static bool read_operation_option(int option)
+{
+    switch (option) {
+    case 'c':
+        protocol = &load_commands;
+        return load_add_command(optarg);
+    case 'x':
+        return load_expect(optarg);
+    case 'R':
+        has_receivers = true;
+        load_set_receive(optarg);
+        return true;
+    case 'N':
+        receiver_count = number(optarg, 1, CLIENTS_MAX);
+        return true;
+    case 'P':
+        receiver_port = number(optarg, 1, UINT16_MAX);
+        return true;
+    default:
+        return false;
+    }
+}
+
+static bool options_conflict(void)
+{
+    return (fill && (rate > 0 || gets > 0 || pairs || has_series)) ||
+           (load_waits_for_aof &&
+            (rate > 0 || gets % 100 != 0 || pairs || protocol != &load_resp)) ||
+           (protocol == &load_commands ? rate > 0 : has_receivers);
 }
 
 static void read_options(int argc, char **argv)
 {
     static const struct option options[] = {
-        {"keys", 1, NULL, 'k'},   {"first", 1, NULL, 'n'}, {"value", 1, NULL, 'v'},
-        {"gets", 1, NULL, 'g'},   {"rate", 1, NULL, 'r'},  {"fill", 0, NULL, 'f'},
-        {"etcd", 0, NULL, 'e'},   {"tls", 1, NULL, 't'},   {"user", 1, NULL, 'u'},
-        {"lock", 1, NULL, 'l'},   {"group", 0, NULL, 'G'}, {"pairs", 0, NULL, 'p'},
-        {"setbit", 0, NULL, 'b'}, {"pfadd", 0, NULL, 'h'}, {"multi", 0, NULL, 'm'},
-        {NULL, 0, NULL, 0},
+        {"keys", 1, NULL, 'k'},          {"first", 1, NULL, 'n'},      {"value", 1, NULL, 'v'},
+        {"gets", 1, NULL, 'g'},          {"rate", 1, NULL, 'r'},       {"fill", 0, NULL, 'f'},
+        {"etcd", 0, NULL, 'e'},          {"tls", 1, NULL, 't'},        {"user", 1, NULL, 'u'},
+        {"lock", 1, NULL, 'l'},          {"group", 0, NULL, 'G'},      {"pairs", 0, NULL, 'p'},
+        {"setbit", 0, NULL, 'b'},        {"pfadd", 0, NULL, 'h'},      {"multi", 0, NULL, 'm'},
+        {"waitaof", 0, NULL, 'w'},       {"series", 0, NULL, 's'},     {"command", 1, NULL, 'c'},
+        {"expect", 1, NULL, 'x'},        {"receive", 1, NULL, 'R'},    {"receivers", 1, NULL, 'N'},
+        {"receiver-port", 1, NULL, 'P'}, {"wait-first", 0, NULL, 'W'}, {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         if (option == 'k')
@@ -328,10 +406,16 @@ static void read_options(int argc, char **argv)
             authorities = optarg;
         else if (option == 'u')
             user = optarg;
-        else
+        else if (option == 'w')
+            load_waits_for_aof = true;
+        else if (option == 'W')
+            load_waits_first = true;
+        else if (option == 's')
+            has_series = true;
+        else if (!read_operation_option(option))
             usage();
     }
-    if (argc - optind != 4 || (fill && (rate > 0 || gets > 0 || pairs)))
+    if (argc - optind != 4 || options_conflict())
         usage();
 }
 
@@ -346,6 +430,11 @@ int main(int argc, char **argv)
     prctl(PR_SET_TIMERSLACK, 1000); /* an open loop sends when it is due */
     for (u32 i = 0; i < count; i++)
         join(&clients[i], port);
+    for (u32 i = 0; has_receivers && i < receiver_count; i++)
+        join_receiver(&receivers[i], receiver_port != 0 ? (u16)receiver_port : port);
+    load_awaits_delivery = has_receivers && count == 1 && pipeline == 1;
+    series = calloc(has_series ? (size_t)seconds + 1 : 1, sizeof(*series));
+    load_check(series != NULL, "memory");
     run(seconds);
     report(seconds);
     return 0;

@@ -23,8 +23,9 @@ struct client {
     u32 owed;               /* answers */
     char *unsent;           /* from `begin` to `end`; allocated */
     size_t begin, end, capacity;
-    bool blocked;   /* the socket takes no more for now */
-    void *protocol; /* what speaks for it keeps here what it needs */
+    bool blocked;     /* the socket takes no more for now */
+    bool is_receiver; /* a worker or subscriber of load_commands.c */
+    void *protocol;   /* what speaks for it keeps here what it needs */
 };
 
 /* How commands are put into bytes, and answers are read. */
@@ -35,7 +36,8 @@ struct protocol {
     void (*take)(struct client *client, const char *bytes, size_t size, u64 now);
 };
 
-extern const struct protocol load_resp, load_etcd, load_groups;
+extern const struct protocol load_resp, load_etcd, load_groups, load_commands;
+extern bool load_waits_for_aof, load_waits_first; /* --waitaof, --wait-first */
 extern u32 load_value_size;
 extern enum load_write { LOAD_SET, LOAD_SETBIT, LOAD_PFADD, LOAD_MULTI } load_write;
 extern const char *load_release_sha; /* --lock; NULL: none */
@@ -45,9 +47,19 @@ void load_answered(struct client *client, const struct asked *asked, const char 
                    u64 now);
 /* Room for so many bytes at the end of what the client sends next. */
 char *load_room(struct client *client, size_t size);
+/* Ends a pipeline of SETs with WAITAOF. */
+void load_ask_for_aof(struct client *client);
 void load_digits(char *to, u32 key);
 /* Ends the program with 69 if this does not hold. */
 void load_check(bool held, const char *what);
+
+/* ---- load_commands.c: the functions take options, and return false for an invalid one ---- */
+
+extern i64 load_undelivered;      /* jobs or messages that receivers have yet to get */
+extern bool load_awaits_delivery; /* an operation lasts until they have */
+bool load_add_command(char *words);
+void load_set_receive(char *words);
+bool load_expect(const char *beginning);
 
 /* ---- load_secure.c: any failure ends the program ---- */
 
@@ -61,10 +73,17 @@ size_t load_receive(struct client *client, char *to, size_t room);
 
 /* ---- waits.c: how long answers took, each within 0.8 % ---- */
 
-void waits_add(u64 ns);
+enum { WAITS_FINE = 7, WAITS_COLUMNS = (64 - WAITS_FINE + 1) << WAITS_FINE };
+
+struct waits {
+    u32 columns[WAITS_COLUMNS];
+    u64 count, longest_ns;
+};
+
+void waits_add(struct waits *waits, u64 ns);
 /* Milliseconds that such a part of all answers took at most, from 0 to 1. 0 where there are none.
  */
-double waits_part_ms(double part);
-double waits_longest_ms(void);
+double waits_part_ms(const struct waits *waits, double part);
+double waits_longest_ms(const struct waits *waits);
 
 #endif

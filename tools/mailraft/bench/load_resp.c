@@ -23,8 +23,10 @@ struct reader {
     u64 locks_sent; /* lock commands; the odd ones release */
     u64 locks_answered;
     u32 transaction_lines; /* that have been read of the current one's replies */
+    u32 pipeline_lines;    /* the same, of a pipeline that ends with WAITAOF */
 };
 
+bool load_waits_for_aof, load_waits_first;
 const char *load_release_sha;
 enum load_write load_write;
 static char *value; /* "v" in all places */
@@ -148,6 +150,15 @@ static void ask(struct client *client, const struct asked *asked)
         ask_bit_or_element(client, asked->key);
 }
 
+void load_ask_for_aof(struct client *client)
+{
+    static const char WAIT[] = "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n";
+    static const char WAITAOF[] = "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n0\r\n";
+    if (load_waits_first)
+        memcpy(load_room(client, sizeof(WAIT) - 1), WAIT, sizeof(WAIT) - 1);
+    memcpy(load_room(client, sizeof(WAITAOF) - 1), WAITAOF, sizeof(WAITAOF) - 1);
+}
+
 static void answered(struct client *client, const char *wrong, size_t size, u64 now)
 {
     struct reader *reader = client->protocol;
@@ -186,6 +197,23 @@ static void take_transaction_line(struct client *client, u32 size, u64 now)
     answered(client, right ? NULL : reader->line, size, now);
 }
 
+/* The writes of a pipeline count only when WAITAOF reports a sync on the master and a replica. */
+static void take_replicated_line(struct client *client, u64 now)
+{
+    struct reader *reader = client->protocol;
+    u32 line = reader->pipeline_lines++;
+    u32 array = client->owed + load_waits_first; /* the first line of WAITAOF's reply */
+    const char *expected = line < client->owed ? OK : line == array ? "*2\r\n" : ":1\r\n";
+    load_check(strcmp(reader->line, expected) == 0 ||
+                   (expected[0] == ':' && strcmp(reader->line, ":2\r\n") == 0),
+               "unexpected reply to SET, WAIT or WAITAOF");
+    if (line < array + 2)
+        return;
+    reader->pipeline_lines = 0;
+    while (client->owed > 0)
+        answered(client, NULL, 0, now);
+}
+
 /* A line has been read: all of the answer, or a value's size. */
 static void take_line(struct client *client, u64 now)
 {
@@ -197,6 +225,10 @@ static void take_line(struct client *client, u64 now)
         reader->body_left = strtoull(reader->line + 1, NULL, 10) + 2;
         reader->body_at = 0;
         reader->wrong = reader->body_left != load_value_size + 2;
+        return;
+    }
+    if (!get && load_waits_for_aof) {
+        take_replicated_line(client, now);
         return;
     }
     if (!get && load_write == LOAD_MULTI) {

@@ -22,6 +22,17 @@ LOADS = [turns.Load("%d client%s" % (count, "s"[:count > 1]), count) for count i
 LOADS.append(turns.Load("5,000 a second", 64, rate=5000))
 
 
+def start_proxy(build):
+    return subprocess.Popen([os.path.join(build, "proxy")], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+
+
+def tell(proxy, *words):
+    proxy.stdin.write(" ".join(map(str, words)) + "\n")
+    proxy.stdin.flush()
+    if not proxy.stdout.readline():
+        raise clusters.Failed("the proxy exited")
+
+
 class Distant(clusters.Mailraft):
     """Three servers that call each other through a proxy, and have a slow disk."""
 
@@ -41,26 +52,19 @@ class Distant(clusters.Mailraft):
     def start(self):
         super().start()
         if self.place.trip:
-            self.proxy = subprocess.Popen([os.path.join(self.build, "proxy")], stdin=subprocess.PIPE,
-                                          stdout=subprocess.PIPE, text=True)
+            self.proxy = start_proxy(self.build)
             for caller in self.servers:
                 self.dial_through_proxy(caller)
             self.leader(self.servers)
         return self
-
-    def tell(self, *words):
-        self.proxy.stdin.write(" ".join(map(str, words)) + "\n")
-        self.proxy.stdin.flush()
-        if not self.proxy.stdout.readline():
-            raise clusters.Failed("the proxy exited")
 
     def dial_through_proxy(self, caller):
         dials = []
         for called, port in zip(self.servers, self.peer_ports):
             if called != caller:
                 own, = free_ports(1)
-                self.tell("link", caller, called, own, port)
-                self.tell("rule", caller, called, 0, self.place.trip // 2, self.place.trip // 2, 0, 0)
+                tell(self.proxy, "link", caller, called, own, port)
+                tell(self.proxy, "rule", caller, called, 0, self.place.trip // 2, self.place.trip // 2, 0, 0)
                 dials.append("%d 127.0.0.1:%d" % (called, own))
         said = self.ask(caller, "config", "set", "dial", " ".join(dials))
         if said.strip() != "OK":

@@ -25,14 +25,14 @@ def encode(results: blocks.Results) -> str:
 
 
 def render(results: blocks.Results, top: Path) -> dict[str, str]:
-    """The new text of each page under `top`."""
+    """The new text of each page and chart under `top`."""
     texts = blocks.render(results)
     pages = {name: (top / name).read_text("utf-8") for name in PAGES}
     marked = [found[2] for page in pages.values() for found in BLOCK.finditer(page)]
     if sorted(marked) != sorted(texts):
         raise inputs.BadInput(f"{' and '.join(PAGES)} must mark each of these blocks once: {', '.join(texts)}")
     return {name: BLOCK.sub(lambda found: f"{found[1]}{texts[found[2]]}\n{found[3]}", page)
-            for name, page in pages.items()}
+            for name, page in pages.items()} | blocks.charts(results)
 
 
 def publish(results: blocks.Results, out: Path) -> None:
@@ -66,7 +66,7 @@ def main() -> int:
             publish(results, options.out)
             return 0
         stale = [name for name, text in render(results, options.out).items()
-                 if text != (options.out / name).read_text("utf-8")]
+                 if not (options.out / name).exists() or text != (options.out / name).read_text("utf-8")]
     except (OSError, inputs.BadInput) as error:
         sys.exit(f"publish.py: {error}")
     for name in stale:

@@ -35,6 +35,8 @@ class Load(NamedTuple):
     pairs: bool = False  # writes and reads alternate
     at_follower: bool = False  # if the contender has one
     ioredis: bool = False  # the clients are tasks of tasks.js, which share a connection
+    options: tuple[str, ...] = ()  # more options for load.c
+    program: tuple[str, ...] = ()  # runs instead of load.c, with the port, the clients and the seconds
 
 
 SMALL = [Load("SET, 1 client", 1), Load("SET, 16", 16), Load("SET, 64", 64), Load("SET, 256", 256),
@@ -143,13 +145,15 @@ class Turns:
         return {**json.loads(done.stdout), "said": done.stderr.strip()}
 
     def load(self, contender, port, load, seconds, before=()):
+        if load.program:
+            return self.result(contender, [*before, *load.program, port, load.clients, seconds])
         if load.ioredis:
             return self.result(contender, [*before, "node", os.path.join(os.path.dirname(__file__), "tasks.js"),
                                            port, load.clients, seconds, load.keys, load.value, load.gets])
         words = ["--keys", load.keys, "--first", load.first, "--value", load.value, "--gets", load.gets]
         words += ["--rate", load.rate] if load.rate else []
         words += ["--pairs"] if load.pairs else []
-        return self.run(contender, port, *words, load.clients, load.pipeline, seconds, before=before)
+        return self.run(contender, port, *words, *load.options, load.clients, load.pipeline, seconds, before=before)
 
     def time(self, contender, load, seconds=None):
         """One load: what load.c says, and what it cost the servers."""
@@ -187,11 +191,11 @@ class Turns:
             calls = [int(found[event]) / sent for event in EVENTS]
         return dict(zip(COUNTED, calls + own))
 
-    def fill(self, contenders):
+    def fill(self, contenders, keys=KEYS, *options):
         """All keys are there, files have been made and memory touched: no server is new when it is
         timed."""
         for contender in contenders:
-            said = self.run(contender, contender.find()[0], "--fill", "--keys", KEYS, 64, 16, 1)
+            said = self.run(contender, contender.find()[0], "--fill", "--keys", keys, *options, 64, 16, 1)
             if said["errors"]:
                 raise Failed("%s cannot be filled: %s" % (contender.name, said["said"]))
 
