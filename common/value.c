@@ -4,6 +4,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "common/value_scan.h"
+
 enum { ERROR_TEXT_MAX = 1024, NUMBER_DIGITS_MAX = 18 };
 
 /* ---- making one ---- */
@@ -27,15 +29,28 @@ u32 value_format_number(i64 number, u8 to[VALUE_NUMBER_SIZE])
     return size;
 }
 
-/* A type's character, a number, and the line's end. */
+/* Appends a type's character, a number and the line's end, and then `more` bytes for the caller to
+ * fill. Returns those. */
+static inline u8 *append_head_before(struct buffer *to, char type, i64 number, size_t more)
+{
+    u8 *at = buffer_reserve(to, VALUE_NUMBER_SIZE + 3 + more);
+    *at++ = (u8)type;
+    if (number >= 0 && number < 100) { /* most lengths */
+        if (number >= 10)
+            *at++ = (u8)('0' + number / 10);
+        *at++ = (u8)('0' + number % 10);
+    } else {
+        at += value_format_number(number, at);
+    }
+    *at++ = '\r';
+    *at++ = '\n';
+    to->size = (size_t)(at - to->data) + more;
+    return at;
+}
+
 static void append_head(struct buffer *to, char type, i64 number)
 {
-    u8 *at = buffer_reserve(to, VALUE_NUMBER_SIZE + 3);
-    at[0] = (u8)type;
-    u32 size = 1 + value_format_number(number, at + 1);
-    at[size++] = '\r';
-    at[size++] = '\n';
-    to->size += size;
+    (void)append_head_before(to, type, number, 0);
 }
 
 void value_ok(struct buffer *to)
@@ -67,10 +82,8 @@ void value_integer(struct buffer *to, i64 number)
 
 u8 *value_bytes_reserve(struct buffer *to, size_t size)
 {
-    append_head(to, '$', (i64)size);
-    u8 *at = buffer_reserve(to, size + 2);
+    u8 *at = append_head_before(to, '$', (i64)size, size + 2);
     memcpy(at + size, "\r\n", 2);
-    to->size += size + 2;
     return at;
 }
 
@@ -122,9 +135,11 @@ void value_double(struct buffer *to, const void *text, size_t size)
 {
     if (to == NULL)
         return;
-    buffer_append(to, ",", 1);
-    buffer_append(to, text, size);
-    buffer_append(to, "\r\n", 2);
+    u8 *at = buffer_reserve(to, size + 3);
+    at[0] = ',';
+    memcpy(at + 1, text, size);
+    memcpy(at + 1 + size, "\r\n", 2);
+    to->size += size + 3;
 }
 
 void value_null_array(struct buffer *to)
@@ -281,9 +296,12 @@ bool value_is_whole(const u8 *bytes, size_t size)
     size_t offset = 0;
     u64 missing = 1;
     while (missing > 0 && offset < size) {
-        u64 elements;
-        size_t line = line_size(bytes + offset, size - offset);
-        size_t token = token_size(bytes + offset, size - offset, line, &elements);
+        u64 elements = 0;
+        size_t token = value_short_string_size(bytes + offset, size - offset);
+        if (token == 0) {
+            size_t line = line_size(bytes + offset, size - offset);
+            token = token_size(bytes + offset, size - offset, line, &elements);
+        }
         if (token == 0)
             return false;
         offset += token;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/value.h"
+#include "common/value_scan.h"
 
 enum { TEXT_MAX = 1024 };
 
@@ -61,9 +62,7 @@ void reply_integer(struct reply *reply, i64 number)
 
 void reply_bulk(struct reply *reply, const void *data, size_t size)
 {
-    put_header(reply->to, '$', (i64)size);
-    buffer_append(reply->to, data, size);
-    buffer_append(reply->to, "\r\n", 2);
+    value_bytes(reply->to, data, size);
 }
 
 void reply_text(struct reply *reply, const void *data, size_t size)
@@ -128,9 +127,19 @@ void reply_set(struct reply *reply, size_t count)
 static bool is_native(u8 protocol, const u8 *from)
 {
     if (protocol < 3)
-        return strchr("+-:$*", from[0]) != NULL;
+        return from[0] == '+' || from[0] == '-' || from[0] == ':' || from[0] == '$' ||
+               from[0] == '*';
     return from[0] != VALUE_TYPE_PAIRS && from[0] != VALUE_TYPE_KEYED &&
            (from[0] != '*' || from[1] != '-');
+}
+
+/* The size of the run of short strings that begins here. They are the same in both protocols. */
+static size_t strings_size(const u8 *from, size_t size)
+{
+    size_t total = 0;
+    for (size_t one; (one = value_short_string_size(from + total, size - total)) > 0;)
+        total += one;
+    return total;
 }
 
 bool reply_is_alike(u8 protocol, const u8 *value, size_t size)
@@ -143,6 +152,7 @@ bool reply_is_alike(u8 protocol, const u8 *value, size_t size)
         if (part_size == 0 || !is_native(protocol, value + offset))
             return false;
         offset += part_size;
+        offset += strings_size(value + offset, size - offset);
     }
     return true;
 }
@@ -192,9 +202,16 @@ void reply_convert(struct buffer *to, u8 protocol, const u8 *value, size_t size)
         buffer_append(to, value, size);
         return;
     }
+    (void)buffer_reserve(to, size + VALUE_NUMBER_SIZE); /* a map's count can gain a digit */
     for (size_t offset = 0; offset < size;) {
         struct value part;
         const u8 *from = value + offset;
+        size_t run = pairs_left == 0 && values_left == 0 ? strings_size(from, size - offset) : 0;
+        if (run > 0) {
+            buffer_append(to, from, run);
+            offset += run;
+            continue;
+        }
         size_t whole = value_read(from, size - offset, &part);
         ASSERT(whole > 0);
         offset += whole;

@@ -15,6 +15,7 @@
 
 enum {
     SIGNIFICANT_DIGITS = 17,
+    FRACTION_BITS = 60, /* of a fixed-point number; ten times the fraction fits in 64 bits */
     PLAIN_SIZE_MAX = 32,
     EXACT_DIGITS = 15 /* every integer with so many digits is a double */
 };
@@ -98,7 +99,7 @@ bool kv_score_parse_bound(const struct kv_argument *text, double *score, u64 *wo
 /* Rounds half to even, drops trailing zeros and returns the new count. */
 static u32 round_digits(u8 *digits, u32 count, int *exponent)
 {
-    while (digits[count - 1] == '0')
+    while (count > 1 && digits[count - 1] == '0')
         count--;
     if (count <= SIGNIFICANT_DIGITS)
         return count;
@@ -125,19 +126,40 @@ static u8 *put(u8 *to, const void *data, size_t size)
 
 static u8 *put_fraction(u8 *to, const u8 *digits, u32 count, u32 before_point)
 {
-    for (u32 i = 0; i < count || i < before_point; i++) {
-        if (i == before_point)
-            *to++ = '.';
-        *to++ = i < count ? digits[i] : '0';
+    if (count > before_point)
+        return put(put(put(to, digits, before_point), ".", 1), digits + before_point,
+                   count - before_point);
+    memset(put(to, digits, count), '0', before_point - count);
+    return to + before_point;
+}
+
+/* As kv_float_double_digits, for a score from 2^-8 to 2^52, whose fraction has FRACTION_BITS at
+ * most. One digit follows the significant ones, and then a 1 if the rest is not zero. */
+static u32 fixed_point_digits(double score, u8 *digits, int *exponent)
+{
+    const u64 one = (u64)1 << FRACTION_BITS;
+    i64 whole = (i64)score;
+    u64 fraction = (u64)(i64)((score - (double)whole) * (double)one); /* each step is exact */
+    u32 count = whole > 0 ? value_format_number(whole, digits) : 0;
+    *exponent = (int)count - 1;
+    for (; whole == 0 && fraction * 10 < one; fraction *= 10)
+        --*exponent;
+    for (; fraction != 0 && count <= SIGNIFICANT_DIGITS; fraction %= one) {
+        fraction *= 10;
+        digits[count++] = (u8)('0' + fraction / one);
     }
-    return to;
+    if (fraction != 0)
+        digits[count++] = '1';
+    return count;
 }
 
 static u8 *put_finite(u8 *to, double score)
 {
     u8 digits[KV_FLOAT_DOUBLE_DIGITS];
     int exponent;
-    u32 count = kv_float_double_digits(bits_of(score), digits, &exponent);
+    u32 count = score >= 0x1p-8 && score < 0x1p52
+                    ? fixed_point_digits(score, digits, &exponent)
+                    : kv_float_double_digits(bits_of(score), digits, &exponent);
     count = round_digits(digits, count, &exponent);
     if (exponent >= 0 && exponent < SIGNIFICANT_DIGITS)
         return put_fraction(to, digits, count, (u32)exponent + 1);

@@ -329,6 +329,9 @@ START_TEST(reply_convert__pairs_and_nested_null_arrays)
     static const char *const cases[][3] = {
         /* the value, RESP2, RESP3 */
         {"&0\r\n", "*0\r\n", "*0\r\n"},
+        {"*2\r\n&2\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n$1\r\nd\r\n$1\r\ne\r\n",
+         "*2\r\n*4\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n$1\r\nd\r\n$1\r\ne\r\n",
+         "*2\r\n*2\r\n*2\r\n$1\r\na\r\n$1\r\nb\r\n*2\r\n$1\r\nc\r\n$1\r\nd\r\n$1\r\ne\r\n"},
         {"*3\r\n&2\r\n+a\r\n,1\r\n+b\r\n_\r\n*-1\r\n:1\r\n",
          "*3\r\n*4\r\n+a\r\n$1\r\n1\r\n+b\r\n$-1\r\n*-1\r\n:1\r\n",
          "*3\r\n*2\r\n*2\r\n+a\r\n,1\r\n*2\r\n+b\r\n_\r\n_\r\n:1\r\n"},

@@ -1,5 +1,6 @@
 /* check_value.c - values, there and back. */
 #include "common/value.h"
+#include "common/value_scan.h"
 
 #include "test/unit/support/unit.h"
 
@@ -76,6 +77,30 @@ START_TEST(value__stands_as_other_versions_expect)
     ck_assert_uint_eq(bytes.size, sizeof(expected) - 1);
     ck_assert_mem_eq(bytes.data, expected, bytes.size);
     buffer_deinit(&bytes);
+}
+END_TEST
+
+START_TEST(value_short_string_size__accepts_only_what_value_read_does)
+{
+    static const char *const strings[] = {"$0\r\n\r\n", "$2\r\n\r\n\r\n",
+                                          "$0010\r\n0123456789\r\n"};
+    for (size_t i = 0; i < ARRAY_LENGTH(strings); i++) {
+        const u8 *valid = (const u8 *)strings[i];
+        size_t size = strlen(strings[i]);
+        ck_assert_uint_eq(value_short_string_size(valid, size), size);
+        for (size_t at = 0; at < size; at++) {
+            ck_assert_uint_eq(value_short_string_size(valid, at), 0);
+            for (u32 byte = 0; byte <= UINT8_MAX; byte++) {
+                u8 changed[32];
+                struct value part;
+                memcpy(changed, valid, size);
+                changed[at] = (u8)byte;
+                size_t found = value_short_string_size(changed, size);
+                ck_assert(found == 0 ||
+                          (found == value_read(changed, size, &part) && part.kind == VALUE_BYTES));
+            }
+        }
+    }
 }
 END_TEST
 

@@ -118,6 +118,24 @@ START_TEST(kv_score_format__prints_17_digits)
 }
 END_TEST
 
+START_TEST(kv_score_format__is_exact_around_powers_of_two_and_ten)
+{
+    for (int power = -20; power <= 60; power++) {
+        double scores[] = {ldexp(1, power), pow(10, power)};
+        for (size_t i = 0; i < ARRAY_LENGTH(scores); i++) {
+            double below = scores[i];
+            double above = scores[i];
+            for (u32 step = 0; step < 20; step++) {
+                check_format(below);
+                check_format(-above);
+                below = nextafter(below, 0);
+                above = nextafter(above, INFINITY);
+            }
+        }
+    }
+}
+END_TEST
+
 /* The exact value has 750 digits, which would make a large range of such scores take seconds. */
 START_TEST(kv_float_double_digits__does_not_expand_a_tiny_number)
 {
