@@ -64,6 +64,7 @@ static bool read_in_all_forms(const char *name)
         {"", "- +"},
         {"", "g"},
         {"", "get u8 0"},
+        {"", "fields 1 1"},
         {"0", ""},
         {"1", ""},
         {"0 match", ""},

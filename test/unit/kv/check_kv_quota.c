@@ -219,7 +219,7 @@ START_TEST(random_entries__keep_the_accounts_and_grow_only_if_declared)
     rng_init(&rng, 1);
     open_store(FEATURE_QUOTAS);
     expect("raft.session open ttl 15000", ":2");
-    for (u32 i = 0; i < 40000; i++) {
+    for (u32 i = 0; i < 80000; i++) {
         u64 before = used();
         draw_command(&rng, &entry);
         context.id.index++;
