@@ -6,8 +6,6 @@
 #include "server/rules/requests/read_lease.h"
 #include "server/rules/safeguards/lost_commit.h"
 
-#define SPARE_INTERVAL_NS NS_PER_MS
-
 enum {
     /* A probe may be refused, and then its entries were sent for nothing: keep them few. */
     PROBE_BYTES_MAX = 64 * 1024,
@@ -182,50 +180,11 @@ bool leadership_lacks_disks(const struct raft *raft, const struct leadership *le
 
 /* ---- sending ---- */
 
-/* The fastest voter outside `chosen` that has answered the current round, or the empty set. */
-static member_set next_fastest(const struct raft *raft, const struct leadership *leadership,
-                               member_set chosen)
-{
-    member_set candidates = (raft->configuration.voters | raft->configuration.voters_old) & ~chosen;
-    member_set fastest = 0;
-    u64 fastest_ns = UINT64_MAX;
-    for (u32 position = 0; position < raft->configuration.count; position++) {
-        const struct progress *peer = &leadership->peers[position];
-        if ((candidates >> position & 1U) != 0 && peer->round_acked == leadership->round &&
-            peer->trip_ns < fastest_ns) {
-            fastest = (member_set)1 << position;
-            fastest_ns = peer->trip_ns;
-        }
-    }
-    return fastest;
-}
-
-/* Only the fastest quorum gets the next round at once. The other peers are *spares*: they get the
- * newest round SPARE_INTERVAL_NS after their previous message. That limits the delay if a member of
- * the quorum stalls. */
-static void choose_spares(const struct raft *raft, struct leadership *leadership)
-{
-    /* While entries are in flight, any peer may be waiting for its disk. */
-    bool has_spares = leadership->round > 0 && raft->commit_index == raft->log.last_index;
-    int self = configuration_position(&raft->configuration, raft->self);
-    member_set chosen = self >= 0 ? (member_set)1 << self : 0;
-    while (has_spares && !trust_quorum(raft, chosen)) {
-        member_set next = next_fastest(raft, leadership, chosen);
-        has_spares = next != 0;
-        chosen |= next;
-    }
-    for (u32 position = 0; position < raft->configuration.count; position++) {
-        bool is_spare = has_spares && (chosen >> position & 1U) == 0;
-        leadership->peers[position].spare_round = is_spare ? leadership->round + 1 : 0;
-    }
-}
-
 void leadership_begin_round(struct raft *raft, struct leadership *leadership)
 {
     leadership_forget_parted(raft, leadership);
     if (!leadership->round_due || reads_confirmed_round(raft, leadership) < leadership->round)
         return;
-    choose_spares(raft, leadership);
     leadership->round++;
     leadership->round_due = false;
 }
@@ -399,8 +358,6 @@ static u64 next_message_ns(const struct raft *raft, const struct progress *progr
         u64 waited_ns = progress->sent_ns - u64_min(progress->sent_ns, progress->refused_ns);
         interval_ns = u64_min(interval_ns, waited_ns + interval_ns / FIRST_RETRY_DIVISOR);
     }
-    if (progress->round_sent < progress->spare_round && progress->mode != PROGRESS_SNAPSHOT)
-        interval_ns = u64_min(interval_ns, SPARE_INTERVAL_NS);
     return progress->sent_ns + interval_ns;
 }
 
@@ -410,7 +367,7 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
                                  struct progress *progress, u64 now_ns, struct message *message)
 {
     bool due = progress->sent_ns == 0 || now_ns >= next_message_ns(raft, progress) ||
-               u64_max(progress->round_sent, progress->spare_round) < leadership->round;
+               progress->round_sent < leadership->round;
     if (progress->repair_index != 0)
         install_continue_repair(raft, progress);
     if (progress->ahead.index != 0)

@@ -83,7 +83,6 @@ struct progress {
     u64 contact_ns;      /* when it last answered in this term; the leadership's start at first */
     u64 sent_ns;         /* when it was last sent anything; 0: never */
     u64 relay_ns;        /* busy_ns of another follower, to pass on (keep_alive.h); 0: none */
-    u64 spare_round;     /* it need not get this round at once (choose_spares); 0: none */
     u64 timed_call;      /* its answer shows how long a round trip takes; 0: none is timed */
     u64 timed_ns;        /* when that was sent */
     u64 trip_ns;         /* a round trip with it, rather too long than too short; 0: not known */

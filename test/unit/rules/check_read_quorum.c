@@ -56,37 +56,4 @@ START_TEST(confirms__only_for_a_verified_follower_of_this_term)
 }
 END_TEST
 
-static void begin_round(void)
-{
-    (void)reads_begin(&leadership);
-    leadership_begin_round(&raft, &leadership);
-}
-
-static void answers(server_id id, u64 now_ns)
-{
-    struct message message = sent_to(id, now_ns);
-    accepts(&message, now_ns);
-}
-
-START_TEST(spares__replace_a_stalled_peer_after_the_interval)
-{
-    begin(3);
-    begin_round();
-    answers(2, T_BEGIN);
-    answers(3, T_BEGIN);
-    peer(2)->trip_ns = T_MS;
-    begin_round();
-    (void)sent_to(3, T_BEGIN);
-    u64 due_ns = T_BEGIN + T_MS;
-    nothing_to(2, due_ns - 1);
-    ck_assert_uint_eq(leadership_next_heartbeat_ns(&raft, &leadership), due_ns);
-    answers(2, due_ns);
-    ck_assert_uint_eq(reads_confirmed_round(&raft, &leadership), 2);
-    begin_round();
-    answers(2, due_ns);
-    ck_assert_uint_eq(reads_confirmed_round(&raft, &leadership), 3);
-    release();
-}
-END_TEST
-
 UNIT_MAIN("read_quorum")
