@@ -89,7 +89,7 @@ def ci() -> Iterator[Step]:
                   'test_login test_log_writer test_blocking test_collections"')
     yield ci_step("tsan/tests", Load.ALL_CORES, extended,
                   f'DESIGN=mixed {tsan} TIER=standard process PROCESS="test_failures test_transfer test_transactions '
-                  'test_log_writer test_blocking"')
+                  'test_members test_divergence test_log_writer test_blocking"')
     # A few for each kind of checker: the simulator, unit tests and process tests.
     yield ci_step("mutants", Load.ALL_CORES, extended,
                   f'{MAKE} planted PLANTED="07-reply-before-sync 19-read-without-round peers-length-believed-unchecked '
