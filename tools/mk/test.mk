@@ -136,6 +136,10 @@ abi: library previous ## compare the binary interface of the libraries with the 
 	done; done
 	@echo "abi: compatible with $(RELEASE)"
 
+.PHONY: interface
+interface: all ## add new commands, flags, settings and statistics to test/compat/interface.txt
+	@BUILD_DIR=$(abspath $(B)) PYTHONPATH=tools /usr/bin/python3 -B test/process/support/interface.py
+
 DESIGNS ?=
 scenarios: all ## play every scenario file; in some designs only: DESIGNS="per-state step"
 	@test/run-scenarios $(B) $(DESIGNS)

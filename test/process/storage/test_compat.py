@@ -109,7 +109,7 @@ class Interface(Case):
         found = interface.names(self.directory)
         self.assertEqual(sorted(listed - found), [])
         self.assertEqual(sorted(name for name in found - listed if name.split()[0] in interface.COMPLETE_KINDS), [],
-                         "run interface.py to list these names")
+                         "run `make interface` to list these names")
 
     def library(self, members):
         """A library with one public structure, and the folder of its header."""

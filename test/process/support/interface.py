@@ -1,6 +1,6 @@
 """Lists the names that programs can depend on: commands, flags, settings, fields, metrics and exit statuses.
 
-    PYTHONPATH=tools /usr/bin/python3 test/process/support/interface.py
+    make interface
 
 adds the names of the current build to test/compat/interface.txt. test_compat.py fails if a listed name is gone,
 or a new one is not listed."""
