@@ -11,6 +11,7 @@ from typing import Iterator
 
 from mailraft import harness
 from mailraft.harness.scenario import Scenario, Unplayable
+from mailraft.lab.scenario_words import Splitter
 
 TIMERS = "their election timers cannot be frozen or fired"
 EMPTY = "they begin with an empty log"
@@ -74,7 +75,8 @@ class ScenarioFile(Scenario):
                   file=sys.stderr)
 
     def statements(self, text: str) -> Iterator[tuple[int, list[str]]]:
-        done = subprocess.run([self.raftsim, "parse"], input=re.sub(r"\r\n?", "\n", text), capture_output=True,
+        text = re.sub(r"\r\n?", "\n", text)
+        done = subprocess.run([self.raftsim, "parse"], input=text, capture_output=True,
                               encoding="utf-8", errors="replace", check=False)
         if done.returncode not in (0, os.EX_DATAERR):
             raise OSError(f"{self.raftsim} parse exited with status {done.returncode}; rebuild it with make")
@@ -84,7 +86,18 @@ class ScenarioFile(Scenario):
         if parsed["error"]:
             _, line, message = parsed["error"].split(":", 2)
             self.error_line, self.error = int(line), message.strip()
+            return self.released_statements(text)
         return iter(parsed["lines"])
+
+    def released_statements(self, text: str) -> Iterator[tuple[int, list[str]]]:
+        """Splits as released versions did: a # inside a word, as in `set job#1 v`, begins no comment."""
+        splitter = Splitter()
+        for number, line in enumerate(text.split("\n"), 1):
+            try:
+                if words := splitter.split(line):
+                    yield number, words
+            except ValueError as error:
+                self.fail(number, str(error))
 
     def refusal(self, number: int, words: list[str]) -> str | None:
         reason = why_not(words, self.can_reset)
