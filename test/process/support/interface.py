@@ -19,7 +19,7 @@ PROGRAMS = "raftd raftdump raftcheck raftpipe raftsim raftcluster raftbench raft
 # Where each of the other programs lists its commands.
 COMMANDS = {"raftctl": r"^  ([a-z][a-z-]+) +[a-z]", "raftlab": r"^    ([a-z]+)  +[a-z]",
             "raftstress": r"^    ([a-z]+)  +[a-z]"}
-NOT_ERROR_CODES = "ACL GROUP HOST HTTP KEEPALIVE RESET RESP SIGINT SIGPIPE SIGQUIT STREAMS TLS".split()
+NOT_ERROR_CODES = "ACL CLIENT FIELDS GROUP HOST HTTP KEEPALIVE RESET RESP SIGINT SIGPIPE SIGQUIT STREAMS TLS".split()
 SUBCOMMANDS = ("ACL", "CLIENT", "CLUSTER", "COMMAND", "CONFIG", "LATENCY", "MEMORY", "PUBSUB", "SCRIPT", "SLOWLOG")
 # Which fields appear depends on the state of the cluster, so new ones are added by hand or by this script.
 COMPLETE_KINDS = ("command", "error", "exit", "flag", "route", "setting")
@@ -104,7 +104,7 @@ def source_names():
         yield f"exit {word} {status}"
     for key in re.findall(r"^#?([a-z][a-z-]+) ", (TREE / "cluster.conf").read_text(), re.M):
         yield "setting " + key
-    for path in (TREE / "server").rglob("*.[ch]"):
+    for path in (*TREE.glob("server/**/*.[ch]"), *TREE.glob("server/kv/table/*.def")):
         for code in re.findall(r'"-?([A-Z]{3,}) [a-zA-Z%][a-z ]', path.read_text()):
             if code not in NOT_ERROR_CODES:
                 yield "error " + code
