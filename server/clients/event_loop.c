@@ -492,6 +492,8 @@ static void stop_input(struct clients *clients)
     clients->stopping = true;
     pubsub_flush(&clients->pubsub);
     clients->pubsub.send = NULL; /* the peers may now be destroyed */
+    clients->options.is_unreachable = NULL;
+    clients->options.judge = NULL;
     port_close_listeners(clients);
     dispatch_post(clients);
     mutex_lock(&clients->shared.lock);

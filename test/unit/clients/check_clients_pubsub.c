@@ -129,4 +129,28 @@ START_TEST(subscribe__is_charged_and_given_back)
 }
 END_TEST
 
+static bool count_query(void *context, server_id peer)
+{
+    (void)peer;
+    ++*(u32 *)context;
+    return false;
+}
+
+/* The peers are destroyed between clients_stop and clients_destroy. */
+START_TEST(clients_stop__ends_the_queries_of_links)
+{
+    u32 queries = 0;
+    struct clients_options options = rig_usual_options();
+    options.election_ns = NS_PER_S;
+    options.is_unreachable = count_query;
+    options.judge_context = &queries;
+    struct rig *rig = rig_create_from(options);
+    clients_stop(rig->clients);
+    u32 before = queries;
+    usleep(150000); /* the next query would be due */
+    rig_destroy(rig);
+    ck_assert_uint_eq(queries, before);
+}
+END_TEST
+
 UNIT_MAIN("clients_pubsub")
