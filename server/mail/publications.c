@@ -46,7 +46,8 @@ static void destroy_all(struct publication *first)
 
 void publications_deinit(struct publications *publications)
 {
-    destroy_all(publications->first);
+    destroy_all(publications->messages.first);
+    destroy_all(publications->control.first);
     condition_deinit(&publications->taken);
     mutex_deinit(&publications->lock);
 }
@@ -58,8 +59,10 @@ void publications_serve(struct publications *publications, void (*wake)(void *co
     publications->wake = wake;
     publications->context = context;
     mutex_unlock(&publications->lock);
-    if (wake == NULL)
+    if (wake == NULL) {
         destroy_all(publications_take(publications));
+        destroy_all(publications_take_control(publications));
+    }
 }
 
 static u64 weight(const struct publication *publication)
@@ -67,26 +70,34 @@ static u64 weight(const struct publication *publication)
     return sizeof(*publication) + publication->bytes.size;
 }
 
-static bool await_space_locked(struct publications *publications) REQUIRES(publications->lock)
+static struct publication_queue *queue_of(struct publications *publications,
+                                          const struct publication *publication)
 {
-    while (publications->bytes >= publications->bytes_max && !publications->is_stuck)
+    return publication->counts ? &publications->control : &publications->messages;
+}
+
+static bool await_space_locked(struct publications *publications,
+                               const struct publication_queue *queue) REQUIRES(publications->lock)
+{
+    while (queue->bytes >= publications->bytes_max && !publications->is_stuck)
         publications->is_stuck = !condition_wait_until(&publications->taken, &publications->lock,
                                                        clock_monotonic_ns() + PUBLICATION_PAUSE_NS);
-    return publications->bytes < publications->bytes_max;
+    return queue->bytes < publications->bytes_max;
 }
 
 static void append_locked(struct publications *publications, struct publication *publication)
 {
-    struct publication *last = publications->last;
+    struct publication_queue *queue = queue_of(publications, publication);
+    struct publication *last = queue->last;
     if (last != NULL && last->kind == PUBLICATION_GAP && publication->kind == PUBLICATION_GAP) {
         last->lost_ns = u64_max(last->lost_ns, publication->lost_ns);
         publication_destroy(publication);
         return;
     }
     publication->next = NULL;
-    *(last != NULL ? &last->next : &publications->first) = publication;
-    publications->last = publication;
-    publications->bytes += weight(publication);
+    *(last != NULL ? &last->next : &queue->first) = publication;
+    queue->last = publication;
+    queue->bytes += weight(publication);
     if (last == NULL)
         publications->wake(publications->context);
 }
@@ -94,7 +105,8 @@ static void append_locked(struct publications *publications, struct publication 
 void publications_put(struct publications *publications, struct publication *publication)
 {
     mutex_lock(&publications->lock);
-    if (publication->kind != PUBLICATION_GAP && !await_space_locked(publications)) {
+    if (publication->kind != PUBLICATION_GAP &&
+        !await_space_locked(publications, queue_of(publications, publication))) {
         publications->dropped++;
         publication_destroy(publication);
         publication = publication_create_gap(clock_monotonic_ns());
@@ -106,25 +118,37 @@ void publications_put(struct publications *publications, struct publication *pub
     mutex_unlock(&publications->lock);
 }
 
-struct publication *publications_take_some(struct publications *publications, u64 bytes_max,
-                                           u64 *left_bytes)
+static struct publication *take(struct publications *publications, struct publication_queue *queue,
+                                u64 bytes_max, u64 *left_bytes)
 {
     mutex_lock(&publications->lock);
-    struct publication *first = publications->first;
+    struct publication *first = queue->first;
     struct publication **end = &first;
     u64 bytes = 0;
     for (; *end != NULL && bytes < bytes_max; end = &(*end)->next)
         bytes += weight(*end);
-    publications->first = *end;
+    queue->first = *end;
     if (*end == NULL)
-        publications->last = NULL;
+        queue->last = NULL;
     *end = NULL;
-    publications->bytes -= bytes;
-    *left_bytes = publications->bytes;
+    queue->bytes -= bytes;
+    *left_bytes = queue->bytes;
     publications->is_stuck = false;
     condition_broadcast(&publications->taken);
     mutex_unlock(&publications->lock);
     return first;
+}
+
+struct publication *publications_take_some(struct publications *publications, u64 bytes_max,
+                                           u64 *left_bytes)
+{
+    return take(publications, &publications->messages, bytes_max, left_bytes);
+}
+
+struct publication *publications_take_control(struct publications *publications)
+{
+    u64 left_bytes = 0;
+    return take(publications, &publications->control, UINT64_MAX, &left_bytes);
 }
 
 struct publication *publications_take(struct publications *publications)

@@ -2,6 +2,7 @@
  *
  * Messages from peers and from applied entries wait here for the client port. If the queue is
  * full, the producer waits while the port makes progress. Otherwise a gap replaces the message.
+ * Control messages, which have `counts` set, have deadlines and therefore a queue of their own.
  *
  * Thread: any. Locks: its own, a leaf. */
 #ifndef MAILRAFT_MAIL_PUBLICATIONS_H
@@ -42,13 +43,18 @@ struct publication *publication_create_gap(u64 lost_ns);
 /* NULL is a no-op. */
 void publication_destroy(struct publication *publication);
 
+struct publication_queue {
+    struct publication *first;
+    struct publication *last;
+    u64 bytes;
+};
+
 struct publications {
     struct mutex lock;
     struct condition taken;
-    struct publication *first; /* Guarded by lock, as all below. */
-    struct publication *last;
-    u64 bytes; /* of all that wait */
-    u64 bytes_max;
+    struct publication_queue messages; /* Guarded by lock, as all below. */
+    struct publication_queue control;
+    u64 bytes_max;               /* of each queue */
     bool is_stuck;               /* a producer has given up since the last take */
     u64 dropped;                 /* messages, since the beginning */
     void (*wake)(void *context); /* calls the port; NULL: nobody takes any */
@@ -70,6 +76,8 @@ struct publication *publications_take(struct publications *publications);
 /* The same for about `bytes_max` of them, and at least one. Stores the bytes that remain. */
 struct publication *publications_take_some(struct publications *publications, u64 bytes_max,
                                            u64 *left_bytes);
+/* All control messages, which those two leave in their queue. */
+struct publication *publications_take_control(struct publications *publications);
 u64 publications_dropped(struct publications *publications);
 
 #endif

@@ -300,10 +300,13 @@ bool pubsub_receive(struct pubsub *pubsub, const char *signal_channel, bool take
         struct publication *first = publications_take_some(
             pubsub->incoming, takes_all ? UINT64_MAX : BATCH_BYTES, &left_bytes);
         pace_peers(pubsub, left_bytes, now_ns);
+        /* Taken second, so that no message overtakes the counts that were sent before it. */
+        if (!takes_all)
+            (void)receive_list(pubsub, publications_take_control(pubsub->incoming), signal_channel);
         signalled |= receive_list(pubsub, first, signal_channel);
         now_ns = clock_monotonic_ns();
     } while (left_bytes > 0 && now_ns < end_ns);
-    if (left_bytes > 0)
+    if (left_bytes > 0 || takes_all)
         atomic_store_explicit(&pubsub->has_incoming, true, memory_order_release);
     return signalled;
 }

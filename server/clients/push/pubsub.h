@@ -73,7 +73,8 @@ static inline bool pubsub_has_incoming(const struct pubsub *pubsub)
 }
 
 /* Delivers the queued messages and those from peers. An empty message on `signal_channel` is not
- * delivered; returns whether there was one. Stops after a time slice unless `takes_all`. */
+ * delivered; returns whether there was one. Stops after a time slice unless `takes_all`. That is
+ * for a command's handler, and leaves the control messages, which can close its connection. */
 bool pubsub_receive(struct pubsub *pubsub, const char *signal_channel, bool takes_all);
 
 #endif

@@ -109,6 +109,17 @@ class Logged(Publishing):
         error, pong = wire.pipeline("SUBSCRIBE news", "PING")
         self.assertEqual((error.split()[0], pong), ("-CLUSTERDOWN", "+PONG"))
 
+    def test_a_kill_from_another_server_during_subscribe_leaves_no_subscription(self):
+        leader, follower, _ = self.start("publish-path log\n")
+        killer = Wire(self, follower)
+        for _ in range(60):
+            victim = Wire(self, leader)
+            number = victim("CLIENT ID")
+            victim.send(*["SUBSCRIBE news"] * 200)
+            self.assertEqual(victim.read()[0], "subscribe")
+            self.assertEqual(killer("CLIENT", "KILL", "ID", number), 1)
+        self.assertEqual(Wire(self, leader)("PUBSUB NUMSUB news"), ["news", 0])
+
     def test_scripts_count_receivers(self):
         leader, follower, _ = self.start()
         wire = Wire(self, leader)

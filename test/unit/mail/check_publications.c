@@ -67,6 +67,24 @@ START_TEST(publications__wait_in_order_and_within_their_bound)
 }
 END_TEST
 
+START_TEST(publications__control_messages_pass_a_full_queue)
+{
+    struct publications publications;
+    int calls = 0;
+    publications_init(&publications, 1);
+    publications_serve(&publications, count_call, &calls);
+    publications_put(&publications, publication_of("a", "1"));
+    struct publication *control = publication_of("", "counts");
+    control->counts = true;
+    publications_put(&publications, control);
+    ck_assert_int_eq(calls, 2);
+    ck_assert_uint_eq(publications_dropped(&publications), 0);
+    check_publication(publications_take_control(&publications), "", "counts");
+    check_publication(publications_take(&publications), "a", "1");
+    publications_deinit(&publications);
+}
+END_TEST
+
 /* ---- the frame ---- */
 
 static struct block *frame_with(struct publication *publication)
