@@ -304,6 +304,20 @@ static bool input_rests(struct clients *clients, struct connection *connection)
            !flow_may_read(&clients->flow, connection);
 }
 
+/* Closes a connection that can send no more. If messages wait in its slots, they leave first: the
+ * writes around them are executed. Those that wait for the client to read would never leave. */
+static void close_after_publishing(struct clients *clients, struct connection *connection)
+{
+    if (connection->publishes == 0 || connection->deferred > 0 || connection->tracked != NULL ||
+        connection->blocked != NULL) {
+        port_close(clients, connection);
+        return;
+    }
+    (void)epoll_ctl(clients->epoll_fd, EPOLL_CTL_DEL, connection->fd, NULL);
+    flow_forget(&clients->flow, connection);
+    note_end_of_input(connection);
+}
+
 /* Sends, goes on parsing as long as that makes room for more, closes what is done. */
 void port_serve(struct clients *clients, struct connection *connection)
 {
@@ -311,12 +325,12 @@ void port_serve(struct clients *clients, struct connection *connection)
         (void)publishing_release(clients, connection);
         enum connection_sent sent = connection->tracked != NULL ? tracking_flush(connection)
                                                                 : connection_flush_port(connection);
-        if (sent == SENT_NOT_MORE) {
-            port_close(clients, connection);
-            return;
-        }
         if (publishing_release(clients, connection)) /* the flush has released a held reply */
             continue;
+        if (sent == SENT_NOT_MORE) {
+            close_after_publishing(clients, connection);
+            return;
+        }
         u32 output = sent == SENT_PARTLY ? EPOLLOUT : 0U;
         if ((connection->interest & EPOLLOUT) == 0)
             connection->drained_ns = clients->now_ns;
@@ -347,7 +361,7 @@ static void serve_event(struct clients *clients, struct connection *connection, 
         return;
     if (events & (EPOLLERR | EPOLLHUP)) {
         bounds_note_failure(clients, connection);
-        port_close(clients, connection);
+        close_after_publishing(clients, connection);
         return;
     }
     if (events & EPOLLRDHUP) {

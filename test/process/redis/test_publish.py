@@ -56,6 +56,19 @@ class Direct(Publishing):
         wire("EVAL", "local x = ('x'):rep(1e5) for n = 0, 399 do redis.call('publish', 'news', n .. ' ' .. x) end", 0)
         self.expect(subscriber, range(400))
 
+    def test_messages_between_writes_survive_their_client(self):
+        leader, follower, _ = self.start()
+        subscriber, wire = self.subscribe(leader), Wire(self, follower)
+        number = wire.pipeline("GET count", "CLIENT ID")[1]
+        self.set_fault(leader, f"{follower.number} delay=50ms")
+        wire.send("PING", *[command for n in range(20) for command in ("INCR count", f"PUBLISH news {n}")])
+        wire.socket.recv(1)  # closing with unread data resets the connection
+        wire.close()
+        self.expect(subscriber, range(20))
+        other = Wire(self, follower)
+        self.assertEqual(other("GET count"), "20")
+        wait_until("the connection is closed", lambda: not other("CLIENT", "LIST", "ID", number))
+
     def test_a_lost_message_disconnects_only_those_who_missed_it(self):
         leader, sender, receiver = self.start()
         missing, other, wire = self.subscribe(receiver), self.subscribe(leader), Wire(self, sender)
