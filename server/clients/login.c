@@ -82,6 +82,18 @@ static bool is_broadcast_tracking(const struct kv_argument *arguments, u32 count
     return false;
 }
 
+/* These cover the cluster only once this server has caught up (fan_out.h). They must also work
+ * while it cannot. */
+static bool delays_fan_out(struct clients *clients, const struct kv_argument *arguments, u32 count)
+{
+    static const char *const names[] = {"list", "kill", "unblock"};
+    return clients->options.mode == REDIS_MODE_STANDALONE && count > 1 &&
+           kv_word_is(&arguments[0], "client") &&
+           kv_word_index(&arguments[1], names, ARRAY_LENGTH(names)) < ARRAY_LENGTH(names) &&
+           clients->configuration.feature >= FEATURE_VOLUME &&
+           clients->shedding.failing_since_ns == 0 && !login_has_caught_up(clients);
+}
+
 bool login_is_due(struct clients *clients, const struct connection *connection,
                   const struct local_command *local, const struct kv_argument *arguments, u32 count)
 {
@@ -97,6 +109,8 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
     if (local == NULL || is_config_set(arguments, count, "maxmemory")) /* a replicated write */
         return true;
     if (is_config_set(arguments, count, "notify-keyspace-events")) /* likewise */
+        return true;
+    if (!connection->is_sentinel && delays_fan_out(clients, arguments, count))
         return true;
     if (is_broadcast_tracking(arguments, count)) /* it reveals key names */
         return clients->access.guarded || !login_has_caught_up(clients);

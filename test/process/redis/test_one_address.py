@@ -31,6 +31,19 @@ def names(wire, *filters):
     return sorted(re.findall(r" name=(\w+)", wire("CLIENT", "LIST", *filters)))
 
 
+class Restarted(Case):
+    def test_client_list_covers_the_cluster_as_soon_as_the_leader_is_known(self):
+        cluster = self.cluster(3, CALM + STANDALONE).start("--allow-faults")
+        leader, follower = cluster.wait_for_leader(), cluster.followers()[0]
+        worker = Wire(self, leader)
+        self.assertEqual(worker("CLIENT SETNAME worker"), "+OK")
+        self.assertEqual(worker("CONFIG", "SET", "fault", f"{follower.number} delay=200ms"), "+OK")
+        follower.kill()
+        follower.start()
+        wait_until("it knows the leader", lambda: follower.info().get("raft_leader_id"))
+        self.assertEqual(names(Wire(self, follower)), ["worker"])
+
+
 class Shedding(Case):
     def subscriber(self, server):
         wire = Wire(self, server)
