@@ -14,6 +14,7 @@ import pytest
 
 from cluster import (BUILD, CALM, PATIENCE, RAFTCLUSTER, RAFTCTL, SLOW, TOP, Case, die_with_parent,
                      run, wait_until)
+from mailraft.harness.patience import claim_free
 
 pytestmark = pytest.mark.extended
 
@@ -165,6 +166,20 @@ class Raftcluster(Case):
     def process(self, number):
         with open(os.path.join(self.data, "%d.pid" % number)) as file:
             return int(file.read())
+
+    def test_standalone_is_offered_and_then_stays(self):
+        first = self.servers[1]
+        self.assertIn("start --standalone", self.do("start", code=0))
+        self.assertEqual(first.client().config_get("redis-mode"), {"redis-mode": "all"})
+        self.assertIn("stop all servers first", self.do("start", "--standalone", code=64))
+        self.do("stop", code=0)
+        offset = next(offset for offset in range(1, 1000)
+                      if all(claim_free(server.port + offset) for server in self.servers.servers))
+        self.assertEqual(run(RAFTCTL, "conf", "-c", self.servers.config, "set", "sentinel-port", f"+{offset}")[0], 0)
+        self.do("start", "--standalone", code=0)
+        self.do("restart", "1", code=0)
+        self.assertEqual(first.client().config_get("redis-*"), {"redis-mode": "standalone", "redis-version": "7.4"})
+        self.assertIn("127.0.0.1", run("redis-cli", "-p", str(first.port + offset), "sentinel", "masters")[1])
 
     def test_mixed_designs_log_their_election(self):
         self.assertIn("expected per-state", self.do("start", "--design", "step,loop", code=64))
