@@ -212,6 +212,8 @@ static struct model_answer eval_oversized_key(struct model *model, const struct 
 
 static struct model_answer eval(struct model *model, const struct model_call *call)
 {
+    if (is_script(call, MODEL_SCRIPT_PUBLISH))
+        return model_number(100 * MODEL_NEWS_SUBSCRIBERS + 10);
     if (is_script(call, MODEL_SCRIPT_PACK))
         return eval_pack(model, call);
     if (is_script(call, MODEL_SCRIPT_USAGE))
@@ -266,7 +268,7 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
         return model_user_command(model, &call);
     if (call.code == KV_RAFT_MAXMEMORY)
         return raft_maxmemory(model, &call);
-    if (call.code == KV_RAFT_SAVE)
+    if (call.code == KV_RAFT_SAVE || call.code == KV_RAFT_NOTIFY)
         return model_is_too_new(model, call.code) ? model_error("ERR") : model_number(MODEL_OK);
     return model_key_command(model, &call);
 }
@@ -274,6 +276,7 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
 static bool is_too_new(const struct model *model, const u8 *command)
 {
     return (command[0] == KV_EXTENDED && model->now.level < FEATURE_QUOTAS) ||
+           (kv_origin_of(command).audience != NULL && model->now.level < FEATURE_VOLUME) ||
            model_is_too_new(model, kv_opcode_of(command));
 }
 

@@ -13,10 +13,11 @@ enum model_script {
     MODEL_SCRIPT_USAGE,
     MODEL_SCRIPT_SCAN,
     MODEL_SCRIPT_OVERSIZED_KEY,
-    MODEL_SCRIPT_PERMISSIONS /* the only one that runs as the client's user */
+    MODEL_SCRIPT_PERMISSIONS, /* the only one that runs as the client's user */
+    MODEL_SCRIPT_PUBLISH      /* the only one whose entry carries subscriber counts */
 };
 
-enum { MODEL_SCRIPT_STEPS = 10000 };
+enum { MODEL_SCRIPT_STEPS = 10000, MODEL_NEWS_SUBSCRIBERS = 3 };
 
 static inline struct kv_argument model_script_source(enum model_script script)
 {
@@ -42,7 +43,10 @@ static inline struct kv_argument model_script_source(enum model_script script)
             "local function may(...) local reply = redis.pcall(...) "
             "return type(reply) == 'table' and reply.err and 0 or 1 end "
             "return 8 * may('get', KEYS[1]) + 4 * may('llen', 'api0') + 2 * may('ping') + "
-            "may('del', KEYS[1])"};
+            "may('del', KEYS[1])",
+        [MODEL_SCRIPT_PUBLISH] =
+            "return 100 * redis.call('publish', 'news', 'x') + "
+            "10 * redis.call('publish', 'unlisted', 'x') + redis.call('spublish', 'news', 'x')"};
     return (struct kv_argument){(const u8 *)sources[script], (u32)strlen(sources[script])};
 }
 

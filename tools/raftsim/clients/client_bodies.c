@@ -48,9 +48,19 @@ static struct span body_of_transaction(const struct kv_limits *limits,
 struct command_line {
     enum kv_command code;
     struct kv_origin origin;
+    struct kv_audience audience;
     struct kv_argument arguments[WORDS_MAX];
     u32 count;
 };
+
+static void add_audience(struct command_line *line)
+{
+    const struct kv_argument channel = {(const u8 *)"news", 4};
+    kv_audience_init(&line->audience);
+    kv_audience_add(&line->audience, &channel, false, MODEL_NEWS_SUBSCRIBERS);
+    kv_audience_mark_partial(&line->audience, false);
+    line->origin.audience = kv_audience_encoded(&line->audience);
+}
 
 /* Parses up to a comma or the end, and returns where it stopped. */
 static const char *parse_line(const char *at, const char *user, u64 wall_ns,
@@ -70,6 +80,8 @@ static const char *parse_line(const char *at, const char *user, u64 wall_ns,
             line->origin.wall_us = wall_ns / NS_PER_US;
         line->origin.extended |= *at == '@' || *at == '*' || kv_word_is(&word, "pxat");
         names_user |= *at == '@' && at[1] - '0' == MODEL_SCRIPT_PERMISSIONS;
+        if (*at == '@' && at[1] - '0' == MODEL_SCRIPT_PUBLISH)
+            add_audience(line);
         line->arguments[line->count++] =
             *at == '@' ? model_script_source((enum model_script)(at[1] - '0')) : word;
     }

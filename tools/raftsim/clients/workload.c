@@ -97,7 +97,7 @@ static const char *const string_scripts[] = {
 static const char *const rare_scripts[] = {
     "raft.session close S;mget K L",
     "raft.bind K O;raft.session keepalive O",
-    "raft.user set U on",
+    "raft.user set U on;raft.notify T;eval @9 0;exec set K V,eval @9 0",
     "raft.maxmemory T;set K V;raft.do S N incr counter;raft.maxmemory auto",
     "raft.maxmemory T;exec del K,set L V;del L;raft.save;raft.maxmemory auto",
     "raft.user delete U;mget K L",
