@@ -212,7 +212,8 @@ static void end_events(struct kv *kv, bool commits)
         if (commits)
             deliver(kv, &event.change, event.block);
         block_release(event.block);
-        kv_forest_note_progress(&kv->forest, before, at);
+        bool may_have_waited = commits && event.change.kind == 0; /* in view->publish */
+        kv_forest_note_progress(&kv->forest, before, at + (may_have_waited ? KV_PROGRESS_WORK : 0));
     }
 }
 

@@ -82,4 +82,17 @@ START_TEST(large_reply__reports_progress)
 }
 END_TEST
 
+START_TEST(publish__reports_progress_for_each_message)
+{
+    struct machine_progress progress = {count_report};
+    open_store(FEATURE_NEWEST);
+    context.progress = &progress;
+    reports = 0;
+    eval("for i = 1, 100 do redis.call('publish', 'news', i) end");
+    ck_assert_uint_ge(reports, 100);
+    context.progress = NULL;
+    close_store();
+}
+END_TEST
+
 UNIT_MAIN_TIMES(ARRAY_LENGTH(listings), "kv_progress")
