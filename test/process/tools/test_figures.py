@@ -21,7 +21,8 @@ pytestmark = pytest.mark.extended
 PUBLISH = Path(TOP, "tools/mailraft/bench/publish.py")
 RATES = {"bound": (400, 800, 4000), "Redis": (100, 200, 1000), "per-state": (80, 190, 500), "etcd": (10, 10, 10),
          "dispatch": (40, 95, 250), "step": (80, 190, 500), "mailraft": (80, 190, 500),
-         replicated.THEIRS: (40, 95, 250), everyday.THROUGH_LOG: (10, 20, 100)}
+         replicated.THEIRS: (40, 95, 250), replicated.WITHOUT_WAIT: (160, 380, 1000),
+         everyday.THROUGH_LOG: (10, 20, 100)}
 SERIES = {"series": [[90, 2.5], [0, 0], [70, 1200]], "compactions": 2}
 
 
@@ -91,6 +92,14 @@ class Blocks(Results):
         self.assertRegex(texts["everyday"], r"\| HGETALL.*\| 0.80 \(0.50–0.95\); target ≥ 0.85, \*\*missed")
         self.assertRegex(texts["everyday"], r"\| PUBLISH, 32 x 8, `publish-path log` \|.*\| 0.10 \(0.10–0.10\) \|")
         self.assertIn("| mailraft | 80.0 | 0 | 1.00 | 1.00 | 2 | 0 |", texts["sustained"])
+
+    def test_redis_with_replicas_is_judged_by_its_faster_form(self):
+        results = self.results()
+        results["replicated"] += rows(replicated.LOADS[:1], replicated.WITHOUT_WAIT)
+        texts = blocks.render(results)
+        self.assertRegex(texts["readme-speed"], r"SET, 1 client .*\| 0.50 \(0.50.*\n\| SET, 64 .*\| 2.00 \(2.00")
+        self.assertRegex(texts["replicated"], r"without WAIT .*missed")
+        self.assertNotRegex(texts["replicated"], r"SET, 1 client .* met")
 
     def test_a_second_without_replies_has_a_rate_but_no_latency_in_the_chart(self):
         picture = ElementTree.fromstring(chart.draw(dict.fromkeys("ab", SERIES["series"])))

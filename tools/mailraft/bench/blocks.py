@@ -157,9 +157,16 @@ def everyday_loads(results: Results) -> str:
                   at_most(everyday.REMOTE_P99_MS)) for load, server in remote)])
 
 
+def fastest_form(rows: Rows, load: str, system: str) -> str:
+    """Redis with replicas is measured with and without WAIT, and is judged by the higher median rate."""
+    forms = (system, replicated.WITHOUT_WAIT) if system == replicated.THEIRS else (system,)
+    rates: dict[str, float] = {row["server"]: row["rate"] for row in rows if row["load"] == load}
+    return max(forms, key=lambda form: rates.get(form, 0))
+
+
 def comparison(rows: Rows) -> str:
     def ratio(load: turns.Load, other: str) -> str:
-        target = at_least(1) if other.startswith(replicated.THEIRS) and not load.gets else None
+        target = at_least(1) if other == fastest_form(rows, load.name, replicated.THEIRS) and not load.gets else None
         return "" if other == replicated.OURS else cell(ratios(rows, load.name, other, server=replicated.OURS), target)
     return table([f"Load ({rounds_of(rows)} rounds)", "System", "ops/s", "p50 ms", "p99 ms", "mailraft ÷ system"], (
         [load.name, server, *(spread(values_of(rows, load.name, server, key)) for key in ("rate", "p50", "p99")),
@@ -379,7 +386,8 @@ def readme_speed(results: Results) -> str:
     return table([f"Load, clients ({machine['cores']} cores, {rounds_of(rows)} rounds)", "ops/s", "p99 ms",
                   *(f"ops/s ÷ {titles[other]}" for other in others)],
                  ([load, spread(values_of(rows, load, ours)), spread(values_of(rows, load, ours, "p99")),
-                   *(spread(ratios(rows, load, other, server=ours)) for other in others)] for load in README_LOADS))
+                   *(spread(ratios(rows, load, fastest_form(rows, load, other), server=ours)) for other in others)]
+                  for load in README_LOADS))
 
 
 # The name in the page's marker: the part that the block needs, and its text.

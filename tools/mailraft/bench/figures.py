@@ -46,7 +46,7 @@ PLAN = {
     "memory": Part("--rounds 2 --keys 10000000", 30),
     "everyday": Part("--rounds 3 --seconds 0.4", 125),
     "replicated": Part("--rounds 3 --seconds 5", 235),
-    "zones": Part("--rounds 3 --seconds 5", 105),
+    "zones": Part("--rounds 3 --seconds 5", 140),
     "sustained": Part("--sustain 120", 340),
 }
 SMOKE = "--rounds 1 --seconds 0.1 --kills 2 --data 8 --keys 20000 --fault-seconds 3 --sustain 3"

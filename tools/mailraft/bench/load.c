@@ -17,7 +17,8 @@
  *   --pfadd       writes add a new element to a HyperLogLog
  *   --multi       writes are transactions that set the key and the next one
  *   --waitaof     WAITAOF 1 1 follows each pipeline of SETs, which count when it returns
- *   --wait-first  WAIT 1 precedes each WAITAOF
+ *   --wait-first  WAIT 1 precedes each WAITAOF. Otherwise a lone client awaits the SETs' replies
+ *                 first, because its pipelined WAITAOF would stall.
  *   --series      also reports the rate and p99 of each whole second
  *   --command WORDS   an operation is this command, or up to four; __rand_int__ is the key's number
  *   --receive WORDS   receivers repeat this blocking command, or send this SUBSCRIBE once. They
@@ -161,7 +162,7 @@ static void ask_next(struct client *client)
     u64 now = now_ns();
     for (u32 i = 0; i < pipeline && (fill ? filled < keys : now < end_ns); i++)
         ask(client, now);
-    if (load_waits_for_aof && gets == 0 && client->owed > 0)
+    if (load_waits_for_aof && !load_waits_after_replies && gets == 0 && client->owed > 0)
         load_ask_for_aof(client);
     flush(client);
 }
@@ -433,6 +434,7 @@ int main(int argc, char **argv)
     for (u32 i = 0; has_receivers && i < receiver_count; i++)
         join_receiver(&receivers[i], receiver_port != 0 ? (u16)receiver_port : port);
     load_awaits_delivery = has_receivers && count == 1 && pipeline == 1;
+    load_waits_after_replies = count == 1 && !load_waits_first;
     series = calloc(has_series ? (size_t)seconds + 1 : 1, sizeof(*series));
     load_check(series != NULL, "memory");
     run(seconds);

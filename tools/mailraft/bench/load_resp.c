@@ -26,7 +26,7 @@ struct reader {
     u32 pipeline_lines;    /* the same, of a pipeline that ends with WAITAOF */
 };
 
-bool load_waits_for_aof, load_waits_first;
+bool load_waits_for_aof, load_waits_first, load_waits_after_replies;
 const char *load_release_sha;
 enum load_write load_write;
 static char *value; /* "v" in all places */
@@ -207,6 +207,8 @@ static void take_replicated_line(struct client *client, u64 now)
     load_check(strcmp(reader->line, expected) == 0 ||
                    (expected[0] == ':' && strcmp(reader->line, ":2\r\n") == 0),
                "unexpected reply to SET, WAIT or WAITAOF");
+    if (load_waits_after_replies && line + 1 == client->owed)
+        load_ask_for_aof(client);
     if (line < array + 2)
         return;
     reader->pipeline_lines = 0;

@@ -28,7 +28,7 @@ class ReplicatedRedis(clusters.Contender):
     """A master and two replicas that sync every write, and rewrite their AOFs as by default.
 
     A WAITAOF that arrives together with its write can take a second, unless other clients' commands prompt the
-    replicas to acknowledge again. A WAIT before it avoids that."""
+    replicas to acknowledge again. A WAIT before it avoids that, but costs a second round trip to the replicas."""
     speech = ("--waitaof", "--wait-first")
 
     def __init__(self, directory: str, build: str, trip_us: int = 0) -> None:
@@ -92,10 +92,9 @@ def measure(bench: Any, in_zones: bool = False) -> Any:
                     clusters.Etcd(bench.new_directory())]
     with bench.started(*servers):
         run.fill(servers, keys)
-        if not in_zones:
-            plain = clusters.Contender(WITHOUT_WAIT, servers[1].find)
-            plain.speech, plain.reads = ("--waitaof",), False
-            servers.insert(2, plain)
+        plain = clusters.Contender(WITHOUT_WAIT, servers[1].find)
+        plain.speech, plain.reads = ("--waitaof",), False
+        servers.insert(2, plain)
         rows = run.time_all(servers, [load._replace(keys=keys) for load in LOADS], options.rounds, bench.note)
         if in_zones:
             run.seconds = min(run.seconds, 0.5)  # enough for a median latency
