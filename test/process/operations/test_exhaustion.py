@@ -300,8 +300,8 @@ class Exhaustion(Case):
         self.assertEqual(errors, [])
         for server, code in zip(victims, codes):
             self.assertEqual(code, EX_OSERR, server.log()[-1000:])
-            self.assertEqual(len(re.findall("^out of memory: cannot allocate [0-9]+ bytes$",
-                                            server.log(), re.MULTILINE)), 1)
+            # Two threads can run out at the same moment.
+            self.assertRegex(server.log(), "(?m)^out of memory: cannot allocate [0-9]+ bytes$")
             server.process = None
         return done
 

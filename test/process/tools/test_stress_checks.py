@@ -29,7 +29,7 @@ SECOND = 10**9
 
 
 def impatient(module):
-    return mock.patch(f"stress.{module}.Patience", return_value=SimpleNamespace(is_left=lambda: False))
+    return mock.patch(f"mailraft.stress.{module}.Patience", return_value=SimpleNamespace(is_left=lambda: False))
 
 
 class WithServers(Case):
