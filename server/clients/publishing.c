@@ -76,6 +76,7 @@ void publishing_resume(struct clients *clients)
     size_t at = 0;
     for (; at < end && pubsub_may_publish(&clients->pubsub); at += sizeof(struct connection *)) {
         struct connection *connection = NULL;
+        /* cppcheck-suppress pointerSize ; the buffer holds pointers */
         memcpy(&connection, list->data + at, sizeof(struct connection *));
         connection->is_throttled = false;
         if (!connection->closed && publishing_release(clients, connection))

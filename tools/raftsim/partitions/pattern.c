@@ -102,7 +102,7 @@ static void give_name(struct pattern *pattern)
 
 static u32 add_family(struct pattern *patterns, u32 count, u32 servers, cluster_set lagging)
 {
-    u32 links[PATTERN_SERVERS_MAX * PATTERN_SERVERS_MAX];
+    u32 links[PATTERN_SERVERS_MAX * PATTERN_SERVERS_MAX] = {0};
     u32 link_count = 0;
     for (server_id from = 1; from <= servers; from++) {
         for (server_id to = 1; to <= servers; to++) {
