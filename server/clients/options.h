@@ -48,6 +48,7 @@ struct sentinel_port {
 
 struct clients_options {
     server_id self;
+    u32 idle_timeout_s;                        /* 0: none */
     const struct configuration *configuration; /* client addresses, for redirects; copied */
     const char *listen_address;                /* "host:port" */
     struct announced_addresses announced;
@@ -58,7 +59,6 @@ struct clients_options {
     bool sentinel_is_open; /* that port needs no password */
     bool sheds_clients;
     u64 election_ns;      /* the longest election timeout; 0: the server is never cut off */
-    u32 idle_timeout_s;   /* 0: none */
     u64 leader_wait_ns;   /* for how long commands wait for a stalled server */
     u64 window_bytes_max; /* see flow_window.h */
     u64 window_period_ns;

@@ -198,7 +198,8 @@ void kv_write_all(struct buffer *to, const struct kv_collection *collection,
     }
     struct kv_entry fields[KV_ORDERED_FIELDS_MAX];
     u32 count = kv_fields_list(collection, fields);
-    format->head(to, count);
+    if (format->head != NULL)
+        format->head(to, count);
     for (u32 i = 0; i < count; i++) {
         size_t before = to->size;
         format->write(to, &fields[i]);

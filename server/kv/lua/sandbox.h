@@ -34,6 +34,7 @@ struct sandbox_image {
     _Alignas(64) u8 data[SANDBOX_IMAGE_BYTES];
 };
 
+/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the images are aligned on purpose */
 struct sandbox_memory {
     u8 *heap;
     size_t reserved;                     /* bytes of address space at `heap` */
