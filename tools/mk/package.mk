@@ -17,9 +17,9 @@ build/package/released:
 	git archive 1cdac18 | tar -x -C $@.new/source
 	env -u CFLAGS -u MAKEFLAGS DEB_BUILD_OPTIONS=noopt $@.new/source/tools/package/dist $(CURDIR)/$@.new 0.3.0 deb
 	rm -r $@.new/source && mv $@.new $@
-package-test: deb build/package/released ## install, upgrade under load and remove the packages in containers (root)
+package-test: deb build/package/released ## install, upgrade and remove the packages, and run the runbooks, in containers (root)
 	lintian --fail-on error,warning build/package/*.changes
-	@PACKAGES=$(CURDIR)/build/package test/run-process -j 1 $(B) test_package
+	@PACKAGES=$(CURDIR)/build/package test/run-process -j 1 $(B) test_package test_runbooks
 trial: deb ## test the packages through an upgrade, full disk, lost host, restore and CA rotation (root)
 	@PACKAGES=$(CURDIR)/build/package test/run-process -v -j 1 $(B) test_trial
 reproducible: deb ## build the packages again elsewhere, and compare every byte
