@@ -14,7 +14,7 @@ pages: all ## generate slides and HTML timelines: build/pages/index.html
 
 .PHONY: book
 .PHONY: docs check-docs
-docs: $(B)/raftd $(B)/raftctl ## regenerate the command, setting, metric, scenario and raftctl references in docs/
+docs: $(B)/raftd $(B)/raftctl ## regenerate the command, setting, limit, metric, scenario and raftctl references in docs/
 	@tools/docs/generate.py $(B)
 	@tools/docs/readme_excerpt.py
 	@tools/mailraft/bench/publish.py

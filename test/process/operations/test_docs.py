@@ -4,6 +4,7 @@ In a block marked "sh", a line ending in "# prints TEXT" must print that text; e
 Only addresses, timeouts and the sizes of long runs are changed."""
 import os
 import re
+import runpy
 import shutil
 import textwrap
 from pathlib import Path
@@ -100,11 +101,25 @@ class Contents(Case):
 
     def test_limits_name_existing_settings(self):
         settings = set(re.findall(r"^#?([a-z][a-z-]+) ", Path(TOP, "cluster.conf").read_text(), re.M))
-        limits = Path(TOP, "docs/guarantees.md").read_text().partition("## Limits")[2]
+        limits = Path(TOP, "docs/specification.md").read_text().partition("## Limits")[2]
         cells = re.findall(r"^\|[^|]*\|[^|]*\|([^|]*)\|[^|]*\|$", limits, re.M)
         named = set(re.findall(r"`([a-z-]+)`", " ".join(cells)))
         self.assertGreater(len(named), 10)
         self.assertEqual(named - settings, set())
+
+    def test_limits_follow_their_sources(self):
+        render = runpy.run_path(os.path.join(TOP, "tools/docs/limits.py"))["render"]
+        top = Path(self.directory)
+        (top / "cluster.conf").write_text("#queue-bytes 3MiB\n#wait 150ms..300ms\n#quota auto\n")
+        (top / "a.h").write_text("enum { KEYS = 2 * 1024 - 1, /* KEYS = 1 */ ALL_KEYS = OTHER };\n"
+                                 "#define WAIT (5 * NS_PER_S)\n")
+        self.assertEqual(render("{queue-bytes / 4:bytes}; {wait:time}; {a.h#KEYS + 1:count}; {a.h#WAIT:time}", top),
+                         "768 KiB; 150 ms; 2,048; 5 s")
+        self.assertEqual(render("{wait + wait.max * 4:time}", top), "1,350 ms")
+        for stale in ("{gone:count}", "{quota:bytes}", "{a.h#GONE:count}", "{b.h#KEYS:count}", "{a.h#ALL_KEYS:count}",
+                      "{wait}"):
+            with self.assertRaisesRegex(SystemExit, re.escape(stale)):
+                render(stale, top)
 
     def test_server_error_codes_are_documented(self):
         codes = set(re.findall(r'"([A-Z]{3,}) [a-z]', Path(TOP, "server/mail/failure.h").read_text()))
