@@ -29,3 +29,9 @@ check-docs: $(B)/raftd $(B)/raftctl ## fail if a reference or quoted message is 
 
 book: $(B)/raftsim ## "Raft in three control flows": build/book/index.html (tools/setup book)
 	@tools/mailraft/book/build.py --build $(B) --out build/book
+
+.PHONY: site site-test
+site: book pages playground lab-archive ## the manual, book, slides, playground and labs in build/site (tools/setup site)
+	@PYTHONPATH=tools /usr/bin/python3 -B -m mailraft.site.build $(LAB_ARCHIVE)
+site-test: site ## test the site in Chromium (tools/setup look)
+	@test/run-process -j 1 $(B) test_site.

@@ -10,6 +10,13 @@ dist: ## build a reproducible source tarball in build/package
 deb: ## build Debian packages from the tracked files, in build/package (tools/setup package)
 	@tools/package/dist build/package $(VERSION) deb
 
+.PHONY: binaries binaries-test
+BINARY_ARCHIVE = build/binaries/mailraft-$(VERSION)-linux-$(shell uname -m).tar.gz
+binaries: all check-lua ## pack a relocatable archive of the programs in build/binaries (tools/setup binaries)
+	@tools/package/binaries $(B) $(BINARY_ARCHIVE) $(BINARIES)
+binaries-test: binaries ## test it in fresh Debian 12 and 13 roots (root; tools/setup platforms)
+	@test/platforms/binaries $(BINARY_ARCHIVE)
+
 .PHONY: package-test trial reproducible
 # The packages of 0.3.0, the last in which cluster.conf was a conffile.
 build/package/released:

@@ -29,11 +29,12 @@ def check(folder):
         for tag, target in page.targets:
             url = urllib.parse.urlsplit(urllib.parse.unquote(target))
             if url.scheme or url.netloc:
-                if tag != "a":
+                if tag != "a" and url.scheme != "data":
                     broken.append("%s: %s needs a network" % (name, target))
                 continue
             count += 1
             other = pages.get(os.path.normpath(os.path.join(os.path.dirname(name), url.path))) if url.path else page
-            if other is None or url.fragment and url.fragment not in other.anchors:
+            is_anchor = url.fragment and "=" not in url.fragment  # the playground has its parameters there
+            if other is None or is_anchor and url.fragment not in other.anchors:
                 broken.append("%s: the link to %s is broken" % (name, target))
     return count, broken

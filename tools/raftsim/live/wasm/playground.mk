@@ -58,6 +58,6 @@ build/playground/index.html: $(LIVE)/wasm/bundle.py $(B)/$(LIVE)/page.html $(W)/
 		"Emscripten and musl=/usr/share/doc/emscripten/copyright" >$@.part
 	@mv $@.part $@ && echo "Open $@ in a browser."
 
-ifneq ($(filter playground% $(W)/%,$(MAKECMDGOALS)),)
+ifneq ($(filter playground% site% $(W)/%,$(MAKECMDGOALS)),)
 -include $(shell find $(W) -name '*.d' 2>/dev/null)
 endif
