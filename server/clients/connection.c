@@ -2,7 +2,6 @@
 #include "server/clients/connection.h"
 
 #include <arpa/inet.h>
-#include <errno.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -11,6 +10,7 @@
 #include "common/memory.h"
 #include "common/tls.h"
 #include "common/value.h"
+#include "server/clients/connection_send.h"
 
 enum {
     LINGER_READS = 16, /* reads that empty the socket of a client that is being closed */
@@ -265,7 +265,7 @@ static void settle_locked(struct connection *connection, u64 number, const u8 *b
         connection->executed_end = u64_max(connection->executed_end, number + 1);
     }
     if (number == connection->first && refusal == NULL && place->revision == 0)
-        output_append(&connection->output, bytes, size);
+        connection_output_reply_locked(connection, bytes, size);
     else
         store_locked(connection, place, bytes, size);
     drain_places_locked(connection);
@@ -659,58 +659,6 @@ bool connection_take_publish(struct connection *connection, u64 *number, struct 
 
 /* ---- sending ---- */
 
-static enum connection_sent send_tls_locked(struct connection *connection, u64 *sent_bytes)
-{
-    for (;;) {
-        if (!tls_send(connection->tls, connection->fd)) {
-            bool full = errno == EAGAIN;
-            connection->port_sends = full;
-            connection->broken = !full;
-            connection_charge_locked(connection, 0);
-            return full ? SENT_PARTLY : SENT_NOT_MORE;
-        }
-        if (connection->output.size == 0)
-            break;
-        size_t size;
-        const u8 *bytes = output_peek(&connection->output, &size);
-        if (!tls_write(connection->tls, bytes, size)) {
-            connection->broken = true; /* there was a command, and so a handshake: it is over */
-            return SENT_NOT_MORE;
-        }
-        output_drop(&connection->output, size);
-        connection->sent += size;
-        *sent_bytes += size;
-    }
-    connection->port_sends = false;
-    connection_charge_locked(connection, 0);
-    return SENT_ALL;
-}
-
-static enum connection_sent send_locked(struct connection *connection, u64 *sent_bytes)
-{
-    if (connection->tls != NULL)
-        return send_tls_locked(connection, sent_bytes);
-    while (connection->output.size > 0) {
-        ssize_t sent = output_send(&connection->output, connection->fd);
-        if (sent < 0 && errno == EINTR)
-            continue;
-        if (sent < 0 && errno == EAGAIN) {
-            connection->port_sends = true;
-            connection_charge_locked(connection, 0);
-            return SENT_PARTLY;
-        }
-        if (sent < 0) {
-            connection->broken = true;
-            return SENT_NOT_MORE;
-        }
-        connection->sent += (u64)sent;
-        *sent_bytes += (u64)sent;
-    }
-    connection->port_sends = false;
-    connection_charge_locked(connection, 0);
-    return SENT_ALL;
-}
-
 static bool is_done_locked(const struct connection *connection)
 {
     return connection->closing && connection->first == connection->end &&
@@ -731,7 +679,7 @@ u32 connection_flush(struct connection *connection, u64 *sent_bytes)
         connection_charge_locked(connection, 0);
         ask = true;
     } else {
-        ask = send_locked(connection, sent_bytes) != SENT_ALL;
+        ask = connection_send_locked(connection, sent_bytes) != SENT_ALL;
     }
     if (connection_unsent_locked(connection) == 0)
         connection->popped_bytes = 0;
@@ -750,7 +698,7 @@ enum connection_sent connection_flush_port(struct connection *connection)
     if (connection->refusal != NULL)
         release_refusals_locked(connection);
     enum connection_sent result =
-        connection->broken ? SENT_NOT_MORE : send_locked(connection, &sent_bytes);
+        connection->broken ? SENT_NOT_MORE : connection_send_locked(connection, &sent_bytes);
     if (connection_unsent_locked(connection) == 0)
         connection->popped_bytes = 0;
     if (is_done_locked(connection))

@@ -57,7 +57,7 @@ enum {
     SCRATCH_SIZE = 64 * 1024,    /* a read of a connection that holds no input */
     PLACES_BUILT_IN = 2,         /* places that need no allocation */
     PLACES_MAX = 1024,           /* commands of one connection under way; a power of two */
-    INLINE_SEND_MAX = 64 * 1024, /* the server thread sends at most this much of one connection */
+    INLINE_SEND_MAX = 64 * 1024, /* the most queued output that the server thread sends */
     /* The part of the bound on output that an answer is guessed to have while none was seen: how
      * deep the first pipeline of reads may be. */
     GUESS_DIVISOR = 16
