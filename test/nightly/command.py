@@ -25,7 +25,7 @@ def parse(groups: str) -> argparse.Namespace:
                         help="a group, or one step such as seeds/1 (default: the nightly steps)")
     parser.add_argument("--results", type=Path, default=os.environ.get("NIGHTLY_RESULTS", "build/nightly"),
                         metavar="DIR", help="results and logs (default: $NIGHTLY_RESULTS or build/nightly)")
-    parser.add_argument("--release", action="store_true", help="also run the steps that only a release needs")
+    parser.add_argument("--release", action="store_true", help="also repeat the mixed-design runs in each design")
     parser.add_argument("--status", action="store_true", help="only print each step's last result, as Markdown")
     parser.add_argument("-v", "--verbose", action="store_true", help="print a row for each step instead of each group")
     parser.add_argument("--minutes", type=float, default=math.inf, metavar="N", help="start no step after N minutes")

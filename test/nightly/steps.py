@@ -23,7 +23,7 @@ TESTS_WITHOUT_PROGRAMS = ("test_alert_rules.", "test_lint_cycles.", "test_nightl
 TESTS_WITHOUT_DESIGN = (*TESTS_WITHOUT_PROGRAMS, "test_install.", "test_lab_grades.", "test_raftcheck.",
                         "test_raftsim.", "test_raftsim_limits.", "test_sim_live.", "test_stress.",
                         "test_stress_checks.", "test_stress_targets.", "test_switch.", "test_sim_lessons.")
-# A mixed cluster contains each of these, so only a release repeats its runs with them alone.
+# A mixed cluster contains each of these, so only --release repeats its runs with them alone.
 DESIGNS_IN_MIXED = ("per-state", "dispatch", "step")
 # ThreadSanitizer cannot find a race in the simulator, which runs one fiber at a time.
 SIMULATOR_TESTS = ("test_raftsim.", "test_docs.Examples.test_simulator")
@@ -139,11 +139,11 @@ def fresh_seeds(name: str, count: int, per_step: int, options: str) -> Iterator[
                      f"{RAFTSIM} chaos {options} --seeds $((SEED + {first}))..$((SEED + {first + per_step - 1}))")
 
 
-def release_searches() -> Iterator[Step]:
-    # One search, because each shorter one would visit the same shallow states.
+def searches() -> Iterator[Step]:
+    # One search, because each shorter one would visit the same shallow states. Ten minutes on two cores.
     yield Step("explore", f'{RAFTSIM} explore --cpu --time "$CPU"s --seed "$SEED" -j "$(nproc)" -o "$OUT/failure.scn"',
-               Load.BACKGROUND, RELEASE, cpu_seconds=3600)
-    yield from fresh_seeds("seeds/", 20000, 4000, "--design mixed --servers 3 --seconds 10")
+               Load.BACKGROUND, RELEASE, cpu_seconds=1200)
+    yield from fresh_seeds("seeds/", 5000, 2500, "--design mixed --servers 3 --seconds 10")
 
 
 def simulator() -> Iterator[Step]:
@@ -151,7 +151,6 @@ def simulator() -> Iterator[Step]:
     yield search("sim/scenarios", "JOBS=1 test/run-scenarios build/release dispatch-mailbox mixed")
     yield search("sim/differ", "; ".join(f"{RAFTSIM} differ --seeds 1..300 {options}"
                                          for options in ("", "--servers 5", "--pile 8")))
-    yield search("sim/explore", f"{RAFTSIM} explore --cpu --time 100s -j 1")
     yield search("sim/coverage", "make -s sim-coverage JOBS=1", (*RELEASE, build("simcov", "build/simcov/raftsim")))
     yield search("sim/designs", "; ".join(
         f"{RAFTSIM} chaos --design {design} --servers {servers} --seconds 20 --seeds $SEED..$((SEED + 399))"
@@ -250,9 +249,8 @@ def platforms() -> Iterator[Step]:
 
 
 def all_steps() -> list[Step]:
-    """A fix restarts the run, so the steps that are most likely to need one come first."""
-    return [*ci(), *long_sweeps(), *release_only(release_searches()),
-            *analysis(), *mutants(("simulator",), 40, Load.BACKGROUND), *simulator(),
-            *mutants(("chaos", "explore"), 13, Load.BACKGROUND),
-            *stress_mutants(), *mutants(("process",), 20, Load.HALF_CORE), *mutants(("unit",), 60, Load.HALF_CORE),
-            *installations(), *sanitizers(), *process(), *platforms(), *labs(), *overload(), *stress(), *fuzz()]
+    """The steps that can find a lost write, a stale read or a crash come first."""
+    return [*ci(), *searches(), *long_sweeps(), *simulator(), *analysis(),
+            *mutants(("simulator",), 40, Load.BACKGROUND), *mutants(("chaos", "explore"), 13, Load.BACKGROUND),
+            *stress(), *overload(), *sanitizers(), *fuzz(), *process(), *installations(), *platforms(), *labs(),
+            *stress_mutants(), *mutants(("process",), 20, Load.HALF_CORE), *mutants(("unit",), 60, Load.HALF_CORE)]
