@@ -1,6 +1,6 @@
 /* raftsim - plays scenarios and random chaos on simulated clusters of the shipped servers.
  *
- * Everything happens in virtual time and follows from one seed; see tools/raftsim/world/README.md.
+ * Everything happens in virtual time and follows from one seed; see tools/raftsim/README.md.
  * Exit: 0 all held, 1 something failed, 64 wrong usage, 65 a scenario that cannot be read, 130
  * interrupted before anything failed. */
 #include <argp.h>

@@ -14,7 +14,7 @@ static const struct {
     {"CLUSTERDOWN", true,
      NOT_DONE ": the server knew no leader, or could not reach it, or had stalled",
      "§8: clients send their requests to the leader"},
-    {"BUSY", true, NOT_DONE ": a limit was reached (docs/guarantees.md); retry after a short wait",
+    {"BUSY", true, NOT_DONE ": a limit was reached (docs/specification.md); retry after a short wait",
      ""},
     {"OOM", false, NOT_DONE ": the data exceeds maxmemory; delete keys or raise it", ""},
     {"NOSPACE", true, NOT_DONE ": the leader's disk, or those of a majority, are full",
