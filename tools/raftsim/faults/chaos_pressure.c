@@ -23,7 +23,8 @@ static void enlarge_disks(struct cluster *cluster, u64 bytes)
     }
 }
 
-/* The quota that docs/sizing.md asks for. A deleted key leaves a record of 16 bytes. */
+/* The quota that "Disk use" in docs/operations-reference.md asks for. A deleted key leaves a record
+ * of 16 bytes. */
 static u64 documented_share_bytes(u64 commands)
 {
     return 4 * (LARGEST_WRITE_BYTES + SESSIONS_BYTES + u64_min(commands / 8 * 16, 304 * KIB));
