@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from cluster import BUILD, TOP, Case, run, wait_until
-from doc_shell import Shell, blocks
+from doc_shell import Shell, blocks, documented
 
 pytestmark = pytest.mark.extended
 
@@ -65,6 +65,19 @@ class Examples(Shell):
         self.assertEqual(status, 0, output)
         self.assertIn(self.localise("server 4 127.0.0.1:7004 client=127.0.0.1:6004"),
                       (self.workplace / "cluster.conf").read_text())
+
+    def test_runbook_steps_that_need_no_package(self):
+        """test_runbooks runs the whole procedures, on packaged hosts."""
+        backup, = documented("backup-recovery", "Take a backup")
+        *_, promote = documented("membership", "Add a server")
+        replace, = documented("membership", "Replace a dead server")
+        demote = "raftctl member demote 4\n"
+        for script, voters in (("raftcluster start\n" + backup + "raftcluster add\n" + demote + promote, "1234"),
+                               (demote + replace, "124")):
+            status, output = self.shell(script)
+            self.assertEqual(status, 0, output)
+            wait_until(f"the voters are {voters}",
+                       lambda: re.findall(r"(\d+) +voter\b", self.shell("raftctl member list\n")[1]) == list(voters))
 
     def test_wrong_examples_fail(self):
         for line in ("false", "echo red  # prints green", "timeout 2 echo red  # prints green"):

@@ -8,17 +8,13 @@ from pathlib import Path
 import pytest
 
 import machine
-from cluster import PATIENCE, TOP, wait_until
+from cluster import PATIENCE, wait_until
 from debs import PACKAGES, RESTART_FAILED, later_package, package
+from doc_shell import documented
 
 pytestmark = pytest.mark.separate
 CONFIG = "/etc/mailraft/cluster.conf"
 ARCHIVE = "/var/lib/mailraft-archiver/archive"
-
-
-def documented(page, heading):
-    section = Path(TOP, "docs", page + ".md").read_text().partition(f"## {heading}\n")[2].partition("\n## ")[0]
-    return re.findall(r"^```(?:ba)?sh\n(.*?)^```$", section, re.M | re.S)
 
 
 def shell(host, script):

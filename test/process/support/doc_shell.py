@@ -7,7 +7,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from cluster import PATIENCE, SLOW, WAITS, Case, consecutive_ports, die_with_parent, run
+from cluster import PATIENCE, SLOW, TOP, WAITS, Case, consecutive_ports, die_with_parent, run
 
 # A range stays consecutive, because raftcluster derives a new server's ports from those of the others.
 # The Sentinel ports follow the client ports, so their offset becomes 4.
@@ -34,6 +34,11 @@ prints_while_running() {{ # TEXT COMMAND
 
 def blocks(page, language):
     return "".join(re.findall(rf"^```{language}\n(.*?)^```$", page.read_text(), re.M | re.S))
+
+
+def documented(page, heading):
+    section = Path(TOP, "docs", page + ".md").read_text().partition(f"## {heading}\n")[2].partition("\n## ")[0]
+    return re.findall(r"^```(?:ba)?sh\n(.*?)^```$", section, re.M | re.S)
 
 
 def output_check(match):
