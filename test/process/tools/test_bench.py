@@ -15,7 +15,7 @@ import pytest
 from cluster import BUILD, CALM, RAFTD, SLOW, TOP, Case, run
 from tls_clusters import Tls
 
-from mailraft.bench import clusters, reference, targets, turns
+from mailraft.bench import clusters, reference, turns, verdicts
 
 pytestmark = pytest.mark.nightly
 
@@ -293,7 +293,7 @@ class Turns(Case):
         found = {"tails": [{"server": "per-state", "p50": 2, "p99": 7, "p999": 20}],
                  "snapshots": {"restart": [3000000, 2], "catch_up": [900000, 2], "installed_mib_s": 80,
                                "disk_mib_s": 100}}
-        self.assertEqual([(row[1], row[3]) for row in targets.judge(found)], [
+        self.assertEqual([(row[1], row[3]) for row in verdicts.judge(found)], [
             ("3.50", "**missed**"), ("10.0", "met"), ("1,500,000", "met"), ("450,000", "**missed**"),
             ("0.80", "met")])
 

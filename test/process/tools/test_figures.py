@@ -13,7 +13,7 @@ import pytest
 from cluster import BUILD, CALM, TOP, Case, run
 
 from mailraft.bench import blocks, clusters, data_types, disks, faults, figures, host, publish, recovery, snapshots
-from mailraft.bench import chart, everyday, replicated, spread, turns
+from mailraft.bench import chart, everyday, replicated, spread, turns, verdicts
 from mailraft.stress import checks
 
 pytestmark = pytest.mark.extended
@@ -76,20 +76,33 @@ class Blocks(Results):
         self.assertEqual([spread.figure(value) for value in (0, 0.004, 0.746, 9.996, 12.34, 99.96, 51236)],
                          ["0", "0.00", "0.75", "10.0", "12.3", "100", "51,200"])
 
-    def test_ratios_are_of_one_round_and_judged_by_their_median(self):
+    def test_ratios_are_of_one_round(self):
         texts = blocks.render(self.results())
         self.assertIn("| SET, 64 | 190 (80.0–500) | 200 (100–1,000) | 10.0 (10.0–10.0) | "
-                      "0.80 (0.50–0.95); target ≥ 0.9, **missed** | 19.0 (8.00–50.0) |", texts["loads"])
-        self.assertRegex(texts["loads"], r"\| GET, 64 \|.* 0.80 \(0.50–0.95\); target ≥ 0.8, met \|")
+                      "0.80 (0.50–0.95) | 19.0 (8.00–50.0) |", texts["loads"])
+        self.assertRegex(texts["loads"], r"\| GET, 64 \|.* 0.80 \(0.50–0.95\) \|")
         self.assertRegex(texts["readme-speed"], r"\| SET, 64 \| 190 \(80.0–500\) \|.*\| 0.80 \(0.50–0.95\) \|")
         self.assertIn("| dispatch | 0.50 (0.50–0.50) |", texts["designs"])
-        self.assertIn("12.0 (10.0–51.0) ms. Target for the median: ≤ 15, met; for the worst: ≤ 50, **missed**",
-                      texts["failover"])
+        self.assertIn("12.0 (10.0–51.0) ms.", texts["failover"])
+
+    def test_targets_are_judged_by_raftbench_and_not_on_the_page(self):
+        results = self.results()
+        self.assertNotRegex("".join(blocks.render(results).values()), r"(?i)\b(target|met|missed)\b")
+        for part, expected in (("everyday", ["0.80", "at least 0.85", "**missed**"]),
+                               ("everyday", ["1.00", "at most 25", "met"]), ("zones", ["2.00", "at least 1", "met"]),
+                               ("sustained", ["2.00", "at least 1", "met"]), ("locks", ["0.80", "at least 0.6", "met"]),
+                               ("recovery", ["1.50", "at least 500,000", "**missed**"])):
+            self.assertIn(expected, [row[1:] for row in verdicts.judge({part: results[part]})])
+
+    def test_bars_show_medians_in_order_and_stay_in_the_chart(self):
+        picture = ElementTree.fromstring(chart.draw_ratios("a < b", {"low": [0.1, 0.5, 2], "high": [float("inf")]}))
+        ends = [float(bar.get("d").split("H")[1]) for bar in picture if bar.get("stroke-width")]
+        self.assertEqual([(end - chart.BARS_LEFT) / (chart.BARS_RIGHT - chart.BARS_LEFT) for end in ends], [1, 0.25])
 
     def test_comparisons_with_the_current_redis(self):
         texts = blocks.render(self.results())
-        self.assertRegex(texts["zones"], r"SET, 64 \| Redis with replicas \|.*\| 2.00 \(2.00–2.00\); target ≥ 1, met")
-        self.assertRegex(texts["everyday"], r"\| HGETALL.*\| 0.80 \(0.50–0.95\); target ≥ 0.85, \*\*missed")
+        self.assertRegex(texts["zones"], r"SET, 64 \| Redis with replicas \|.*\| 2.00 \(2.00–2.00\)")
+        self.assertRegex(texts["everyday"], r"\| HGETALL.*\| 0.80 \(0.50–0.95\)")
         self.assertRegex(texts["everyday"], r"\| PUBLISH, 32 x 8, `publish-path log` \|.*\| 0.10 \(0.10–0.10\) \|")
         self.assertIn("| mailraft | 80.0 | 0 | 1.00 | 1.00 | 2 | 0 |", texts["sustained"])
 
@@ -98,8 +111,8 @@ class Blocks(Results):
         results["replicated"] += rows(replicated.LOADS[:1], replicated.WITHOUT_WAIT)
         texts = blocks.render(results)
         self.assertRegex(texts["readme-speed"], r"SET, 1 client .*\| 0.50 \(0.50.*\n\| SET, 64 .*\| 2.00 \(2.00")
-        self.assertRegex(texts["replicated"], r"without WAIT .*missed")
-        self.assertNotRegex(texts["replicated"], r"SET, 1 client .* met")
+        self.assertEqual([row[3] for row in verdicts.judge({"replicated": results["replicated"]})],
+                         ["**missed**", "met"])
 
     def test_a_second_without_replies_has_a_rate_but_no_latency_in_the_chart(self):
         picture = ElementTree.fromstring(chart.draw(dict.fromkeys("ab", SERIES["series"])))
@@ -111,13 +124,13 @@ class Blocks(Results):
         found[1]["runs"][0]["rate"] = 0
         self.assertEqual(spread.spread(blocks.ratios(found, "SET, 64", "etcd")), "50.0 (19.0–∞)")
 
-    def test_the_run_is_described_with_its_missed_targets_and_disturbances(self):
+    def test_the_run_is_described_with_its_disturbances(self):
         results = self.results()
         results = {part: results[part] for part in ("run", "kills", "locks")}
         results["locks"][0]["runs"][0].update(errors=5, moved=True)
         results["run"]["failed"] = ["locks"]
         text = blocks.render(results)["run"]
-        for words in (f"share these {results['run']['machine']['cores']} cores", "Redis 7.8.9", "2 met, 1 missed",
+        for words in (f"share these {results['run']['machine']['cores']} cores", "Redis 7.8.9",
                       "6 timed loads: 5 error replies and 1 leader changes", "failed at least once: locks"):
             self.assertIn(words, text)
 
@@ -153,7 +166,7 @@ class Blocks(Results):
             texts = blocks.render({name: found for name, found in results.items() if name != part})
             changed = {name for name in whole if texts[name] != whole[name]} - {"run"}
             self.assertTrue(changed, f"{part} is measured, but not shown")
-            self.assertLessEqual({texts[name] for name in changed - {"targets", "readme-speed"}},
+            self.assertLessEqual({texts[name] for name in changed - {"ratios", "readme-speed"}},
                                  {blocks.NOT_MEASURED})
 
 

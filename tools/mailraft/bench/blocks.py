@@ -1,10 +1,9 @@
 """Turns the results of `make figures` into the generated blocks of docs/performance.md and README.md."""
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from statistics import median
 from typing import Any, NamedTuple
 
-from mailraft.bench import applications, bitmaps, data_types, disks, groups, locks, memory, recovery, targets
+from mailraft.bench import applications, bitmaps, data_types, disks, memory, recovery, targets
 from mailraft.bench import chart, everyday, replicated, turns
 from mailraft.bench.spread import figure, spread
 from mailraft.stress import checks
@@ -17,34 +16,12 @@ README_LOADS = ("SET, 1 client", "SET, 64", "GET, 64")
 FAULT_NAMES = {"partition:leader": "isolated", "kill:leader": "killed", "pause:leader": "paused",
                "stall:leader": "stalled"}
 NOT_MEASURED = "*Not measured: run `make figures`.*"
-CHART = "figures/sustained.svg"  # relative to docs/
-MET, MISSED = ", met", ", **missed**"
-
-
-class Target(NamedTuple):
-    side: str
-    limit: float
-
-    def is_met(self, value: float) -> bool:
-        return value >= self.limit if self.side == targets.AT_LEAST else value <= self.limit
-
-    def verdict(self, values: Sequence[float]) -> str:
-        sign = "≥" if self.side == targets.AT_LEAST else "≤"
-        return f"{sign} {self.limit:,}{MET if self.is_met(median(values)) else MISSED}"
-
-
-def at_least(limit: float) -> Target:
-    return Target(targets.AT_LEAST, limit)
-
-
-def at_most(limit: float) -> Target:
-    return Target(targets.AT_MOST, limit)
+CHART, EVERYDAY_CHART = "figures/sustained.svg", "figures/everyday.svg"  # relative to docs/
 
 
 class Measure(NamedTuple):
     words: str
     values: Sequence[float]
-    target: Target | None = None
 
 
 def table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -52,14 +29,9 @@ def table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
                       *(f"| {' | '.join(row)} |" for row in rows)])
 
 
-def cell(values: Sequence[float], target: Target | None) -> str:
-    return spread(values) + (f"; target {target.verdict(values)}" if target else "")
-
-
 def measure_table(title: str, measures: Iterable[Measure]) -> str:
-    return table([title, "Median (range)", "Rounds", "Target"],
-                 ([words, spread(values), str(len(values)), target.verdict(values) if target else ""]
-                  for words, values, target in measures))
+    return table([title, "Median (range)", "Rounds"],
+                 ([words, spread(values), str(len(values))] for words, values in measures))
 
 
 # ---- loads ----
@@ -84,10 +56,9 @@ def rounds_of(rows: Rows) -> int:
     return len(rows[0]["runs"])
 
 
-def throughput_cells(rows: Rows, load: str, of_redis: float | None) -> list[str]:
+def throughput_cells(rows: Rows, load: str) -> list[str]:
     return [*(spread(values_of(rows, load, server)) for server in (OURS, "Redis", "etcd")),
-            cell(ratios(rows, load, "Redis"), at_least(of_redis) if of_redis else None),
-            spread(ratios(rows, load, "etcd"))]
+            spread(ratios(rows, load, "Redis")), spread(ratios(rows, load, "etcd"))]
 
 
 def throughput_table(rounds: int, rows: Iterable[Sequence[str]]) -> str:
@@ -96,8 +67,7 @@ def throughput_table(rounds: int, rows: Iterable[Sequence[str]]) -> str:
 
 def loads(results: Results) -> str:
     rows = results["headline"]
-    throughput = throughput_table(rounds_of(rows), ([load, *throughput_cells(rows, load, targets.OF_REDIS.get(load))]
-                                                    for load in load_names(rows)))
+    throughput = throughput_table(rounds_of(rows), ([load, *throughput_cells(rows, load)] for load in load_names(rows)))
     columns = [(title, server, key) for title, server in (("mailraft", OURS), ("Redis", "Redis"), ("etcd", "etcd"))
                for key in ("p50", "p99")]
     latency = table(["Latency in ms", *(f"{title} {key}" for title, _, key in columns)],
@@ -108,7 +78,7 @@ def loads(results: Results) -> str:
 
 def pipelines(results: Results) -> str:
     return measure_table("ops/s ÷ Redis", (
-        Measure(row["load"][0].upper() + row["load"][1:], row["rounds"], at_least(row["target"]))
+        Measure(row["load"][0].upper() + row["load"][1:], row["rounds"])
         for row in results["multiplexed"]["ratios"]))
 
 
@@ -121,11 +91,9 @@ def designs(results: Results) -> str:
 
 
 def slow_disks(results: Results) -> str:
-    limits = {key: limit for key, _, _, limit in disks.TARGETS}
-    of_redis = {(f"{disks.SYNC_MS} ms", disks.MOSTLY_READS.name): limits["mixed, Redis"]}
     found = results["disks"]
     return throughput_table(rounds_of(next(iter(found.values()))), (
-        [f"{sync} syncs: {load}", *throughput_cells(rows, load, of_redis.get((sync, load)))]
+        [f"{sync} syncs: {load}", *throughput_cells(rows, load)]
         for sync, rows in found.items() for load in load_names(rows)))
 
 
@@ -133,28 +101,36 @@ def failing_disks(results: Results) -> str:
     """The comparison with Redis is in the table of slow disks."""
     found = results["disk-targets"]
     return measure_table("mailraft alone", (
-        Measure(words[0].upper() + words[1:], found[key], Target(side, limit))
-        for key, words, side, limit in disks.TARGETS if key in found and not key.startswith("mixed")))
+        Measure(words[0].upper() + words[1:], found[key])
+        for key, words, _, _ in disks.TARGETS if key in found and not key.startswith("mixed")))
 
 
 # ---- against the current Redis ----
 
+def everyday_name(load: turns.Load, server: str) -> str:
+    return str(load.name) if server == everyday.OURS else f"{load.name}, `{server}`"
+
+
+def logged_publishes(rows: Rows) -> Measure:
+    publishes, sets = (values_of(rows, load.name, everyday.THROUGH_LOG) for load in (everyday.PUBLISHES, everyday.SETS))
+    return Measure(f"{everyday_name(everyday.PUBLISHES, everyday.THROUGH_LOG)}: ops/s ÷ SET",
+                   [rate / max(base, 1) for rate, base in zip(publishes, sets)])
+
+
+def remote_latencies(rows: Rows) -> list[Measure]:
+    remote = [*((load, everyday.OURS) for load in everyday.REMOTE), (everyday.MESSAGE, everyday.THROUGH_LOG)]
+    return [Measure(f"{everyday_name(load, server)}: p99 in ms", values_of(rows, load.name, server, "p99"))
+            for load, server in remote]
+
+
 def everyday_loads(results: Results) -> str:
-    rows, logged = results["everyday"], everyday.THROUGH_LOG
-    suffixes = {everyday.OURS: "", logged: f", `{logged}`"}
-    shown = [*((load.name, everyday.OURS, limit) for load, limit in everyday.TARGETS.items()),
-             *((load.name, logged, None) for load in everyday.ALSO_THROUGH_LOG if load != everyday.SETS)]
+    rows = results["everyday"]
+    shown = [*((load, everyday.OURS) for load in everyday.TARGETS),
+             *((load, everyday.THROUGH_LOG) for load in everyday.ALSO_THROUGH_LOG if load != everyday.SETS)]
     rates = table([f"Load ({rounds_of(rows)} rounds)", "mailraft ops/s", "Redis ops/s", "÷ Redis"], (
-        [load + suffixes[server], spread(values_of(rows, load, server)), spread(values_of(rows, load, "Redis")),
-         cell(ratios(rows, load, "Redis", server=server), at_least(limit) if limit else None)]
-        for load, server, limit in shown))
-    of_set = [publishes / max(sets, 1) for publishes, sets in
-              zip(values_of(rows, everyday.PUBLISHES.name, logged), values_of(rows, everyday.SETS.name, logged))]
-    remote = [*((load.name, everyday.OURS) for load in everyday.REMOTE), (everyday.MESSAGE.name, logged)]
-    return rates + "\n\n" + measure_table("mailraft alone", [
-        Measure(f"{everyday.PUBLISHES.name}{suffixes[logged]}: ops/s ÷ SET", of_set, at_least(everyday.LOG_OF_SET)),
-        *(Measure(f"{load}{suffixes[server]}: p99 in ms", values_of(rows, load, server, "p99"),
-                  at_most(everyday.REMOTE_P99_MS)) for load, server in remote)])
+        [everyday_name(load, server), *(spread(values_of(rows, load.name, one)) for one in (server, "Redis")),
+         spread(ratios(rows, load.name, "Redis", server=server))] for load, server in shown))
+    return rates + "\n\n" + measure_table("mailraft alone", [logged_publishes(rows), *remote_latencies(rows)])
 
 
 def fastest_form(rows: Rows, load: str, system: str) -> str:
@@ -166,8 +142,7 @@ def fastest_form(rows: Rows, load: str, system: str) -> str:
 
 def comparison(rows: Rows) -> str:
     def ratio(load: turns.Load, other: str) -> str:
-        target = at_least(1) if other == fastest_form(rows, load.name, replicated.THEIRS) and not load.gets else None
-        return "" if other == replicated.OURS else cell(ratios(rows, load.name, other, server=replicated.OURS), target)
+        return "" if other == replicated.OURS else spread(ratios(rows, load.name, other, server=replicated.OURS))
     return table([f"Load ({rounds_of(rows)} rounds)", "System", "ops/s", "p50 ms", "p99 ms", "mailraft ÷ system"], (
         [load.name, server, *(spread(values_of(rows, load.name, server, key)) for key in ("rate", "p50", "p99")),
          ratio(load, server)] for load in replicated.LOADS
@@ -177,8 +152,7 @@ def comparison(rows: Rows) -> str:
 def zones(results: Results) -> str:
     rows = results["zones"]
     times = values_of(rows, replicated.FOLLOWER_GET.name, replicated.OURS, "p50")
-    return (f"{comparison(rows)}\n\nA lone GET at a follower has a p50 of {spread(times)} ms. Target, which two round "
-            f"trips would exceed: {at_most(2 * replicated.ZONES.trip // 1000).verdict(times)}.")
+    return f"{comparison(rows)}\n\nA lone GET at a follower has a p50 of {spread(times)} ms."
 
 
 def sustained_table(found: dict[str, Any]) -> str:
@@ -189,7 +163,7 @@ def sustained_table(found: dict[str, Any]) -> str:
     return table(titles, (
         [name, *map(figure, (run["rate"], min(rate for rate, _ in run["series"]), run["p99"], run["longest"])),
          str(run["compactions"]), f"{run['errors']:,}"] for name, run in runs.items())
-    ) + f"\n\nops/s ÷ {replicated.THEIRS}: {cell(ratio, at_least(1))}."
+    ) + f"\n\nops/s ÷ {replicated.THEIRS}: {spread(ratio)}."
 
 
 def sustained(results: Results) -> str:
@@ -198,10 +172,16 @@ def sustained(results: Results) -> str:
 
 def charts(results: Results) -> dict[str, str]:
     """The text of each chart, by its path in the checkout."""
-    if "sustained" not in results:
-        return {}
-    rows = results["sustained"]["rows"]
-    return {f"docs/{CHART}": chart.draw({row["server"]: row["runs"][0]["series"] for row in rows})}
+    found = {}
+    if "sustained" in results:
+        rows = results["sustained"]["rows"]
+        found[f"docs/{CHART}"] = chart.draw({row["server"]: row["runs"][0]["series"] for row in rows})
+    if "everyday" in results:
+        found[f"docs/{EVERYDAY_CHART}"] = chart.draw_ratios(
+            "Throughput of three mailraft servers ÷ one Redis: median and range",
+            {load.name: ratios(results["everyday"], load.name, "Redis", server=everyday.OURS)
+             for load in everyday.TARGETS})
+    return found
 
 
 def show(part: str, rows: Rows) -> None:
@@ -260,17 +240,13 @@ def faults(results: Results) -> str:
 
 def failover(results: Results) -> str:
     times = results["kills"][OURS]
-    return (f"Over {len(times)} kills: {spread(times)} ms. Target for the median: "
-            f"{at_most(targets.FAILOVER_MS).verdict(times)}; for the worst: "
-            f"{at_most(targets.WORST_FAILOVER_MS).verdict([max(times)])}.")
+    return f"Over {len(times)} kills: {spread(times)} ms."
 
 
 def restart(results: Results) -> str:
     found = results["recovery"]
-    limits = {"catch_up": at_least(targets.CATCH_UP_RATE), "replay": at_least(targets.RESTART_RATE),
-              "install_of_disk": at_least(targets.INSTALL_OF_DISK)}
     return measure_table(f"With {found['keys']:,} keys",
-                         (Measure(words, found[key], limits.get(key)) for key, words in recovery.MEASURES.items()))
+                         (Measure(words, found[key]) for key, words in recovery.MEASURES.items()))
 
 
 def memory_per_key(results: Results) -> str:
@@ -280,48 +256,43 @@ def memory_per_key(results: Results) -> str:
                   for row in found["rows"]))
 
 
-# ---- the remaining targets ----
+# ---- the remaining ratios ----
 
 def baseline(results: Results) -> str:
     rows = results["headline"]
     return table([f"Load ({rounds_of(rows)} rounds)", "ops/s ÷ baseline", "p99 ÷ baseline", "CPU ÷ baseline"],
-                 ([load, cell(ratios(rows, load, "bound"), at_least(limit)),
-                   cell(ratios(rows, load, "bound", "p99"), at_most(targets.P99_OF_BOUND)),
-                   cell(ratios(rows, load, "bound", "cpu"), at_most(targets.CPU_OF_BOUND))]
-                  for load, limit in targets.OF_BOUND.items()))
+                 ([load, *(spread(ratios(rows, load, "bound", key)) for key in ("rate", "p99", "cpu"))]
+                  for load in targets.OF_BOUND))
 
 
 def other_measures(results: Results) -> Iterator[Measure]:
     if "headline" in results:
         load = applications.SETS
-        limit, = (one.ratio for one in applications.LEADER if (one.load, one.figure) == (load, "leader_cpu"))
         yield Measure(f"{load.name}: the leader's CPU ÷ Redis",
-                      ratios(results["headline"], load.name, "Redis", "leader_cpu"), at_most(limit))
+                      ratios(results["headline"], load.name, "Redis", "leader_cpu"))
     if "tails" in results:
         runs, = (row["runs"] for row in results["tails"] if row["server"] == OURS)
-        for key, words, limit in (("p99", "p99", targets.P99_OF_P50), ("p999", "p99.9", targets.P999_OF_P50)):
+        for key, words in (("p99", "p99"), ("p999", "p99.9")):
             yield Measure(f"SET, 64, during frequent snapshots: {words} ÷ p50",
-                          [run[key] / max(run["p50"], 1e-9) for run in runs], at_most(limit))
-    for part, words, limit in (("locks", "Lock and unlock", locks.TARGET),
-                               ("groups", "XADD, XREADGROUP and XACK", groups.TARGET)):
+                          [run[key] / max(run["p50"], 1e-9) for run in runs])
+    for part, words in (("locks", "Lock and unlock"), ("groups", "XADD, XREADGROUP and XACK")):
         if part in results:
             rows = results[part]
-            yield Measure(f"{words}, 64: ops/s ÷ Redis", ratios(rows, rows[0]["load"], "Redis", server="mailraft"),
-                          at_least(limit))
+            yield Measure(f"{words}, 64: ops/s ÷ Redis", ratios(rows, rows[0]["load"], "Redis", server="mailraft"))
     for row in results.get("bitmaps", []):
         if row["load"] != bitmaps.SET.name:
-            yield Measure(f"{row['load']}, 64: ops/s ÷ SET", row["of_set"], at_least(bitmaps.TARGET))
+            yield Measure(f"{row['load']}, 64: ops/s ÷ SET", row["of_set"])
 
 
 def collections(results: Results) -> str:
     rows = [row for row in results["collections"] if row["command"] != "SET"]
     return table([f"ops/s ÷ SET ({len(rows[0]['rounds'])} rounds)", *dict.fromkeys(row["command"] for row in rows)],
                  ([f"{data_types.CLIENTS}" + f" x {pipeline}" * (pipeline > 1),
-                   *(cell(row["rounds"], at_least(data_types.TARGET)) for row in rows if row["pipeline"] == pipeline)]
+                   *(spread(row["rounds"]) for row in rows if row["pipeline"] == pipeline)]
                   for pipeline in data_types.PIPELINES))
 
 
-def other_targets(results: Results) -> str:
+def other_ratios(results: Results) -> str:
     measures = list(other_measures(results))
     return "\n\n".join([baseline(results) if "headline" in results else NOT_MEASURED,
                         collections(results) if "collections" in results else NOT_MEASURED,
@@ -358,9 +329,9 @@ def all_runs(results: Results) -> list[dict[str, Any]]:
     return [results["run"], *results["run"].get("earlier", [])]
 
 
-def description(results: Results, tables: str) -> str:
+def description(results: Results) -> str:
     runs = list(timed_runs(results))
-    lines = [*origins(all_runs(results)), f"- **Targets:** {tables.count(MET)} met, {tables.count(MISSED)} missed."]
+    lines = list(origins(all_runs(results)))
     if runs:
         lines.append(f"- **Disturbances** in {len(runs):,} timed loads: {sum(one['errors'] for one in runs):,} error "
                      f"replies and {sum(one['moved'] for one in runs)} leader changes. Other work, such as write-back "
@@ -395,14 +366,15 @@ BLOCKS: dict[str, tuple[str, Callable[[Results], str]]] = {
     "faults": ("faults", faults), "loads": ("headline", loads), "pipelines": ("multiplexed", pipelines),
     "designs": ("designs", designs), "failover": ("kills", failover),
     "slow-disks": ("disks", slow_disks), "failing-disks": ("disk-targets", failing_disks),
-    "restart": ("recovery", restart), "memory": ("memory", memory_per_key), "targets": ("run", other_targets),
+    "restart": ("recovery", restart), "memory": ("memory", memory_per_key), "ratios": ("run", other_ratios),
     "readme-faults": ("faults", readme_faults), "readme-speed": ("run", readme_speed),
     "replicated": ("replicated", lambda results: comparison(results["replicated"])), "zones": ("zones", zones),
     "sustained": ("sustained", sustained), "everyday": ("everyday", everyday_loads),
+    "everyday-chart": ("everyday", lambda _: f"![Throughput relative to one Redis, by load]({EVERYDAY_CHART})"),
 }
 
 
 def render(results: Results) -> dict[str, str]:
     """The text of every block, by name. Empty results give placeholders."""
     texts = {name: text(results) if part in results else NOT_MEASURED for name, (part, text) in BLOCKS.items()}
-    return {"run": description(results, "".join(texts.values())) if results else NOT_MEASURED, **texts}
+    return {"run": description(results) if results else NOT_MEASURED, **texts}

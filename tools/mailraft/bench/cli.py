@@ -22,7 +22,7 @@ from functools import partial
 
 from mailraft.bench import applications, clusters, costs, fail_over, hostile, idle, loads, networks, reference
 from mailraft.bench import bitmaps, blocks, everyday, faults, memory, recovery, regression, replicated, scale, secure
-from mailraft.bench import data_types, disks, groups, large_values, locks, sentinel, snapshots, tails, targets
+from mailraft.bench import data_types, disks, groups, large_values, locks, sentinel, snapshots, tails, targets, verdicts
 from mailraft.harness import BUILD, INSTALLED, inputs, open_standard_streams, progress, release
 
 # How it is measured and shown, in this order; by itself only what is marked so.
@@ -181,7 +181,7 @@ def measure(bench):
                 bench.failed = True
                 continue
             show(found[name])
-    targets.show(found)
+    verdicts.show(found)
     return found
 
 

@@ -53,17 +53,3 @@ def of_snapshots(found):
 
 PARTS = {"loads": of_loads, "small": of_loads, "headline": of_loads, "tails": of_tails, "kills": of_kills,
          "snapshots": of_snapshots, "sentinel": of_sentinel}
-
-
-def judge(found):
-    """A table's rows; `found` is {part: what it measured}."""
-    return [[what, turns.number(figure), "%s %s" % (side, format(target, ",")),
-             "met" if (figure >= target if side == AT_LEAST else figure <= target) else "**missed**"]
-            for part, targets in PARTS.items() if part in found
-            for what, figure, side, target in targets(found[part])]
-
-
-def show(found):
-    rows = judge(found)
-    if rows:
-        turns.table([DESIGN, "measured", "target", ""], rows)

@@ -1,0 +1,75 @@
+"""raftbench's last table: the targets of targets.py, and those on the ratios that the performance page shows."""
+from collections.abc import Iterator
+from functools import partial
+from statistics import median
+from typing import Any
+
+from mailraft.bench import blocks, everyday, groups, locks, recovery, replicated, targets, turns
+from mailraft.bench.blocks import Rows
+from mailraft.bench.targets import AT_LEAST, AT_MOST
+
+Targets = Iterator[tuple[str, float, str, float]]  # the measure, its median, the side and the limit
+
+
+def rate_against(rows: Rows, load: str, other: str, limit: float) -> Targets:
+    yield f"{load}: ops/s ÷ {other}", median(blocks.ratios(rows, load, other, server="mailraft")), AT_LEAST, limit
+
+
+def of_one_load(rows: Rows, limit: float) -> Targets:
+    return rate_against(rows, rows[0]["load"], "Redis", limit)
+
+
+def of_everyday(rows: Rows) -> Targets:
+    for load, limit in everyday.TARGETS.items():
+        if limit:
+            yield from rate_against(rows, load.name, "Redis", limit)
+    words, values = blocks.logged_publishes(rows)
+    yield words, median(values), AT_LEAST, everyday.LOG_OF_SET
+    for words, values in blocks.remote_latencies(rows):
+        yield words, median(values), AT_MOST, everyday.REMOTE_P99_MS
+
+
+def of_replicated(rows: Rows) -> Targets:
+    for load in replicated.LOADS:
+        if not load.gets:
+            yield from rate_against(rows, load.name, blocks.fastest_form(rows, load.name, replicated.THEIRS), 1)
+
+
+def in_zones(found: Targets) -> Targets:
+    return ((f"three zones, {words}", value, side, limit) for words, value, side, limit in found)
+
+
+def of_zones(rows: Rows) -> Targets:
+    yield from in_zones(of_replicated(rows))
+    times = blocks.values_of(rows, replicated.FOLLOWER_GET.name, replicated.OURS, "p50")
+    two_trips_ms = 2 * replicated.ZONES.trip // 1000
+    yield "three zones, GET at a follower: p50 in ms", median(times), AT_MOST, two_trips_ms
+
+
+def of_sustained(found: dict[str, Any]) -> Targets:
+    return rate_against(found["rows"], replicated.SUSTAINED.name, replicated.THEIRS, 1)
+
+
+def of_recovery(found: dict[str, Any]) -> Targets:
+    for key, limit in (("catch_up", targets.CATCH_UP_RATE), ("replay", targets.RESTART_RATE),
+                       ("install_of_disk", targets.INSTALL_OF_DISK)):
+        yield recovery.MEASURES[key], median(found[key]), AT_LEAST, limit
+
+
+PARTS: dict[str, Any] = {
+    **targets.PARTS, "everyday": of_everyday, "replicated": of_replicated, "zones": of_zones,
+    "sustained": of_sustained, "sustained-zones": lambda found: in_zones(of_sustained(found)), "recovery": of_recovery,
+    "locks": partial(of_one_load, limit=locks.TARGET), "groups": partial(of_one_load, limit=groups.TARGET)}
+
+
+def judge(found: blocks.Results) -> list[list[str]]:
+    """A row for each target of the parts that were measured."""
+    return [[what, turns.number(figure), f"{side} {limit:,}",
+             "met" if (figure >= limit if side == AT_LEAST else figure <= limit) else "**missed**"]
+            for part, targets_of in PARTS.items() if part in found
+            for what, figure, side, limit in targets_of(found[part])]
+
+
+def show(found: blocks.Results) -> None:
+    if rows := judge(found):
+        turns.table([targets.DESIGN, "measured", "target", ""], rows)
