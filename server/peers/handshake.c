@@ -157,6 +157,21 @@ static void introduce_kin(struct peer *peer, const struct hello *answer)
 /* Either side may be the wrong one, so no refusal tells the operator which directory to replace. */
 #define SEE_RUNBOOK "; delete nothing, see \"Two clusters share a name\" in backup-recovery.md"
 
+/* The lowest ID bootstraps at its own feature level, and so waits for a server that lacks it. */
+static enum error_code refuse_blank(const struct hello *own, const struct hello *peer,
+                                    struct error *error)
+{
+    if (own->feature != peer->feature)
+        return error_set(error, ERROR_MISMATCH,
+                         "neither belongs to a cluster yet, and server %" PRIu32
+                         " runs an older release: to create a cluster, upgrade it and start all "
+                         "servers",
+                         own->feature < peer->feature ? own->from : peer->from);
+    return error_set(error, ERROR_MISMATCH,
+                     "neither belongs to a cluster yet: waiting until all servers run, or for "
+                     "one created with raftd --bootstrap");
+}
+
 /* Whether the two may talk to each other. The sentence is read on both sides: "here" is the server
  * that says it; and it must fit into a hello, whatever the cluster is called. */
 static enum error_code compare_clusters(struct peers *peers, const struct hello *hello,
@@ -210,9 +225,7 @@ static enum error_code compare_clusters(struct peers *peers, const struct hello 
                          ": try again; if this persists, see its log",
                          own.incarnation);
     case KIN_BOTH_BLANK:
-        return error_set(error, ERROR_MISMATCH,
-                         "neither belongs to a cluster yet: waiting until all servers run, or for "
-                         "one created with raftd --bootstrap");
+        return refuse_blank(&own, hello, error);
     case KIN_TOO_OLD:
         return error_set(error, ERROR_MISMATCH,
                          "its feature level %" PRIu32

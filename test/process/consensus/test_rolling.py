@@ -106,6 +106,18 @@ class Rolling(SmallDisks):
     def levels(self, cluster):
         return {server.info().get("raft_feature_level") for server in cluster.running()}
 
+    def test_a_first_start_names_the_server_to_upgrade(self):
+        cluster = self.cluster(settings=CALM)
+        code, text = run(PREVIOUS, *cluster[3].words("--init")[1:])
+        self.assertEqual(code, 0, text)
+        cluster[3].start(binary=PREVIOUS)
+        for server in cluster.servers[:2]:
+            server.start("--auto-init")
+        wait_until("every log has the advice",
+                   lambda: all("server 3 runs an older release" in server.log() for server in cluster.servers))
+        self.change(cluster[3])
+        self.wait_for_newest_level(cluster)
+
     def test_larger_default_values_wait_for_the_last_server(self):
         cluster = self.old_cluster(CALM + "segment-bytes 64MiB\n")
         value = "v" * 32 * MIB
