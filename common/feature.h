@@ -16,7 +16,7 @@ enum {
     FEATURE_QUOTAS = 7,     /* quotas, databases, collections, scripts, the extended header */
     FEATURE_LIBRARIES = 8,  /* what further client libraries need */
     FEATURE_REFUSALS = 9,   /* a refused command undoes its transaction or script */
-    FEATURE_VOLUME = 10,    /* open, not released: charges and replies for large values */
+    FEATURE_VOLUME = 10,    /* charges for large values; order and expiry of hash fields */
     FEATURE_END,
     FEATURE_NEWEST = FEATURE_END - 1
 };

@@ -97,7 +97,7 @@ static struct case_line read_line(const char *text, u32 number)
     return line;
 }
 
-struct cases cases_read(const char *path)
+struct cases cases_read(const char *path, u32 level)
 {
     char *text = NULL;
     size_t capacity = 0;
@@ -113,7 +113,10 @@ struct cases cases_read(const char *path)
         *end = end[1] == ' ' ? ' ' : '\0';
         if (*end == ' ')
             continue;
-        if (*start != '\0' && *start != '#') {
+        if (strncmp(start, "level ", 6) == 0) {
+            if (strtoul(start + 6, NULL, 10) > level)
+                break;
+        } else if (*start != '\0' && *start != '#') {
             cases.lines = memory_resize(cases.lines, (cases.count + 1) * sizeof(*cases.lines));
             cases.lines[cases.count++] = read_line(start, number);
         }

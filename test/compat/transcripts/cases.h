@@ -24,8 +24,8 @@ struct cases {
     u32 count;
 };
 
-/* Exits with a message if the file is missing or malformed. */
-struct cases cases_read(const char *path);
+/* The cases of a feature level. Exits with a message if the file is missing or malformed. */
+struct cases cases_read(const char *path, u32 level);
 void cases_deinit(struct cases *cases);
 
 /* Moves the first command of `rest` to `command`. Returns false if there is none. */

@@ -12,6 +12,12 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#if __has_include("server/kv/kv_audience.h")
+#define HAS_LEVEL_10 1
+#else
+#define HAS_LEVEL_10 0
+#endif
+
 enum form { ALONE, IN_MULTI, IN_SESSION, IN_SCRIPT, FORMS };
 
 enum { LEVEL_BUDGETS = 9, VARIED_WORDS_MAX = 32, LOGGED_BYTES_MAX = 400 };
@@ -122,6 +128,18 @@ static void encode(struct run *run, struct words command)
                                .script = {limits.key_bytes_max, limits.answer_bytes_max,
                                           limit_or(situation->steps, 30000000),
                                           limit_or(situation->memory_bytes, 64 * MIB)}};
+#if HAS_LEVEL_10
+    struct kv_audience audience;
+    if (run->context.level >= FEATURE_VOLUME && info->command == KV_EVAL &&
+        situation == &ordinary) {
+        const struct kv_argument channel = word("c");
+        kv_audience_init(&audience);
+        kv_audience_add(&audience, &channel, false, 3);
+        kv_audience_add(&audience, &channel, true, 2);
+        kv_audience_mark_partial(&audience, true);
+        origin.audience = kv_audience_encoded(&audience);
+    }
+#endif
     size_t size = kv_origin_encoded_size(&origin, command.at + 1, command.count - 1);
     buffer_clear(&run->entry);
     kv_origin_encode(&limits, &origin, info->command, command.at + 1, command.count - 1,
@@ -264,6 +282,13 @@ static void apply_and_observe(struct run *run, struct words words, bool is_read)
     observe(run, "steps_left", kv->scripting.budget.steps);
     observe(run, "reply_left", kv->scripting.budget.reply_bytes);
     observe(run, "written", kv->scripting.written_bytes);
+#if HAS_LEVEL_10
+    if (kv->save.index != 0) { /* the digest omits it */
+        observe(run, "save_index", kv->save.index);
+        observe(run, "save_date", kv->save.date_s);
+        observe(run, "previous_save_date", kv->save.previous_s);
+    }
+#endif
 }
 
 /* ---- cases ---- */
@@ -375,7 +400,7 @@ static void play_case(struct run *run, const struct kv_command_info *info)
 
 void transcript_write(u32 level, FILE *log, struct buffer *to)
 {
-    struct cases cases = cases_read(TRANSCRIPTS "/cases.txt");
+    struct cases cases = cases_read(TRANSCRIPTS "/cases.txt", level);
     u64 hashes[KV_COMMAND_END][FORMS] = {0};
     for (u32 i = 0; i < cases.count; i++) {
         const struct case_line *line = &cases.lines[i];

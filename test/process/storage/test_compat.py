@@ -8,11 +8,10 @@ from pathlib import Path
 import pytest
 import redis
 
-import fixture_level_9
 import interface
 from cluster import RAFTCTL, RAFTDUMP, Case, run, wait_until
 from fixtures import (FIXTURES, LEVEL_EXPIRY, LEVEL_GROUPS, LEVEL_RELEASED, LEVEL_USERS, contents, fixture_cluster,
-                      fixture_file, lua_fingerprint, newest_level)
+                      fixture_file, lua_fingerprint, newest_level, state)
 
 pytestmark = pytest.mark.extended
 
@@ -28,7 +27,7 @@ class StoredData(Case):
             self.assertAlmostEqual(found[key][2], ttl, delta=0 if ttl == -1 else 600, msg=name)
             self.assertEqual(found[key][3:], details, name)
         if level >= LEVEL_GROUPS:
-            self.assertEqual(fixture_level_9.state(server), expected["state"])
+            self.assertEqual(state(server, level), expected["state"])
         for prefix, session in expected["sessions"].items():
             if level >= LEVEL_EXPIRY:
                 retry = ("RAFT.DO", session, 1, "INCRBY", prefix + ":once", 7)

@@ -21,6 +21,7 @@ from pathlib import Path
 import redis
 
 import fixture_level_9
+import fixture_level_10
 from cluster import RAFTCTL, RAFTD, TOP, Cluster, die_with_parent, run, wait_until
 
 FIXTURES = os.path.join(TOP, "test", "compat")
@@ -29,7 +30,7 @@ SETTINGS = ("election-timeout 1s..2s\nsegment-bytes 256KiB\nclient-input-bytes 1
 LEVELS = {name: int(number) for name, number in
           re.findall(r"FEATURE_(\w+) = (\d+)", Path(TOP, "common", "feature.h").read_text())}
 LEVEL_EXPIRY, LEVEL_USERS, LEVEL_COLLECTIONS = LEVELS["LIVES"], LEVELS["USERS"], LEVELS["QUOTAS"]
-LEVEL_GROUPS = LEVELS["REFUSALS"]
+LEVEL_GROUPS, LEVEL_FIELDS = LEVELS["REFUSALS"], LEVELS["VOLUME"]
 LEVEL_RELEASED = int(Path(FIXTURES, "releases").read_text().splitlines()[-1].split()[0])
 # "@" stands for the key prefix.
 WRITES = """MSET @a 1 @b 2 @c 3 @d 4 @e 5 @f 6 @g 7 @h 8 @i 9 @watched 1; INCR @a; INCRBY @a 41; DECR @b; DECRBY @b 7;
@@ -109,6 +110,8 @@ def contents(server, level):
                 value = value_of(client, key, level)
                 if level >= LEVEL_GROUPS:
                     value.append(repr(fixture_level_9.details(client, key, client.execute_command("TYPE", key))))
+                if level >= LEVEL_FIELDS:
+                    value.append(fixture_level_10.details(client, key))
                 found[(f"{database}:" if database else "") + key.hex()] = value
     return found
 
@@ -173,15 +176,21 @@ def write(server, prefix, level, scripts):
     client.execute_command("RAFT.BIND", prefix + ":6", session)
     client.execute_command("RAFT.SESSION", "CLOSE", client.execute_command("RAFT.SESSION", "OPEN"))
     wait_until("the short TTL has expired", lambda: not client.exists(prefix + ":short"))
+    if level >= LEVEL_FIELDS:  # first, because level 9's writes leave the quota exceeded
+        fixture_level_10.write(server, prefix, scripts)
     if level >= LEVEL_GROUPS:
         fixture_level_9.write(server, prefix, scripts)
     return session
 
 
+def state(server, level):
+    return fixture_level_9.state(server) | (fixture_level_10.state(server) if level >= LEVEL_FIELDS else {})
+
+
 def describe(server, level, sessions):
     found = {"keys": contents(server, level), "sessions": dict(sessions)}
     if level >= LEVEL_GROUPS:
-        found["state"] = fixture_level_9.state(server)
+        found["state"] = state(server, level)
     return found
 
 
@@ -220,6 +229,8 @@ def create(directory, level, scripts):
             Path(directory, "users.acl").touch()
             with open(cluster.config, "a") as config:
                 config.write(f"aclfile {directory}/users.acl\n")
+                if level >= LEVEL_FIELDS:
+                    config.write("ttl-counts-outages yes\n")
         for server in cluster.servers:
             server.bootstrap() if server.number == 1 and level > 0 else server.init()
             server.start()
@@ -229,6 +240,8 @@ def create(directory, level, scripts):
         leader.client().set("flushed", 1)
         leader.client().flushall()
         with archiving(cluster) if level >= LEVEL_GROUPS else contextlib.nullcontext():
+            if level >= LEVEL_FIELDS:
+                leader = fixture_level_10.save_and_interrupt(cluster)
             if level >= LEVEL_GROUPS:
                 fixture_level_9.readmit(cluster.others(leader)[-1])
             sessions = {"snap": write(leader, "snap", level, scripts)}

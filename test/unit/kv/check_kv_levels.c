@@ -1,6 +1,6 @@
 /* check_kv_levels.c - pins the opcodes and commands of each released feature level.
  *
- * Levels 0 to 9 are frozen. Older servers would not execute a command added to one, so a rolling
+ * Levels 0 to 10 are frozen. Older servers would not execute a command added to one, so a rolling
  * upgrade would lose acknowledged writes. Never edit a released level's list: add a level. */
 #include <stdio.h>
 
@@ -36,11 +36,14 @@ static const char *const commands_by_level[] = {
           "169:xsetid 170:raft.xready 171:setbit 172:getbit 173:bitcount 174:bitpos 175:bitop "
           "176:bitfield 177:bitfield_ro 178:pfadd 179:pfcount 180:pfmerge 181:delifeq 182:delex "
           "183:digest 184:object ",
+    [10] = "185:lcs 186:hexpire 187:hpexpire 188:hexpireat 189:hpexpireat 190:httl 191:hpttl "
+           "192:hexpiretime 193:hpexpiretime 194:hpersist 195:hgetex 196:hsetex 197:hgetdel "
+           "198:raft.notify 199:raft.save ",
 };
 
 START_TEST(table__each_level_has_exactly_its_commands)
 {
-    ck_assert_uint_ge(ARRAY_LENGTH(commands_by_level), FEATURE_NEWEST); /* all but the open one */
+    ck_assert_uint_ge(ARRAY_LENGTH(commands_by_level), FEATURE_NEWEST); /* all but an open one */
     for (u32 level = 0; level < ARRAY_LENGTH(commands_by_level); level++) {
         struct buffer found;
         buffer_init(&found);

@@ -23,7 +23,11 @@ static bool is_frozen(u32 level)
     FILE *releases = fopen("test/compat/releases", "r");
     ck_assert_ptr_nonnull(releases);
     while (fgets(line, sizeof(line), releases) != NULL)
-        is_listed |= strtoul(line, NULL, 10) == level;
+        if (strtoul(line, NULL, 10) == level) {
+            is_listed = true;
+            ck_assert_msg(level == FEATURE_NEWEST || strstr(line, " - ") == NULL,
+                          "add the commit of level %u to test/compat/releases", level);
+        }
     (void)fclose(releases);
     return is_listed;
 }
