@@ -113,8 +113,8 @@ class Rolling(SmallDisks):
         cluster[3].start(binary=PREVIOUS)
         for server in cluster.servers[:2]:
             server.start("--auto-init")
-        wait_until("every log has the advice",
-                   lambda: all("server 3 runs an older release" in server.log() for server in cluster.servers))
+        wait_until("the new servers log the advice",
+                   lambda: all("server 3 runs an older release" in server.log() for server in cluster.servers[:2]))
         self.change(cluster[3])
         self.wait_for_newest_level(cluster)
 
