@@ -21,7 +21,7 @@ CHANGED = $(wildcard $(shell git status --porcelain --untracked-files=all --no-r
 lint-quick: lint-structure
 	$(if $(filter %.c %.h,$(CHANGED)),clang-format --dry-run -Werror $(filter %.c %.h,$(CHANGED)))
 	$(if $(or $(CHANGED),$(if $(wildcard .git),,all)),test/lint-new $(CHANGED))
-lint-structure: all
+lint-structure: all lint-playground
 	@pyflakes3 $(PYTHON_FILES)
 	@! grep -rnE --include='*.py' '^ *(from|import) test_' test/process || \
 	    { echo "lint: these lines import a test file; move what they need to test/process/support" >&2; exit 1; }

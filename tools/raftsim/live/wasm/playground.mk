@@ -24,6 +24,17 @@ playground: build/playground/index.html ## the live simulator as one file for an
 playground-test: playground $(B)/raftsim ## test it in Chromium and Firefox (tools/setup browsers)
 	@test/run-process -j 1 $(B) test_playground.
 
+# Links the native objects of the same sources, so that `make lint` checks the lists above without emscripten.
+# Only functions that emscripten discards call WASM_UNREACHED.
+WASM_UNREACHED := digest_equal hmac_sha256
+.PHONY: lint-playground $(B)/libplayground.a
+$(B)/libplayground.a: $(call object,$(WASM_SOURCES:$(B)/%=%) tools/raftsim/world/fiber.c)
+	$(Q)rm -f $@ && ar rcsT $@ $^
+lint-playground: $(LIVE)/wasm/exports.c $(LIVE)/wasm/omitted.c $(LIVE_VARIANTS:.c=.o) $(B)/libplayground.a
+	$(Q)$(CC) $(COMPILE_GENERATED) $(LINK) -nostartfiles -e playground_request $^ -lprotobuf-nanopb -ljansson \
+	    $(WASM_UNREACHED:%=-Wl,--defsym=%=playground_request) -o $(B)/playground-check || \
+	    { echo "lint: the playground does not link: update WASM_SOURCES in $(LIVE)/wasm/playground.mk" >&2; exit 1; }
+
 $(W)/sources/fetched:
 	@command -v emcc >/dev/null || { echo "emcc is missing: run tools/setup playground" >&2; exit 69; }
 	$(LIVE)/wasm/fetch-sources $(@D)
