@@ -4,6 +4,8 @@ import mmap
 import os
 import struct
 
+from mailraft.harness.preload import preload
+
 LAYOUT = "=6IQ"  # struct control
 FAILED = 74  # the exit status of a server whose disk has failed
 NOTHING = {"sync_errno": 0, "write_errno": 0, "read_errno": 0, "slow_ms": 0, "stalled": 0}
@@ -23,7 +25,7 @@ class Disk:
 
     def environment(self):
         """For a process that is to have this disk."""
-        return {"LD_PRELOAD": self.library, "DISK_CONTROL": self.path}
+        return {**preload(self.library), "DISK_CONTROL": self.path}
 
     def order(self, **orders):
         """From now on this happens, and nothing else: sync_errno, write_errno, read_errno, slow_ms,
