@@ -226,7 +226,7 @@ def installations() -> Iterator[Step]:
     yield Step("kubernetes", "make -s kubernetes-test", Load.ONE_CORE, (*RELEASE, *setup("kubernetes")))
     yield Step("rolling", "make -s rolling", Load.ONE_CORE, RELEASE)
     yield Step("playground", "make -s playground-test", Load.ONE_CORE, (*RELEASE, *setup("browsers", "playground")))
-    yield Step("site", "make -s site-test", Load.ONE_CORE, (*RELEASE, *setup("playground", "site")))
+    yield Step("site", "make -s site-test", Load.ONE_CORE, (*RELEASE, *setup("browsers", "playground", "site")))
     yield Step("examples", "make -s examples", Load.ONE_CORE, (*RELEASE, *setup("examples")))
     yield Step("package/reproducible", f"{MAKE_PACKAGES} -o deb reproducible", Load.BACKGROUND, PACKAGES)
 
@@ -244,8 +244,7 @@ def platforms() -> Iterator[Step]:
     for platform, load in (("debian-13", Load.ALL_CORES), ("arm64", Load.ALL_CORES), ("image", Load.ONE_CORE)):
         yield Step(f"platforms/{platform}", f"make -s platform-test PLATFORM={platform}", load,
                    (*RELEASE, *setup("platforms")))
-    yield Step("platforms/binaries", "make -s binaries-test", Load.ALL_CORES,
-               (*RELEASE, *setup("platforms", "binaries")))
+    yield Step("binaries", "make -s binaries-test", Load.ALL_CORES, (*RELEASE, *setup("platforms", "binaries")))
 
 
 def all_steps() -> list[Step]:

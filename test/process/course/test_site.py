@@ -3,6 +3,7 @@ import functools
 import http.server
 import io
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -55,12 +56,19 @@ class Reader(unittest.TestCase):
         entries = self.links(".md-nav--primary a")
         for page in Path(TOP, "docs").glob("*.md"):
             self.assertIn(f"{self.site}docs/{page.stem}.html", [address for _, address in entries])
+        guide = [f"{self.site}docs/{name}.html"
+                 for name in re.findall(r"^\d+\. .*?\((.*?)\.md\)", Path(TOP, "docs/guide.md").read_text(), re.M)]
+        pages = [address for _, address in entries]
+        first = pages.index(guide[0])
+        self.assertEqual(pages[first:first + len(guide)], guide)
         parts = dict(entries)
         for title, text in (("Book", "three control flows"), ("Slides", "dispatch"), ("Timelines", "figure 8")):
             self.page.visit(parts[title])
             self.assertIn(text, self.page.run("document.body.textContent"))
+            self.picture(title.lower())
         self.page.visit(parts["Playground"])
         wait_until("the playground is ready", lambda: self.page.run("document.body.dataset.ready"), 60)
+        self.picture("playground")
         with urllib.request.urlopen(parts["Lab archive (zip)"]) as reply:
             self.assertIsNone(zipfile.ZipFile(io.BytesIO(reply.read())).testzip())
 
@@ -72,8 +80,9 @@ class Reader(unittest.TestCase):
         wait_until("search finds the page", lambda: any(address.startswith(self.site + "docs/backup-recovery.html")
                                                         for _, address in self.links(".md-search-result a")), 60)
         self.picture("search")
-        self.page.resize(390, 900)
         self.page.visit(self.site + "docs/commands.html")
+        self.picture("table")
+        self.page.resize(390, 900)
         self.assertEqual(self.page.run("document.documentElement.scrollWidth"), 390)
         self.picture("phone")
 
@@ -104,6 +113,10 @@ class Author(unittest.TestCase):
     def test_mistakes_fail_the_build(self):
         for arguments, message in ((["[x](gone.md)"], "docs/a.md: links to docs/gone.md"),
                                    (["[x](z.md#gone)"], "z.html#gone is broken"),
+                                   (["[x](z.md#a=b)"], "z.html#a=b is broken"),
+                                   (['<a href="../playground/index.html#gone">x</a>'], "index.html#gone is broken"),
+                                   (['<a href="playground/index.html#a=b">x</a>'], "index.html#a=b is broken"),
+                                   (['<script src="//example.invalid/x.js"></script>'], "needs a network"),
                                    (["![x](https://example.invalid/x.png)"], "needs a network"),
                                    (["", "No table."], "README.md: expected rows")):
             done = self.build(*arguments)

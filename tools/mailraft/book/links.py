@@ -34,7 +34,7 @@ def check(folder):
                 continue
             count += 1
             other = pages.get(os.path.normpath(os.path.join(os.path.dirname(name), url.path))) if url.path else page
-            is_anchor = url.fragment and "=" not in url.fragment  # the playground has its parameters there
-            if other is None or is_anchor and url.fragment not in other.anchors:
+            has_parameters = url.path.endswith("playground/index.html") and "=" in url.fragment
+            if other is None or url.fragment and not has_parameters and url.fragment not in other.anchors:
                 broken.append("%s: the link to %s is broken" % (name, target))
     return count, broken
