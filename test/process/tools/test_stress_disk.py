@@ -38,3 +38,11 @@ class FaultyDisk(Case):
         self.assertEqual(code, 0, text)
         self.assertEqual(path.read_bytes().count(b"n"), LARGE)
         self.assertEqual(faulty.unsynced(), 0)
+
+    def test_the_library_loads_from_a_path_with_a_space(self):
+        build = Path(self.directory, "my build")
+        build.symlink_to(os.path.abspath(BUILD))
+        faulty = disk.Disk(os.path.join(self.directory, "control"), disk.library(build))
+        code, text = run(sys.executable, "-c", WRITER, os.path.join(self.directory, "file"),
+                         env={**os.environ, **faulty.environment()})
+        self.assertEqual(code, 0, text)
