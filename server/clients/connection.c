@@ -10,7 +10,6 @@
 #include "common/memory.h"
 #include "common/tls.h"
 #include "common/value.h"
-#include "server/clients/connection_send.h"
 
 enum {
     LINGER_READS = 16, /* reads that empty the socket of a client that is being closed */

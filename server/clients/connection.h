@@ -554,4 +554,11 @@ u64 connection_output_max(const struct connection *connection);
 /* Whether this one has to bear it that all together hold too much. */
 bool connection_is_over_its_share_locked(const struct connection *connection);
 
+/* Sends as much of the output as the socket takes, and adds that to `*sent_bytes`. */
+enum connection_sent connection_send_locked(struct connection *connection, u64 *sent_bytes);
+
+/* Appends the first slot's reply to the output. A large reply to a lone read is offered to the
+ * socket first, which saves a copy and a hand-off to the port. A flush must still follow. */
+void connection_output_reply_locked(struct connection *connection, const u8 *reply, size_t size);
+
 #endif

@@ -1,5 +1,5 @@
-/* connection_send.c - see connection_send.h. */
-#include "server/clients/connection_send.h"
+/* connection_send.c - writes replies to the socket without blocking: see connection.h. */
+#include "server/clients/connection.h"
 
 #include <errno.h>
 #include <sys/socket.h>
