@@ -333,11 +333,6 @@ static void settle_overflow_locked(struct connection *connection, u64 number,
     settle_locked(connection, number, (const u8 *)overflow_text, sizeof(overflow_text) - 1);
 }
 
-static bool is_unlogged_read(const struct place *place)
-{
-    return place->class == COMMAND_READ && !place->logged_read;
-}
-
 /* Whether the reply says that the cluster made no progress. */
 static bool is_outage(const u8 *reply, size_t size)
 {

@@ -541,6 +541,11 @@ static inline struct place *place_at(struct connection *connection, u64 number)
     return &connection->places[number & (connection->capacity - 1)];
 }
 
+static inline bool is_unlogged_read(const struct place *place)
+{
+    return place->class == COMMAND_READ && !place->logged_read;
+}
+
 /* Bytes that it holds, of both sides. */
 u64 connection_memory_locked(const struct connection *connection);
 /* Charges to the account of all what has changed, if that is more than `step`. */

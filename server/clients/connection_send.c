@@ -64,8 +64,8 @@ enum connection_sent connection_send_locked(struct connection *connection, u64 *
 static bool may_send_directly_locked(struct connection *connection)
 {
     const struct place *place = place_at(connection, connection->first);
-    bool is_lone_read = connection->first + 1 == connection->end && place->flying > 0 &&
-                        place->class == COMMAND_READ && !place->logged_read;
+    bool is_lone_read =
+        connection->first + 1 == connection->end && place->flying > 0 && is_unlogged_read(place);
     bool port_must_send = connection->tls != NULL || connection->leaving ||
                           connection->tracked != NULL || connection->refusal != NULL;
     return is_lone_read && !port_must_send && connection->output.size == 0 && !connection->broken &&
