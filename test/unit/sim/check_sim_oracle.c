@@ -71,6 +71,17 @@ static void forge_registration(u64 incarnation)
     set_key("three");
 }
 
+/* Without a clock in the command, the store would compare the date with log time. */
+START_TEST(oracle__field_with_a_past_date)
+{
+    begin_well();
+    ck_assert_str_eq(ask("a", "hsetex map fields 1 f v")->text, "1");
+    (void)ask("a", "hpexpireat map 1 fields 1 f");
+    ck_assert_int_eq(ask("a", "get map")->kind, ANSWER_NIL);
+    end_valid();
+}
+END_TEST
+
 START_TEST(oracle__wrong_value)
 {
     begin_well();

@@ -248,10 +248,7 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
     ASSERT(count >= 0);
     const struct kv_argument user = kv_command_user(command);
     call.count = (u32)count;
-    /* A short header carries no clock, so its dates are compared with log time. */
-    const struct kv_origin origin = kv_origin_of(command);
-    u64 log_ms = (model->now.time_ns + NS_PER_MS - 1) / NS_PER_MS;
-    call.wall_us = origin.extended ? origin.wall_us : log_ms * 1000;
+    call.wall_us = kv_origin_of(command).wall_us;
     call.user = user.size > 0 ? crc32c(0, user.data, user.size) : 0;
     model_reserve(model);
     if (model->now.level < FEATURE_LIVES && call.code > KV_FLUSHALL &&

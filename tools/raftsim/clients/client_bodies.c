@@ -76,14 +76,18 @@ static const char *parse_line(const char *at, const char *user, u64 wall_ns,
         size = strcspn(++at, " ,");
         ASSERT(line->count < WORDS_MAX);
         struct kv_argument word = {(const u8 *)at, (u32)size};
-        if (*at == '*' || kv_word_is(&word, "pxat")) /* '*' is of XADD */
-            line->origin.wall_us = wall_ns / NS_PER_US;
-        line->origin.extended |= *at == '@' || *at == '*' || kv_word_is(&word, "pxat");
+        line->origin.extended |= *at == '@';
         names_user |= *at == '@' && at[1] - '0' == MODEL_SCRIPT_PERMISSIONS;
         if (*at == '@' && at[1] - '0' == MODEL_SCRIPT_PUBLISH)
             add_audience(line);
         line->arguments[line->count++] =
             *at == '@' ? model_script_source((enum model_script)(at[1] - '0')) : word;
+    }
+    const struct kv_call call = kv_call_of(info, line->arguments, line->count);
+    /* The client port also gives reads a clock, but the model cannot know the date of a read. */
+    if (info->writes && kv_call_has(&call, KV_CLOCK)) {
+        line->origin.extended = true;
+        line->origin.wall_us = wall_ns / NS_PER_US;
     }
     if (names_user || kv_command_uses_session(info, line->arguments, line->count))
         line->origin.user = (struct kv_argument){(const u8 *)user, (u32)strlen(user)};
