@@ -225,6 +225,15 @@ class Turns(Case):
             turns.Turns(BUILD, self.directory, 0.5).time(contender, turns.Load("4", 4))
         timer.join()
 
+    @unittest.skipIf(SLOW > 1, "a sanitizer must be the first library")
+    def test_the_counter_loads_from_a_path_with_a_space(self):
+        build = os.path.join(self.directory, "my build")
+        os.symlink(os.path.abspath(BUILD), build)
+        contender = clusters.Contender("cat", counts=os.path.join(self.directory, "counts"))
+        code, text = run("cat", "/proc/self/maps", env={**os.environ, **contender.environment(build)})
+        self.assertEqual(code, 0, text)
+        self.assertRegex(text, r"(?m)r-xp .*/count\.so$")
+
     @unittest.skipIf(SLOW > 1, "a sanitizer wants to be loaded first")
     def test_locks_and_allocations_are_counted(self):
         cluster = self.cluster(count=1, settings=CALM)

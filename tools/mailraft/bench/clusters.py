@@ -9,6 +9,7 @@ import subprocess
 from mailraft.harness import TOP, etcd, launcher, resp
 from mailraft.harness.launcher import Process
 from mailraft.harness.patience import Stuck as Failed, free_ports
+from mailraft.harness.preload import preload
 
 DESIGNS = list(launcher.DESIGNS)
 # A file of the log has to hold the largest command: with these settings 2 MiB are enough for it.
@@ -37,8 +38,7 @@ class Contender:
         """With it a process is counted, if it is to be."""
         if self.counts is None:
             return {}
-        return {"LD_PRELOAD": os.path.join(os.path.abspath(build), "count.so"),
-                "COUNT_FILE": self.counts}
+        return {**preload(os.path.join(os.path.abspath(build), "count.so")), "COUNT_FILE": self.counts}
 
 
 def place(directory, name, counted):

@@ -10,6 +10,7 @@ from mailraft.bench import clusters, loads, turns
 from mailraft.bench.turns import Load
 from mailraft.harness.launcher import Process, wait_for
 from mailraft.harness.patience import Stuck
+from mailraft.harness.preload import preload
 from mailraft.harness.probe import Probe
 
 KEYS = 2000  # few, so that a slow disk fills them quickly
@@ -49,7 +50,7 @@ def delay_syncs(contender: Any, build: str, ms: int) -> None:
         path = server.log_path + ".sync"
         with open(path, "wb") as file:
             file.write(struct.pack("=Q", ms * 1000))
-        server.environment = {"LD_PRELOAD": os.path.join(os.path.abspath(build), "slow.so"), "SYNC_FILE": path}
+        server.environment = {**preload(os.path.join(os.path.abspath(build), "slow.so")), "SYNC_FILE": path}
 
 
 def fill(run: turns.Turns, contenders: list[Any]) -> None:

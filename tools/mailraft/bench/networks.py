@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from mailraft.bench import clusters, costs, turns
 from mailraft.harness.patience import free_ports
+from mailraft.harness.preload import preload
 
 
 class Place(NamedTuple):
@@ -46,8 +47,7 @@ class Distant(clusters.Mailraft):
     def environment(self, build):
         if not self.place.sync:
             return {}
-        return {"LD_PRELOAD": os.path.join(os.path.abspath(build), "slow.so"),
-                "SYNC_US": str(self.place.sync)}
+        return {**preload(os.path.join(os.path.abspath(build), "slow.so")), "SYNC_US": str(self.place.sync)}
 
     def start(self):
         super().start()
