@@ -31,7 +31,7 @@
     X(INCOMPLETE_SOURCE, "a restore from a server that lacks committed entries",                 \
       "keeps only the writes that its source contains")                                          \
     X(DIVERGED_MAJORITY, "leaving a diverged server as the only voter",                          \
-      "A sole voter is therefore always trusted over its learners")                              \
+      "A sole voter is therefore trusted over its learners")                                     \
     X(INTACT_REMOVED, "removing the last member whose state is correct",                         \
       "Removing any member during a dispute makes the remaining members' state the correct one") \
     X(UNDETECTED_DIVERGENCE, "a divergence that goes unreported, or into a snapshot first",      \
