@@ -81,11 +81,13 @@ static const char *read_command(struct case_line *line, const char *text)
 
 static struct case_line read_line(const char *text, u32 number)
 {
-    static const char *const kinds[CASE_KINDS] = {"key  ", "user ", "once ", "each ", "vary "};
+    static const char *const kinds[CASE_KINDS] = {"key  ", "user ", "once ",
+                                                  "each ", "vary ", "read "};
     struct case_line line = {.number = number};
     while (strncmp(text, kinds[line.kind], strlen(kinds[line.kind])) != 0)
         if (++line.kind == CASE_KINDS)
-            errx(EXIT_FAILURE, "cases.txt:%u: expected key, user, once, each or vary", number);
+            errx(EXIT_FAILURE, "cases.txt:%u: expected key, user, once, each, vary or read",
+                 number);
     text = read_command(&line, text + strlen(kinds[line.kind]));
     while (*text != '\0') {
         add_separator(&line);

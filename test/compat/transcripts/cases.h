@@ -4,7 +4,7 @@
 
 #include "server/kv/kv.h"
 
-enum case_kind { CASE_KEY, CASE_USER, CASE_ONCE, CASE_EACH, CASE_VARY, CASE_KINDS };
+enum case_kind { CASE_KEY, CASE_USER, CASE_ONCE, CASE_EACH, CASE_VARY, CASE_READ, CASE_KINDS };
 
 /* Commands with their names, separated by the word ";". */
 struct words {

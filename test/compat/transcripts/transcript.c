@@ -256,13 +256,14 @@ static void observe(struct run *run, const char *name, u64 number)
         (void)fprintf(run->log, " %s=%" PRIu64, name, number);
 }
 
-/* A read that is a whole entry decides nothing, so its reply and charges are not frozen. */
+/* A read that is a whole entry decides nothing, so its reply and charges are not frozen.
+ * A `read` case pins the reply nevertheless. */
 static void apply_and_observe(struct run *run, struct words words, bool is_read)
 {
     struct kv *kv = kv_of(run->machine);
     kv->scripting = (struct kv_scripting){0};
     apply(run);
-    if (is_read)
+    if (is_read && run->line->kind != CASE_READ)
         buffer_clear(&run->reply);
     if (!is_cached(run))
         drop_error_texts(&run->reply);
@@ -271,6 +272,8 @@ static void apply_and_observe(struct run *run, struct words words, bool is_read)
     observe(run, "entry", (u32)XXH3_64bits(run->entry.data, run->entry.size));
     observe(run, "digest", run->machine->ops->digest(run->machine));
     observe(run, "used", kv->quota.used_bytes);
+    if (is_read && run->line->kind == CASE_READ)
+        observe(run, "reply", (u32)XXH3_64bits(run->reply.data, run->reply.size));
     if (is_read)
         return;
     observe(run, "quota", run->machine->ops->usage(run->machine).memory_bytes);
