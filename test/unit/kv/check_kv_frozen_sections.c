@@ -1,0 +1,68 @@
+/* check_kv_frozen_sections.c - pins the bytes of the snapshot sections for the anchor and for SAVE.
+ *
+ * The digest omits both, and a data fixture opens even if their values are misread. A round trip
+ * also misses a change to both the writer and the reader. Never edit the bytes of a frozen level.
+ */
+#include "server/kv/snapshot/kv_snapshot.h"
+#include "test/unit/support/kv_unit.h"
+
+enum { ANCHOR_SIZE = 25 };
+
+/* Each section starts with its kind and size. All numbers are little-endian. */
+static const u8 anchor_sections[][ANCHOR_SIZE + 1] = {[false] = "\x0c\0\0\0\x11\0\0\0"
+                                                                "\x08\x07\x06\x05\x04\x03\x02\x01"
+                                                                "\x18\x17\x16\x15\x14\x13\x12\x11"
+                                                                "\0",
+                                                      [true] = "\x0c\0\0\0\x11\0\0\0"
+                                                               "\x08\x07\x06\x05\x04\x03\x02\x01"
+                                                               "\x18\x17\x16\x15\x14\x13\x12\x11"
+                                                               "\x01"};
+static const struct machine_anchor anchor = {.time_ns = 0x0102030405060708,
+                                             .date_ms = 0x1112131415161718};
+
+static const u8 save_section[] = "\x0d\0\0\0\x18\0\0\0"
+                                 "\x28\x27\x26\x25\x24\x23\x22\x21"
+                                 "\x38\x37\x36\x35\x34\x33\x32\x31"
+                                 "\x48\x47\x46\x45\x44\x43\x42\x41";
+static const struct machine_save save = {
+    .index = 0x2122232425262728, .date_s = 0x3132333435363738, .previous_s = 0x4142434445464748};
+
+static void assert_writes(const struct kv *kv, const u8 *section, size_t size)
+{
+    struct buffer written = {0};
+    kv_sections_write(kv, &written);
+    ck_assert_uint_eq(written.size, size);
+    ck_assert_mem_eq(written.data, section, size);
+    buffer_deinit(&written);
+}
+
+START_TEST(anchor__has_the_bytes_of_level_10)
+{
+    for (u32 is_stale = 0; is_stale < ARRAY_LENGTH(anchor_sections); is_stale++) {
+        struct machine *machine = kv_create();
+        struct kv *kv = kv_of(machine);
+        ck_assert(kv_sections_read(kv, anchor_sections[is_stale], ANCHOR_SIZE));
+        const struct machine_anchor found = machine->ops->anchor(machine);
+        ck_assert_uint_eq(found.time_ns, anchor.time_ns);
+        ck_assert_uint_eq(found.date_ms, anchor.date_ms);
+        ck_assert_uint_eq(kv->anchor_is_stale, is_stale);
+        assert_writes(kv, anchor_sections[is_stale], ANCHOR_SIZE);
+        machine->ops->destroy(machine);
+    }
+}
+END_TEST
+
+START_TEST(save__has_the_bytes_of_level_10)
+{
+    struct machine *machine = kv_create();
+    ck_assert(kv_sections_read(kv_of(machine), save_section, sizeof(save_section) - 1));
+    const struct machine_save found = machine->ops->save_request(machine);
+    ck_assert_uint_eq(found.index, save.index);
+    ck_assert_uint_eq(found.date_s, save.date_s);
+    ck_assert_uint_eq(found.previous_s, save.previous_s);
+    assert_writes(kv_of(machine), save_section, sizeof(save_section) - 1);
+    machine->ops->destroy(machine);
+}
+END_TEST
+
+UNIT_MAIN("kv_frozen_sections")
