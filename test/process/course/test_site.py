@@ -86,6 +86,17 @@ class Reader(unittest.TestCase):
         self.assertEqual(self.page.run("document.documentElement.scrollWidth"), 390)
         self.picture("phone")
 
+    def test_search_finds_the_books_chapters_and_sections(self) -> None:
+        for query, target in (("electing a leader", "book/elections.html"),
+                              ("who waits for the disk", "book/dispatch.html#who-waits-for-the-disk")):
+            self.page.visit(self.site + "docs/install.html")
+            self.page.driver.find_element("name", "query").click()
+            self.page.driver.find_element("name", "query").send_keys(query)
+            wait_until(f"search finds {target}", lambda: any(
+                re.sub(r"\?[^#]*", "", address) == self.site + target and query in text.lower()
+                for text, address in self.links(".md-search-result a")), 60)
+            self.picture("search-" + Path(target).stem)
+
 
 class Author(unittest.TestCase):
     def setUp(self):

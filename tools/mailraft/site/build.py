@@ -1,6 +1,5 @@
 """Builds the static site. `make site` builds its parts, and runs this from the top of the source tree."""
 import argparse
-import json
 import shutil
 import sys
 import tempfile
@@ -12,8 +11,8 @@ try:
     from mkdocs.exceptions import MkDocsException
 
     from mailraft.book import links
-    from mailraft.site import navigation
-    from mailraft.site.pages import SOURCE, Pages, SiteError
+    from mailraft.site import navigation, search
+    from mailraft.site.pages import Pages, SiteError
 except ModuleNotFoundError as missing:
     sys.exit(f"site: the Python module {missing.name} is missing: run tools/setup site")
 
@@ -37,13 +36,6 @@ def copy_parts(staged: Path, labs: Path) -> dict[str, str]:
     return {**addresses, "Lab archive (zip)": labs.name}
 
 
-def omit_sources_from_search(site: Path) -> None:
-    path = site / "search/search_index.json"
-    index = json.loads(path.read_bytes())
-    index["docs"] = [entry for entry in index["docs"] if not entry["location"].startswith(f"{SOURCE}/")]
-    path.write_text(json.dumps(index))
-
-
 def write(staged: Path, site: Path, labs: Path) -> None:
     pages = Pages(staged)
     manual = [{title: [str(pages.add(path)) for path in paths]} for title, paths in navigation.sections().items()]
@@ -55,7 +47,7 @@ def write(staged: Path, site: Path, labs: Path) -> None:
     config.plugins["pages"] = pages
     config.theme.static_templates.clear()  # the error page and the sitemap need the site's public address
     build(config)
-    omit_sources_from_search(site)
+    search.update_index(site)
 
 
 def main() -> None:
