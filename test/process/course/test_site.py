@@ -87,14 +87,16 @@ class Reader(unittest.TestCase):
         self.picture("phone")
 
     def test_search_finds_the_books_chapters_and_sections(self) -> None:
-        for query, target in (("electing a leader", "book/elections.html"),
-                              ("who waits for the disk", "book/dispatch.html#who-waits-for-the-disk")):
+        for query, target, chapter in (
+                ("electing a leader", "book/elections.html", "Electing a leader"),
+                ("who waits for the disk", "book/dispatch.html#who-waits-for-the-disk", "One handler under a lock")):
             self.page.visit(self.site + "docs/install.html")
             self.page.driver.find_element("name", "query").click()
             self.page.driver.find_element("name", "query").send_keys(query)
             wait_until(f"search finds {target}", lambda: any(
                 re.sub(r"\?[^#]*", "", address) == self.site + target and query in text.lower()
                 for text, address in self.links(".md-search-result a")), 60)
+            self.assertIn(f"Book: {chapter}", [title for title, _ in self.links(".md-search-result h1")])
             self.picture("search-" + Path(target).stem)
 
 

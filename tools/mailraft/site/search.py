@@ -7,7 +7,7 @@ from pathlib import Path
 
 from mailraft.site.pages import SOURCE
 
-SECTION = re.compile(r'<h([1-6]) id="([^"]+)">(.*?)</h\1>(.*?)(?=<h[1-6] id=|<footer>)', re.S)
+SECTION = re.compile(r'<h[1-6] id="([^"]+)">(.*?)</h[1-6]>(.*?)(?=<h[1-6] id=|<footer>)', re.S)
 
 
 def plain_text(markup: str) -> str:
@@ -17,12 +17,14 @@ def plain_text(markup: str) -> str:
 def book_entries(site: Path) -> Iterator[dict[str, str]]:
     for chapter in sorted(site.glob("book/*.html")):
         address = chapter.relative_to(site)
-        for level, anchor, heading, body in SECTION.findall(chapter.read_text("utf-8")):
-            entry = {"title": plain_text(heading), "text": plain_text(body)}
-            if level == "1":  # the theme expects an entry for the page, and then one for its first heading
-                entry["title"] = f"Book: {entry['title']}"
-                yield {**entry, "location": str(address)}
-            yield {**entry, "location": f"{address}#{anchor}"}
+        sections = [{"location": f"{address}#{anchor}", "title": plain_text(heading), "text": plain_text(body)}
+                    for anchor, heading, body in SECTION.findall(chapter.read_text("utf-8"))]
+        if sections:
+            sections[0]["title"] = f"Book: {sections[0]['title']}"
+            # The theme shows a section under its chapter's title only if the chapter's own entry matches too.
+            yield {"location": str(address), "title": sections[0]["title"],
+                   "text": " ".join(f"{section['title']} {section['text']}" for section in sections)}
+            yield from sections
 
 
 def update_index(site: Path) -> None:
