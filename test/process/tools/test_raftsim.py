@@ -45,7 +45,8 @@ class Raftsim(unittest.TestCase):
                                 (179844788510138, "the sync after the removal of a segment fails"),
                                 (179850233300382, "an abandoned backup keeps an old snapshot at the quota"),
                                 (179858378919560, "a snapshot repairs a diverged server before the operator does"),
-                                (179871500000723, "a removed server meets a new member's substitute first")):
+                                (179871500000723, "a removed server meets a new member's substitute first"),
+                                (179894694400158, "a request to join without an ID takes effect late")):
             self.replay_holds("mixed", 3, 10, seed, situation)
         self.replay_holds("per-state", 3, 20, 179843413005924, "a repair follows the enlargement of a disk")
         self.replay_holds("per-state", 3, 20, 179875206600747, "a snapshot fails after a backup has lost its file")

@@ -166,6 +166,17 @@ static enum cluster_naming draw_naming(struct cluster *cluster, const struct clu
     return naming != NAMING_NO_ID || is_next ? naming : NAMING_USUAL;
 }
 
+/* A request without an ID can take effect after it has timed out. If a higher ID were taken first,
+ * the leader would assign one that the spare does not run under. */
+static server_id joining_id(const struct cluster *cluster, server_id drawn)
+{
+    server_id unnamed = cluster->members.unnamed;
+    if (unnamed == SERVER_NONE || drawn <= unnamed)
+        return drawn;
+    const struct server *leader = cluster->servers[cluster_leader(cluster)].server;
+    return configuration_id_is_used(&leader->raft.configuration, unnamed) ? drawn : unnamed;
+}
+
 static void members_begin(struct chaos_fault *fault)
 {
     /* An order sent through a server that has since been removed takes a timeout. Too many of those
@@ -176,10 +187,15 @@ static void members_begin(struct chaos_fault *fault)
         return;
     struct client_request order = {.op = CLIENT_TRANSFER,
                                    .change = draw_change(cluster, &fault->rng)};
+    bool joins = order.change.kind == MEMBERSHIP_ADD || order.change.kind == MEMBERSHIP_REPLACE;
+    if (joins)
+        order.change.server = joining_id(cluster, order.change.server);
     order.change.naming = draw_naming(cluster, &order.change, &fault->rng);
+    if (joins && order.change.naming == NAMING_NO_ID)
+        cluster->members.unnamed = order.change.server;
     if (rng_chance(&fault->rng, 1, 4))
         order.via = chaos_one(fault);
-    if (order.change.kind == MEMBERSHIP_ADD || order.change.kind == MEMBERSHIP_REPLACE)
+    if (joins)
         cluster_start_spare(cluster, order.change.server);
     client_send(cluster_client(cluster, "members"), &order);
 }

@@ -363,6 +363,7 @@ struct sim_members {
     cluster_set leaving; /* the old voters of a joint one; else 0 */
     bool requested;      /* a membership change has been requested */
     u64 moves;           /* orders to give a server another address */
+    server_id unnamed;   /* the last spare that asked to join without naming its ID, or 0 */
 };
 
 struct cluster {
