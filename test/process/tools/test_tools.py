@@ -224,6 +224,18 @@ class Raftcluster(Case):
         with self.servers[3].client() as client:
             self.assertIsNone(client.get("hello"))
 
+    def test_another_cluster_on_the_same_ports_is_not_reported_as_started(self):
+        self.do("start", code=0)
+        raftd = os.path.join(self.directory, "raftd")
+        os.unlink(raftd)
+        with open(raftd, "w") as file:
+            file.write('#!/bin/sh\ncase "$*" in *--init | *--bootstrap) ;; *) sleep 1 ;; esac\n'
+                       'exec "%s" "$@"\n' % os.path.join(BUILD, "raftd"))
+        os.chmod(raftd, 0o755)
+        text = self.do("start", "-d", os.path.join(self.directory, "second"), code=69)
+        self.assertIn("Address already in use", text)
+        self.assertNotIn("voters follow it", text)
+
     def test_a_fresh_start_removes_every_documented_file_and_no_other(self):
         with open(os.path.join(TOP, "docs", "formats.md"), encoding="utf-8") as file:
             table = file.read().partition("## Data directory")[2].partition("\n## ")[0]
