@@ -29,6 +29,8 @@ static struct {
  * while a change goes on. */
 #define PATIENCE_NS (30 * NS_PER_S)
 #define LOOK_NS     (100 * NS_PER_MS)
+/* How long a server that has just been started may take to reply to the leader. */
+#define FIRST_REPLY_NS (2 * NS_PER_S)
 
 enum { ORDER_WORDS_MAX = SERVERS_MAX + 8, SENTENCE_SIZE = 256 };
 
@@ -86,8 +88,10 @@ static bool next_listed(const struct target *target, const char **at, struct lis
     return true;
 }
 
-/* How far a server has come that is to get a vote; "" when it has all. */
-static void progress_words(const struct target *leader, server_id id, char words[SENTENCE_SIZE])
+/* How far a server has come that is to get a vote; "" when it has all. Writes nothing about a
+ * server that has not replied yet if it `may_be_starting`. */
+static void progress_words(const struct target *leader, server_id id, bool may_be_starting,
+                           char words[SENTENCE_SIZE])
 {
     char key[32];
     char value[WORD_SIZE];
@@ -106,6 +110,8 @@ static void progress_words(const struct target *leader, server_id id, char words
         (void)snprintf(words, SENTENCE_SIZE,
                        "server %u is receiving a snapshot: %" PRIu64 " of %" PRIu64 " KiB", id,
                        offset / KIB, bytes / KIB);
+    else if (match == 0 && may_be_starting)
+        return;
     else if (match == 0)
         (void)snprintf(words, SENTENCE_SIZE,
                        "server %u has not replied yet: start it. If it has never run, first create "
@@ -125,7 +131,7 @@ static void print_listed(const struct target *leader, const struct listed *liste
 {
     char words[SENTENCE_SIZE] = "";
     if (strcmp(listed->becomes, "voter") == 0 && listed->voter == 0)
-        progress_words(leader, listed->id, words);
+        progress_words(leader, listed->id, false, words);
     else if (strcmp(listed->becomes, "gone") == 0)
         (void)snprintf(words, sizeof(words), "leaves with change %" PRIu64, listed->change);
     printf("%3u  %-7s  %-21s  %-21s  %s\n", listed->id, listed->voter != 0 ? "voter" : "learner",
@@ -216,8 +222,8 @@ static bool show_snapshot(const struct target *leader, server_id id, struct prog
     return progress->what != NULL;
 }
 
-static void say_progress(const struct target *leader, u64 change, char said[SENTENCE_SIZE],
-                         struct progress_bar *progress)
+static void say_progress(const struct target *leader, u64 change, bool is_early,
+                         char said[SENTENCE_SIZE], struct progress_bar *progress)
 {
     struct listed listed;
     char words[SENTENCE_SIZE] = "";
@@ -226,7 +232,7 @@ static void say_progress(const struct target *leader, u64 change, char said[SENT
             continue;
         if (show_snapshot(leader, listed.id, progress))
             return;
-        progress_words(leader, listed.id, words);
+        progress_words(leader, listed.id, is_early, words);
     }
     progress_bar_end(progress);
     if (words[0] == '\0' || strcmp(words, said) == 0)
@@ -242,7 +248,8 @@ static enum error_code follow(struct raftctl *raftctl, u64 change, struct error 
     char said[SENTENCE_SIZE] = "";
     struct progress_bar progress = {0};
     u64 ended_by = 0; /* what must be committed before its end is certain */
-    u64 heard_ns = clock_monotonic_ns();
+    const u64 began_ns = clock_monotonic_ns();
+    u64 heard_ns = began_ns;
     for (;; rest()) {
         const struct target *leader = ask_for_leader(raftctl);
         u64 now_ns = clock_monotonic_ns();
@@ -256,7 +263,7 @@ static enum error_code follow(struct raftctl *raftctl, u64 change, struct error 
         heard_ns = now_ns;
         if (!has_ended(leader, change, error)) {
             ended_by = 0;
-            say_progress(leader, change, said, &progress);
+            say_progress(leader, change, now_ns < began_ns + FIRST_REPLY_NS, said, &progress);
             continue;
         }
         progress_bar_end(&progress);

@@ -3,6 +3,8 @@ import json
 import re
 import resource
 import shutil
+import subprocess
+import time
 import unittest
 from pathlib import Path
 
@@ -106,6 +108,19 @@ class Verdict(Case):
         server.client().set("key", "value")
         self.says(0, "", "snapshot", 1)
         self.says(0, "is healthy", "why")
+
+    def test_a_new_member_gets_time_to_start_before_it_is_reported(self):
+        self.start(1)
+        self.servers.add_server()
+        began = time.monotonic()
+        with subprocess.Popen([RAFTCTL, "-c", self.servers.config, "member", "add", "2"], stdout=subprocess.PIPE,
+                              text=True) as adding:
+            try:
+                advice = next(line for line in adding.stdout if "has not replied yet" in line)
+            finally:
+                adding.kill()
+        self.assertGreaterEqual(time.monotonic() - began, 2)
+        self.assertIn("raftd --init --id 2", advice)
 
     def test_the_log_records_operator_events(self):
         server = self.start(1, "")
