@@ -132,6 +132,9 @@ class Undelete(Archives):
         ]:
             self.assert_fails(self.raftctl("undelete", self.archive, *words), code, text)
         self.assert_fails(run(RAFTCTL, "writes", self.archive, "--command", "flush"), 64, "expected a logged write")
+        self.assert_fails(run(RAFTCTL, "writes", self.archive, "--around", "2020-01-01T00:00:00Z"), 0,
+                          "no matching write within 60 s of 2020-01-01T00:00:00Z")
+        self.assertNotIn("no matching", run(RAFTCTL, "writes", self.archive, "--around", found[0]["date"])[1])
         self.undelete(self.archive, "--before", found[0]["index"], "--match", "user:*")
         self.assertEqual(self.client.mget("user:1", "user:2", "other"), [b"a", b"b", None])
 

@@ -94,6 +94,7 @@ struct listing {
     const struct log_source *source;
     u64 seen;    /* the last entry visited */
     u64 undated; /* commands that --around could not place */
+    u64 listed;
 };
 
 /* Of the entry that contains a write. */
@@ -101,6 +102,7 @@ struct position {
     u64 index;
     u64 date_ms;
     bool committed;
+    struct listing *listing;
 };
 
 static void print_text(const struct position *position, const struct logged_write *write)
@@ -167,12 +169,14 @@ static bool is_selected(const struct logged_write *write)
 
 static void list_write(void *context, const struct logged_write *write)
 {
+    const struct position *position = context;
     if (!is_selected(write))
         return;
+    position->listing->listed++;
     if (options.json)
-        print_json(context, write);
+        print_json(position, write);
     else
-        print_text(context, write);
+        print_text(position, write);
 }
 
 static u64 window_ms(void)
@@ -204,7 +208,8 @@ static void list_entry(void *context, const struct entry *entry)
     struct position position = {
         .index = index,
         .date_ms = log_dates_find(&listing->source->dates, entry->id.term, entry->time_ns),
-        .committed = index <= listing->source->committed};
+        .committed = index <= listing->source->committed,
+        .listing = listing};
     if (is_near(listing, position.date_ms))
         logged_writes_visit(entry, list_write, &position);
 }
@@ -229,6 +234,11 @@ static enum error_code writes_run(struct raftctl *raftctl, struct error *error)
         (void)fprintf(stderr,
                       "raftctl: %" PRIu64 " commands have no date; omit --around to list them\n",
                       listing.undated);
+    if (code == ERROR_NONE && listing.listed == 0 && options.point.text != NULL)
+        (void)fprintf(stderr,
+                      "raftctl: no matching write within %g s of %s; correct the time, or give a "
+                      "larger --window\n",
+                      (double)window_ms() / 1000, options.point.text);
     if (code == ERROR_NONE && source.corrupt)
         code = error_set(error, ERROR_CORRUPT, "%s has corrupt files, so writes may be missing",
                          options.from);
