@@ -90,9 +90,9 @@ class Runbooks(machine.Case):
         shell(self.admin, "".join(documented("backup-recovery", "Undo a mistaken FLUSHALL")))
         self.assertEqual(self.redis(2, "get size"), "large")
 
-        backup = Path(self.directory, "backup.snap")
-        self.admin.fetch("/root/backup.snap", backup)
-        self.hosts[1].copy(backup, "/root/backup.snap", "-m", "600")
+        backup = Path(self.directory, "latest.snap")
+        self.admin.fetch("/root/latest.snap", backup)
+        self.hosts[1].copy(backup, "/root/latest.snap", "-m", "600")
         stop, restore, start, new_archive = documented("backup-recovery", "Restore a backup")
         for script, numbers in ((stop, (1, 2, 3)), (restore, (1,)), (start, (2, 3))):
             for number in numbers:
