@@ -175,7 +175,7 @@ START_TEST(hello_encode__fits_with_every_field_at_its_largest)
 {
     struct hello hello;
     memset(&hello, 0xff, sizeof(hello));
-    hello.non_voter = hello.blank = hello.addresses.prefers_lines = true;
+    hello.non_voter = hello.blank = hello.to_retired = hello.addresses.prefers_lines = true;
     hello.addresses.count = ADDRESS_LIST_MAX;
     hello.version_min = hello.version_max = hello.version = hello.feature = 127;
     hello.cluster_id[CLUSTER_ID_SIZE - 1] = hello.address[ADDRESS_SIZE - 1] = '\0';
