@@ -9,7 +9,7 @@ import pytest
 import redis
 
 import small_disks
-from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
+from cluster import CALM, RAFTCTL, Case, run, wait_until
 
 pytestmark = pytest.mark.extended
 
@@ -180,7 +180,6 @@ class Why(Case):
         code, text = run(RAFTCTL, "why", *words, "refused", "NOAUTH Authentication required.")
         self.assertIn("a password is needed first", text)
 
-    @unittest.skipIf(SLOW > 1, "a sanitizer wants to be loaded first")
     def test_a_stalled_disk(self):
         cluster = self.cluster(3, CALM)
         cluster.init()

@@ -12,7 +12,7 @@ import pytest
 
 import small_disks
 from beside_redis import talk
-from cluster import CALM, RAFTCTL, SLOW, run, wait_until
+from cluster import CALM, RAFTCTL, run, wait_until
 from wire import Wire
 from blocked_clients import PATIENT, SHORT_LOG, Blocking
 
@@ -248,7 +248,6 @@ class Failures(Blocking):
         self.assertGreater(server.info()["raft_snapshots_installed"], 0)
 
     @pytest.mark.extended
-    @pytest.mark.skipif(SLOW > 1, reason="a sanitizer wants to be loaded first")
     def test_a_pop_on_a_stalled_disk_gets_timeout_instead_of_null(self):
         cluster = self.cluster(1, "forward-timeout 1s\n")
         cluster.init()

@@ -92,7 +92,6 @@ class Protocol(Case):
         frozen.signal(signal.SIGSTOP)
         wait_until("it is marked", lambda: failed_ports(cluster.wait_for_leader(others)) == [frozen.port])
 
-    @pytest.mark.skipif(SLOW > 1, reason="a sanitizer must be loaded before the faulty disk")
     def test_a_stalled_leader_does_not_name_itself(self):
         """A sole voter stays the leader, so only the stall can mark it."""
         cluster = self.cluster(1, CALM)

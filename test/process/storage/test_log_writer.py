@@ -1,8 +1,6 @@
 """The log writer in real processes: nothing waits for a sync that does not need it, and nothing is lost."""
-import unittest
-
 import cluster
-from cluster import CALM, SLOW, Case, wait_until
+from cluster import CALM, Case, wait_until
 from service_manager import STALLED, hear
 from talkers import command
 
@@ -27,7 +25,6 @@ class Writer(Case):
             self.assertEqual(client.dbsize(), 100)
 
 
-@unittest.skipIf(SLOW > 1, "a sanitizer wants to be loaded first")
 class StalledDisk(Case):
     def start(self, settings):
         servers = self.cluster(settings=settings + BACKGROUND)

@@ -1,19 +1,17 @@
 """A disk that does not answer for a while: it is said while it lasts, and nobody waits for it in vain."""
 import json
 import time
-import unittest
 
 import pytest
 
 import cluster
-from cluster import CALM, INLINE, RAFTCTL, SLOW, Case, run, wait_until
+from cluster import CALM, INLINE, RAFTCTL, Case, run, wait_until
 from talkers import command
 from service_manager import Ear, STALLED, environment, hear
 
 pytestmark = pytest.mark.extended
 
 
-@unittest.skipIf(SLOW > 1, "a sanitizer wants to be loaded first")
 class Stall(Case):
     def use(self, design):
         before, cluster.DESIGN = cluster.DESIGN, design

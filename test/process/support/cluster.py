@@ -167,7 +167,9 @@ class Server(launcher.Server):
     def start_on_faulty_disk(self, *more):
         """Afterwards, self.disk.order() injects disk faults."""
         self.disk = disk.Disk(self.data + ".disk", os.path.join(BUILD, "disk.so"))
-        self.environment = self.disk.environment()
+        # By default, ASan refuses to start after another preloaded library.
+        self.environment = {**self.disk.environment(),
+                            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
         self.start(*more)
         self.environment = {}
 
