@@ -1,12 +1,11 @@
 """Peer connections under real packet loss: they do not wait for TCP's backoff, and survive slow links."""
 import contextlib
 import os
-import time
 from pathlib import Path
 
 import pytest
 
-from cluster import BUILD, PATIENCE, Case, wait_until
+from cluster import BUILD, PATIENCE, SLOW, Case, wait_until
 from mailraft.harness import resp
 from mailraft.stress import hosts, network, servers
 
@@ -40,8 +39,9 @@ class Links(Case):
         """Without link_watch.c the writer gives up after five seconds, and has one attempt at a time."""
         leader = self.start()
         self.spoil(network.CUT)
-        time.sleep(3)
-        self.assertIn(GAVE_UP, leader.log_text())
+        # A sanitizer's longer election timeout delays giving up too.
+        wait_until("the leader gives the connection up", lambda: GAVE_UP in leader.log_text(),
+                   3 if SLOW == 1 else PATIENCE)
         wait_until("a second attempt joins the first", lambda: len(dialling_ports(leader)) == 2)
         self.three.network.heal()
         self.three.wait_for_leader(PATIENCE)
