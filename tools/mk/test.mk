@@ -175,6 +175,7 @@ $(foreach module,rules replica,build/simcov/server/$(module)/%.o): \
 build/simcov/raftsim: private LINK += --coverage
 sim-coverage: ## list the branches of the consensus code that chaos never takes; fail below 90%
 	@$(MAKE) --no-print-directory VARIANT=simcov build/simcov/raftsim
+	@$(CC) -shared -fPIC -Iserver/include tools/examples/library/accounts.c -o build/simcov/accounts.so
 	@test/sim-coverage --seeds $(COVERAGE_SEEDS) --jobs $(JOBS) build/simcov
 
 PLANTED ?=

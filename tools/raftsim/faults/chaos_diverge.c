@@ -254,10 +254,23 @@ static bool is_settled(struct cluster *cluster, server_id id)
     return settled;
 }
 
+/* A disputed follower that needs a snapshot saves its own state before it takes the leader's. */
+static void fall_behind_in_dispute(struct cluster *cluster, server_id id)
+{
+    cluster_set self = cluster_set_of(id);
+    cluster_set others = cluster_members_now(cluster) & ~self;
+    cluster_cut(cluster, others, self);
+    chaos_compact_past(cluster, self);
+    cluster_join(cluster, others, self);
+    cluster_run(cluster, 2 * NS_PER_S);
+}
+
 /* The checks report a dispute that the copies end in favour of a corrupt leader. Under an intact
  * leader, the forced repair of the corrupt voter ends it. */
 static void settle_by_force(struct cluster *cluster, server_id id)
 {
+    if (id != cluster_leader(cluster) && draws(cluster, "falls behind in a dispute", 2))
+        fall_behind_in_dispute(cluster, id);
     cluster_run(cluster, NS_PER_S);
     server_id leader = cluster_leader(cluster);
     if (cluster->failed || leader == SERVER_NONE || cluster->servers[leader].corrupted ||
