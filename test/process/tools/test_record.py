@@ -185,6 +185,9 @@ class Record(Case):
         cluster = self.cluster(1, CALM).start()
         middle = Middle(cluster[1].port)
         port = self.record([middle])
+        # The streams can end the checking of all their keys before the first reply, and raftcheck needs one.
+        with resp.Connection("127.0.0.1:%d" % port, PATIENCE) as client:
+            client.say("set", "k0", "1")
         dice = random.Random(1)
         for kind in range(4):
             sent = b"echo sign%d\r\n" % kind
