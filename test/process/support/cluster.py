@@ -93,8 +93,12 @@ def free_http_base(count):
 
 def run(*words, timeout=None, prepare=die_with_parent, **options):
     """A command that ends by itself: its exit code, and what it printed on both streams."""
-    done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=timeout or PATIENCE, preexec_fn=prepare, **options)
+    try:
+        done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              timeout=timeout or PATIENCE, preexec_fn=prepare, **options)
+    except subprocess.TimeoutExpired as expired:
+        print("---- output before the timeout\n" + (expired.output or b"")[-20000:].decode(errors="replace"))
+        raise
     return done.returncode, done.stdout
 
 

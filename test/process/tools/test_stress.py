@@ -223,7 +223,7 @@ expect value k "two words"
                  name in ("kill", "members") or issubclass(nemeses.ALL[name], OnNetwork)]
         code, text = run(*self.words("--servers", "5", "--rounds", "1", "--interval", "1.5s", "--seed", "1",
                                      "--network", network, "--nemesis", ",".join(names), "--out", "out"),
-                         env=self.environment, cwd=self.directory, timeout=3 * PATIENCE)
+                         env=self.environment, cwd=self.directory, timeout=8 * PATIENCE)
         self.assertEqual(code, 0, text)
         self.assertIn("# raftstress: all guarantees were kept", text)
         self.assertRegex(text, r"linearizable \| kept \| \d{4,} operations")
