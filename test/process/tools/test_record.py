@@ -131,11 +131,12 @@ class Record(Case):
     def test_oversized_commands_are_not_buffered(self):
         port = self.record(self.cluster(count=1).start().servers)
         for request, reply in ((b"*1\r\n$4000000000\r\n", b"limit of 128 MiB"),
-                               (b"*2000000000\r\n", b"-ERR Protocol error"),
+                               (b"*2000000000\r\n", b"-ERR raftrecord: a command exceeds the limit of"),
                                (b"*1\r\n" * 100, b"-ERR Protocol error")):
             with socket.create_connection(("127.0.0.1", port), PATIENCE) as client:
                 client.sendall(request)
                 self.assertIn(reply, client.recv(1000))
+                self.assertEqual(client.recv(1000), b"")
         self.assertIn("limit of 128 MiB", self.end())
 
     def test_all_clients(self):

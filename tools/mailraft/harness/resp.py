@@ -44,6 +44,10 @@ class Malformed(ConnectionError):
     """What comes is no RESP."""
 
 
+class TooManyArguments(Malformed):
+    """Unlike after other malformed input, a server keeps the connection open."""
+
+
 class Error(bytes):
     """An answer that says why there is none."""
 
@@ -128,8 +132,10 @@ class Reader:
                     value = Error(value) if kind == b"!" else value
             elif kind in LISTS:
                 count = self.number(rest) * LISTS[kind]
-                if self.inline and (self.lists or count > ARGUMENTS_MAX):
-                    raise Malformed("a command is a flat array of at most %d arguments" % ARGUMENTS_MAX)
+                if self.inline and self.lists:
+                    raise Malformed("a command is a flat array")
+                if self.inline and count > ARGUMENTS_MAX:
+                    raise TooManyArguments("a command exceeds the limit of %d arguments" % ARGUMENTS_MAX)
                 if count > 0:
                     self.lists.append([Push() if kind in b">|" else [], count])
                     self.at = line_end + 1

@@ -10,7 +10,7 @@ import re
 import sys
 
 from mailraft.harness import history, resp
-from mailraft.harness.resp import MORE, UNKNOWN, Error, Malformed, Push, Reader
+from mailraft.harness.resp import MORE, UNKNOWN, Error, Malformed, Push, Reader, TooManyArguments
 from mailraft.record.recorder import Command
 
 PENDING_BYTES = 1 << 20  # of a direction that nobody reads; then the other side has to wait
@@ -266,6 +266,10 @@ class Link:
                         command = Command(words, self.recorder.table)
                         self.keys.ask(command.keys)
                         self.held.append((command, self.commands.end))
+            except TooManyArguments as error:  # later commands would pass unrecorded
+                self.go_on()
+                self.refuse("raftrecord: %s" % error)
+                return
             except Malformed:
                 self.commands = None  # the server will say so, and hang up
         self.go_on()
