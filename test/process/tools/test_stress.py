@@ -145,6 +145,15 @@ expect value k "two words"
                          env=self.environment, cwd=self.directory, timeout=3 * PATIENCE)
         self.assertEqual(code, 0, text)
 
+    def test_a_scenario_that_ends_during_a_removal(self):
+        path = os.path.join(self.directory, "file.scn")
+        with open(path, "w", encoding="utf-8") as file:
+            file.write("cluster 3\nspares 1\nmember replace 3 by 4\n")
+        code, text = run(sys.executable, RAFTSTRESS, "play", "--build", BUILD, *LENIENT, "--workload", "none", path,
+                         env=self.environment, cwd=self.directory, timeout=3 * PATIENCE)
+        self.assertEqual(code, 0, text)
+        self.assertRegex(text, r"no line at level error in 4 logs")
+
     @pytest.mark.nightly
     def test_several_faults_at_a_time(self):
         # So many faults, and not so many seconds: how long one takes is the machine's affair.

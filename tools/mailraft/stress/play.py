@@ -71,6 +71,23 @@ class Play(Run):
         self.look_for_ends()
         super().heal()
 
+    def wait_until_healthy(self) -> None:
+        """A scenario can end during a membership change, or before a removed server has exited."""
+        patience = Patience(60 * self.cluster.slow)
+        while leaving := self.leaving():
+            if not patience.is_left():
+                raise Stuck("the removal of server %d did not finish" % leaving[0])
+        super().wait_until_healthy()
+
+    def leaving(self) -> list[int]:
+        """The servers whose removal was requested, unless they have exited or the leader keeps them."""
+        self.look_for_ends()
+        infos = self.cluster.ask()
+        leader = self.cluster.leader(infos)
+        members = infos[leader.number] if leader else {}
+        return [server.number for server in self.cluster.servers if Members.REMOVED in server.may_end_with
+                and "becomes=gone" in members.get("raft_member_%d" % server.number, "becomes=gone")]
+
     def do_lines(self, lines):
         for number, words, block in lines:
             if block is None:
