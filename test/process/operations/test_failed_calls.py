@@ -6,7 +6,7 @@ import urllib.request
 
 import pytest
 
-from cluster import RAFTCTL, TOP, Case, free_http_base, run, wait_until
+from cluster import ALLOW_PRELOAD, RAFTCTL, TOP, Case, free_http_base, run, wait_until
 
 pytestmark = pytest.mark.extended
 
@@ -18,8 +18,7 @@ class FailedCalls(Case):
         library = self.top / "failing_calls.so"
         subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", library,
                         os.path.join(TOP, "test/process/support/failing_calls.c"), "-ldl"], check=True)
-        self.preload = {"LD_PRELOAD": str(library), "FAILING_CALLS": self.directory,
-                        "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        self.preload = {"LD_PRELOAD": str(library), "FAILING_CALLS": self.directory, **ALLOW_PRELOAD}
 
     def assert_fails(self, call: str, text: str, *words: object) -> None:
         (self.top / call).touch()

@@ -36,6 +36,8 @@ DESIGNS = launcher.DESIGNS
 # How much slower than a release build a server may be.
 SLOW = launcher.slowness(BUILD)
 PATIENCE = 60 * SLOW  # seconds; what takes longer is broken
+# By default, ASan refuses to start after another preloaded library.
+ALLOW_PRELOAD = {"ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
 
 # Timers for what is no matter of elections: on a busy machine a leader with the usual ones may be
 # silent for too long, and another take over.
@@ -171,9 +173,7 @@ class Server(launcher.Server):
     def start_on_faulty_disk(self, *more):
         """Afterwards, self.disk.order() injects disk faults."""
         self.disk = disk.Disk(self.data + ".disk", os.path.join(BUILD, "disk.so"))
-        # By default, ASan refuses to start after another preloaded library.
-        self.environment = {**self.disk.environment(),
-                            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
+        self.environment = {**self.disk.environment(), **ALLOW_PRELOAD}
         self.start(*more)
         self.environment = {}
 
