@@ -139,6 +139,30 @@ class Record(Case):
                 self.assertEqual(client.recv(1000), b"")
         self.assertIn("limit of 128 MiB", self.end())
 
+    def test_inline_commands_are_parsed_as_by_the_server(self):
+        server = self.cluster(1, CALM).start()[1]
+        port = self.record([server])
+        dice = random.Random(1)
+        pieces = (b"a", b"n", b"x41", b"\\", b"\\", b'"', b"'", b" ", b"\t", b"\xff")
+        accepted = 0
+        for key in range(400):
+            quote = dice.choice((b"", b'"', b"'"))
+            line = b"set %d " % key + quote + b"".join(dice.choices(pieces, k=dice.randrange(5))) + quote
+            # The server answers a line that starts like another RESP type as an unknown command.
+            with socket.create_connection(("127.0.0.1", port), PATIENCE) as client, client.makefile("rb") as replies:
+                client.sendall(dice.choice((b"$x", b"%1", b"~2")) + b"\r\n" + line + b"\r\n")
+                self.assertIn(b"unknown command", replies.readline())
+                is_accepted = replies.readline() == b"+OK\r\n"
+            if is_accepted:
+                accepted += 1
+                with resp.Connection("127.0.0.1:%d" % port, PATIENCE) as client:
+                    client.say("get", key)
+        self.end()
+        self.check()
+        self.assertGreater(accepted, 100)
+        # Client 0 stands for the value that a key had when it was first used.
+        self.assertEqual(sum(o["op"] == "set" and o["st"] == "ok" and o["c"] != 0 for o in self.operations()), accepted)
+
     def test_all_clients(self):
         """What redis-cli and redis-py do goes through, and what was there before is known."""
         cluster = self.cluster(settings=CALM).start()

@@ -2,11 +2,10 @@
 command was executed."""
 import os
 import re
-import shlex
 import socket
 import ssl
 
-from mailraft.harness import inputs
+from mailraft.harness import inline, inputs
 
 DONE, UNKNOWN, REFUSED = "ok", "unknown", "fail"
 STATUS_SECONDS = 1  # timeout of a status query
@@ -70,7 +69,7 @@ class Reader:
     """Takes what has come (`feed`), and gives one value after the other (`next`), or MORE."""
 
     def __init__(self, inline=False):
-        """`inline`: lines that begin as no value does are words, as people type them."""
+        """`inline`: read commands, where a line that does not start an array is an inline command."""
         self.inline = inline
         self.data, self.at = b"", 0  # what comes next begins at `at`
         self.parts, self.size = [], 0  # what came later, and the size of all
@@ -120,7 +119,9 @@ class Reader:
                 self.wanted = 0
                 return MORE
             kind, rest = data[at:at + 1], data[at + 1:line_end].rstrip(b"\r")
-            if kind in b"$=!":
+            if self.inline and not self.lists and kind != b"*":
+                value = self.words(kind + rest)
+            elif kind in b"$=!":
                 size = self.number(rest)
                 value = None
                 if size >= 0:
@@ -148,8 +149,6 @@ class Reader:
             return value
 
     def scalar(self, kind, rest):
-        if self.inline and not self.lists:
-            return self.words(kind + rest)
         if kind in b"+,(":
             return rest
         if kind == b"-":
@@ -169,9 +168,8 @@ class Reader:
 
     @staticmethod
     def words(line):
-        """Of an inline command, quoted as in a shell."""
         try:
-            return [word.encode("latin-1") for word in shlex.split(line.decode("latin-1"))]
+            return inline.split(line)
         except ValueError as error:
             raise Malformed(str(error)) from None
 
