@@ -330,6 +330,13 @@ class Raftbench(Case):
             self.assertIn("| %s | 1 | %.1f |" % (design, times[0]), text)
         self.assertEqual(os.listdir(self.directory), ["found.json"])  # servers' files are gone
 
+    def test_an_incomplete_other_build_is_refused(self):
+        os.symlink(os.path.join(BUILD, "raftd"), os.path.join(self.directory, "raftd"))
+        code, text = run(os.path.join(TOP, "tools", "raftbench"), "--build", BUILD, "--only", "idle",
+                         "--versus", self.directory)
+        self.assertEqual(code, 1, text)
+        self.assertIn("--versus: %s/raftctl is missing" % self.directory, text)
+
     def test_options_of_the_first_release(self):
         for design in (["--design", "step"], ["--", "--design", "step"]):
             code, text = run(os.path.join(TOP, "tools", "raftbench"), "--build", BUILD, "--directory", self.directory,

@@ -208,6 +208,9 @@ def main():
     missing = clusters.missing(options.build, options.only)
     if missing:
         sys.exit("raftbench: there is no %s: tools/setup bench installs and builds it" % ", ".join(missing))
+    for program in ("raftd", "raftctl") if options.versus else ():
+        if not os.path.exists(path := os.path.join(options.versus, program)):
+            sys.exit("raftbench: --versus: %s is missing; run make in that checkout, and name its build/release" % path)
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # the servers end, and their data goes
