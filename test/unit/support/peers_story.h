@@ -16,14 +16,17 @@ START_TEST(peers__messages_arrive_in_order)
         for (int j = 0; j < 2; j++)
             mail_destroy(node_take(&house->node[i], MAIL_CONNECTED));
     }
-    enum { COUNT = 2000 };
-    for (u64 n = 1; n <= COUNT; n++) {
-        for (u32 i = 0; i < 3; i++)
-            ck_assert(send_numbered(&house->node[i], (i + 1) % 3 + 1, n, 10));
-    }
-    for (u64 n = 1; n <= COUNT; n++) {
-        for (u32 i = 0; i < 3; i++)
-            ck_assert_uint_eq(take_numbered(&house->node[i], 10), n);
+    /* A burst must fit into the send queue even if no other thread runs meanwhile. */
+    enum { COUNT = 2000, BURST = 500 };
+    for (u64 first = 1; first <= COUNT; first += BURST) {
+        for (u64 n = first; n < first + BURST; n++) {
+            for (u32 i = 0; i < 3; i++)
+                ck_assert(send_numbered(&house->node[i], (i + 1) % 3 + 1, n, 10));
+        }
+        for (u64 n = first; n < first + BURST; n++) {
+            for (u32 i = 0; i < 3; i++)
+                ck_assert_uint_eq(take_numbered(&house->node[i], 10), n);
+        }
     }
     house_destroy(house);
 }
