@@ -2,6 +2,7 @@
  * for its disk, or sends a message that takes long, is heard. */
 #include "server/peers/pulse.h"
 
+#include "server/peers/link_watch.h"
 #include "test/unit/support/peers_unit.h"
 
 enum { PULSE_MS = 20, LARGE = 1000 * 1024, PART = PULSE_PROGRESS + 1000, PARTS = LARGE / PART - 1 };
@@ -127,7 +128,7 @@ static u64 shortened_ns(struct node *to, struct transport *transport)
 {
     transport->ops->pulse(transport, 600 * NS_PER_S, 1200 * NS_PER_S);
     transport->ops->busy(transport, true);
-    usleep(100 * 1000);
+    usleep(PULSE_MS * 1000);
     mutex_lock(&to->lock);
     mail_pile_clear(&to->pile);
     mutex_unlock(&to->lock);
@@ -137,11 +138,11 @@ static u64 shortened_ns(struct node *to, struct transport *transport)
     return clock_monotonic_ns() - began_ns;
 }
 
-/* A writer looks at its connection each second whatever happens. One that is not woken tells of
- * itself only then, so from the second time on that takes all of the second. */
+/* A writer that is not woken sends its heartbeat only at its next check of the connection, which
+ * is LINK_WATCH_INTERVAL_NS after the previous heartbeat. */
 START_TEST(pulse__a_shorter_interval_wakes_the_writer)
 {
-    enum { TIMES = 5 };
+    enum { TIMES = 20 };
     struct house *house = house_of_two();
     struct transport *transport = peers_transport(house->node[1].peers);
     struct message message = heartbeat(2, 1, 11);
@@ -150,7 +151,7 @@ START_TEST(pulse__a_shorter_interval_wakes_the_writer)
     u64 shortest_ns = UINT64_MAX; /* of several: the machine may be busy */
     for (u32 i = 1; i < TIMES; i++)
         shortest_ns = u64_min(shortest_ns, shortened_ns(&house->node[0], transport));
-    ck_assert_uint_lt(shortest_ns, 500 * NS_PER_MS);
+    ck_assert_uint_lt(shortest_ns, LINK_WATCH_INTERVAL_NS / 4);
     transport->ops->busy(transport, false);
     house_destroy(house);
 }
