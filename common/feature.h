@@ -17,6 +17,7 @@ enum {
     FEATURE_LIBRARIES = 8,  /* what further client libraries need */
     FEATURE_REFUSALS = 9,   /* a refused command undoes its transaction or script */
     FEATURE_VOLUME = 10,    /* charges for large values; order and expiry of hash fields */
+    FEATURE_VERSIONS = 11,  /* versions of custom state machines; activity of consumers */
     FEATURE_END,
     FEATURE_NEWEST = FEATURE_END - 1
 };

@@ -86,6 +86,7 @@ const struct kv_level kv_levels[] = {
     [FEATURE_LIBRARIES] = {LEVEL_8},
     [FEATURE_REFUSALS] = {LEVEL_9},
     [FEATURE_VOLUME] = {LEVEL_10},
+    [FEATURE_VERSIONS] = {LEVEL_10},
 };
 /* clang-format on */
 
