@@ -2,8 +2,9 @@
  *
  * A room writes its sentence and its pairs in one go: "became leader term=5 votes=3". The pairs at
  * the end become fields of the line, so that a machine finds `term` by its name in both formats.
- * What does not have the shape of a pair, or would repeat a name, stays in the sentence. The line
- * is built on the stack: a report must also get out when memory is short. */
+ * What does not have the shape of a pair, or would repeat a name, stays in the sentence. So does a
+ * pair whose name is not in the format string: it comes from an argument, which may be a user's
+ * text. The line is built on the stack: a report must also get out when memory is short. */
 #include "common/report.h"
 
 #include <stdarg.h>
@@ -22,7 +23,7 @@ enum {
     MESSAGE_SIZE = 1000, /* bytes of one message that are kept */
     PAIRS_MAX = 24,
     /* Everything escaped to the longest, each pair's quotes, and what stands in front. */
-    LINE_SIZE = TEXT_ESCAPE_FACTOR * (MESSAGE_SIZE + 4) + 4 * PAIRS_MAX + 256
+    LINE_SIZE = TEXT_ESCAPE_FACTOR * (MESSAGE_SIZE + 4) + 4 * PAIRS_MAX + 320
 };
 
 struct pair {
@@ -105,13 +106,25 @@ static const char *parse_pair(const char *at, struct pair *pair)
     return at + 1;
 }
 
+/* Whether a word of `names` begins with the pair's name and '='. */
+static bool key_is_named(const char *names, const struct pair *pair)
+{
+    for (const char *word = names; *word != '\0'; word += strspn(word, " ")) {
+        if (strncmp(word, pair->key, pair->key_size + 1) == 0)
+            return true;
+        word += strcspn(word, " ");
+    }
+    return false;
+}
+
 /* Reads pairs up to the end of the text. Returns false when anything there is no pair. */
-static bool parse_pairs(const char *at, struct pair *pairs, size_t *count)
+static bool parse_pairs(const char *at, const char *names, struct pair *pairs, size_t *count)
 {
     for (*count = 0; *at != '\0'; (*count)++) {
         struct pair pair;
         at = parse_pair(at, &pair);
-        if (at == NULL || *count == PAIRS_MAX || !key_is_free(pairs, *count, &pair))
+        if (at == NULL || *count == PAIRS_MAX || !key_is_named(names, &pair) ||
+            !key_is_free(pairs, *count, &pair))
             return false;
         pairs[*count] = pair;
         while (*at == ' ')
@@ -121,10 +134,11 @@ static bool parse_pairs(const char *at, struct pair *pairs, size_t *count)
 }
 
 /* Finds the first word from which on there are only pairs; returns the size of what is before. */
-static size_t split_message(const char *message, struct pair *pairs, size_t *count)
+static size_t split_message(const char *message, const char *names, struct pair *pairs,
+                            size_t *count)
 {
     const char *word = message;
-    while (*word != '\0' && !parse_pairs(word, pairs, count)) {
+    while (*word != '\0' && !parse_pairs(word, names, pairs, count)) {
         word += strcspn(word, " ");
         word += strspn(word, " ");
     }
@@ -217,8 +231,26 @@ static void format_time(char *text, size_t size)
     snprintf(text, size, "%s.%06uZ", date, (unsigned)(now_ns % NS_PER_S / NS_PER_US));
 }
 
+/* A formatted message. */
+struct formatted {
+    char text[MESSAGE_SIZE + 4];
+    const char *names; /* the text that names its pairs */
+    u64 left_out;      /* suppressed lines before it */
+};
+
+/* A message that is cut has lost its own pairs, so it gets none. */
+PRINTF_LIKE(2, 0)
+static void format_message(struct formatted *message, const char *format, va_list arguments)
+{
+    bool is_cut = vsnprintf(message->text, MESSAGE_SIZE + 1, format, arguments) > MESSAGE_SIZE;
+    if (is_cut)
+        memcpy(message->text + MESSAGE_SIZE, "...", 4);
+    message->names = is_cut ? "" : format;
+    message->left_out = 0;
+}
+
 static void build_line(const struct report *report, enum report_level level, const char *room,
-                       const char *message, struct line *line)
+                       const struct formatted *message, struct line *line)
 {
     /* syslog's err, warning, info and debug. */
     static const char *const journal_levels[] = {"<3>", "<4>", "<6>", "<7>"};
@@ -240,17 +272,21 @@ static void build_line(const struct report *report, enum report_level level, con
 
     struct pair pairs[PAIRS_MAX];
     size_t count = 0;
-    size_t sentence_size = split_message(message, pairs, &count);
+    size_t sentence_size = split_message(message->text, message->names, pairs, &count);
     line_add_string(line, format == REPORT_JSON ? ",\"msg\":" : " msg=");
-    line_add_quoted(line, message, sentence_size);
+    line_add_quoted(line, message->text, sentence_size);
     for (size_t i = 0; i < count; i++)
         line_add_field(line, format, pairs[i].key, pairs[i].key_size, pairs[i].value,
                        pairs[i].value_size);
+    if (message->left_out > 0) {
+        int size = snprintf(text, sizeof(text), "%llu", (unsigned long long)message->left_out);
+        line_add_field(line, format, "left_out", 8, text, (size_t)size);
+    }
     line_add_string(line, format == REPORT_JSON ? "}\n" : "\n");
 }
 
 static void say_message(struct report *report, enum report_level level, const char *room,
-                        const char *message)
+                        const struct formatted *message)
 {
     struct line line;
     build_line(report, level, room, message, &line);
@@ -262,14 +298,23 @@ void report_say(struct report *report, enum report_level level, const char *room
 {
     if ((int)level > atomic_load_explicit(&report->level, memory_order_relaxed))
         return;
-    char message[MESSAGE_SIZE + 4];
+    struct formatted message;
     va_list arguments;
     va_start(arguments, format);
-    int size = vsnprintf(message, MESSAGE_SIZE + 1, format, arguments);
+    format_message(&message, format, arguments);
     va_end(arguments);
-    if (size > MESSAGE_SIZE)
-        memcpy(message + MESSAGE_SIZE, "...", 4);
-    say_message(report, level, room, message);
+    say_message(report, level, room, &message);
+}
+
+void report_say_own(struct report *report, enum report_level level, const char *room,
+                    const char *text)
+{
+    if ((int)level > atomic_load_explicit(&report->level, memory_order_relaxed))
+        return;
+    struct formatted message = {.names = text};
+    if (snprintf(message.text, MESSAGE_SIZE + 1, "%s", text) > MESSAGE_SIZE)
+        memcpy(message.text + MESSAGE_SIZE, "...", 4);
+    say_message(report, level, room, &message);
 }
 
 /* ---- what others can cause ---- */
@@ -298,20 +343,13 @@ bool report_say_limited(struct report *report, struct report_limit *limit, enum 
     if ((int)level > atomic_load_explicit(&report->level, memory_order_relaxed) ||
         !report_allows(limit, &left_out))
         return false;
-    enum { COUNT_SIZE = 32 };
-    char message[MESSAGE_SIZE + 4];
+    struct formatted message;
     va_list arguments;
     va_start(arguments, format);
-    int size = vsnprintf(message, MESSAGE_SIZE - COUNT_SIZE, format, arguments);
+    format_message(&message, format, arguments);
     va_end(arguments);
-    if (size >= MESSAGE_SIZE - COUNT_SIZE)
-        memcpy(message + MESSAGE_SIZE - COUNT_SIZE - 1, "...", 4);
-    if (left_out > 0) {
-        size_t used = strlen(message);
-        (void)snprintf(message + used, sizeof(message) - used, " left_out=%llu",
-                       (unsigned long long)left_out);
-    }
-    say_message(report, level, room, message);
+    message.left_out = left_out;
+    say_message(report, level, room, &message);
     return true;
 }
 
@@ -367,11 +405,11 @@ static void flush_stderr(uint64_t patience_ns)
 static u32 say_dropped(void *context, u64 count, char *to, u32 size)
 {
     const struct report *report = context;
-    char message[128];
-    (void)snprintf(message, sizeof(message), "%llu lines dropped: standard error was blocked",
-                   (unsigned long long)count);
+    struct formatted message = {.names = ""};
+    (void)snprintf(message.text, sizeof(message.text),
+                   "%llu lines dropped: standard error was blocked", (unsigned long long)count);
     struct line line;
-    build_line(report, REPORT_WARN, "report", message, &line);
+    build_line(report, REPORT_WARN, "report", &message, &line);
     ASSERT(line.size <= size);
     memcpy(to, line.text, line.size);
     return (u32)line.size;

@@ -45,10 +45,13 @@ void report_close(struct report *report);
 u64 report_dropped(const struct report *report);
 
 /* Says `format...` as the line's message; `room` is a word such as "storage". Pairs at the end of
- * it ("became leader term=5 why=\"three votes\"") become fields of the line. Text is escaped as the
- * format demands. At most 1,000 bytes are kept. */
+ * it ("became leader term=5 why=\"three votes\"") become fields of the line, if `format` itself
+ * names them. Text is escaped as the format demands. At most 1,000 bytes are kept. */
 void report_say(struct report *report, enum report_level level, const char *room,
                 const char *format, ...) PRINTF_LIKE(4, 5);
+/* The same for the program's own text, all of whose pairs become fields. It must quote no user. */
+void report_say_own(struct report *report, enum report_level level, const char *room,
+                    const char *text);
 
 /* Lines of one kind that somebody else can cause as often as he likes. All 0 at the beginning. */
 struct report_limit {

@@ -94,7 +94,7 @@ void mailraft_say(struct mailraft *server, enum mailraft_level level, const char
 {
     if (misuse_server(server, NULL) || sentence == NULL || (u32)level > MAILRAFT_SAY_DEBUG)
         return;
-    REPORT(&server->report, (enum report_level)level, "raftd", "%s", sentence);
+    report_say_own(&server->report, (enum report_level)level, "raftd", sentence);
 }
 
 /* ---- options ---- */

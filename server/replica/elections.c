@@ -43,7 +43,7 @@ void elections_tell(struct server *server, const struct election_news *news)
     if (news->kind == NEWS_VOTE_GIVEN)
         shown.why = reason_text(news->why);
     election_tell(&shown, text, sizeof(text));
-    REPORT(server->world.report, REPORT_DEBUG, "server", "%s", text);
+    report_say_own(server->world.report, REPORT_DEBUG, "server", text);
 }
 
 void elections_log_message(struct server *server, const struct message *message)
