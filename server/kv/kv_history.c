@@ -43,18 +43,24 @@ struct kv_history {
     _Atomic u64 through;
     _Atomic bool awaited;
     _Atomic bool tracks_expiry;
-    struct mutex lock; /* a leaf */
-    /* ---- Guarded by lock; the server thread alone writes, and reads at will ---- */
+    _Atomic bool is_overfull; /* it holds more than bytes_max for its readers */
+    struct mutex lock;        /* a leaf */
+    /* ---- Guarded by lock ---- */
     struct kv_chunk **chunks; /* ring, by number modulo capacity */
     u32 capacity;             /* a power of two */
     u64 first;                /* number of the oldest chunk */
     u64 end;                  /* of the next one */
     u64 bytes;                /* weight of all */
     u64 oldest;               /* later revisions than this are all there */
+    u64 read_through;         /* see kv_history_hold */
+    u64 entry_bytes;          /* weight that the newest revision has added */
+    u64 entry_revision;
+    u64 largest_bytes;              /* of one revision, since the history was within its limit */
+    const struct block *last_block; /* of the newest change that shares one: it weighs once */
     void (*wake)(void *context);
     void *context;
     /* ---- the server thread's alone ---- */
-    const struct block *last_block; /* of the newest change that shares one: it weighs once */
+    struct kv_chunk *last; /* being written; NULL: none */
     u32 wanted;
 };
 
@@ -111,11 +117,45 @@ static void forget_first_locked(struct kv_history *history)
     release(chunk);
 }
 
-/* The chunk that is being written, if it has room for so many bytes; else a new one. */
-static struct kv_chunk *chunk_for(struct kv_history *history, u32 size)
+/* Compacts the oldest chunks, except the one that is being written. Unread ones may take as much
+ * again as the limit, and two of the largest entries: one to be read while the next is applied. */
+static void trim_locked(struct kv_history *history)
 {
-    struct kv_chunk *last =
-        history->end > history->first ? *slot_of(history, history->end - 1) : NULL;
+    u64 unread_max = 2 * (history->bytes_max + history->largest_bytes);
+    while (history->bytes > history->bytes_max && history->end - history->first > 1 &&
+           ((*slot_of(history, history->first))->last_revision <= history->read_through ||
+            history->bytes > unread_max))
+        forget_first_locked(history);
+    history->is_overfull = history->bytes > history->bytes_max && history->end - history->first > 1;
+    if (!history->is_overfull)
+        history->largest_bytes = 0;
+}
+
+static void add_weight_locked(struct kv_history *history, u64 revision, u64 bytes)
+{
+    history->last->weight += bytes;
+    history->bytes += bytes;
+    history->entry_bytes = bytes + (revision == history->entry_revision ? history->entry_bytes : 0);
+    history->entry_revision = revision;
+    history->largest_bytes = u64_max(history->largest_bytes, history->entry_bytes);
+    trim_locked(history);
+}
+
+static void grow_ring_locked(struct kv_history *history)
+{
+    u32 capacity = 2 * history->capacity;
+    struct kv_chunk **chunks = memory_alloc_zero(capacity, sizeof(struct kv_chunk *));
+    for (u64 number = history->first; number < history->end; number++)
+        chunks[number & (capacity - 1)] = *slot_of(history, number);
+    memory_free(history->chunks);
+    history->chunks = chunks;
+    history->capacity = capacity;
+}
+
+/* The chunk that is being written, if it has room for so many bytes; else a new one. */
+static struct kv_chunk *chunk_for(struct kv_history *history, u64 revision, u32 size)
+{
+    struct kv_chunk *last = history->last;
     if (last != NULL && last->weight < last->capacity + (u64)CHUNK_BYTES &&
         atomic_load_explicit(&last->used, memory_order_relaxed) + size <= last->capacity)
         return last;
@@ -125,14 +165,13 @@ static struct kv_chunk *chunk_for(struct kv_history *history, u32 size)
     atomic_init(&chunk->used, 0);
     chunk->capacity = capacity;
     chunk->apart = 0;
-    chunk->weight = capacity;
+    chunk->weight = 0;
     chunk->last_revision = 0;
     mutex_lock(&history->lock);
-    while (history->end > history->first && (history->bytes + capacity > history->bytes_max ||
-                                             history->end - history->first == history->capacity))
-        forget_first_locked(history);
-    *slot_of(history, history->end++) = chunk;
-    history->bytes += chunk->weight;
+    if (history->end - history->first == history->capacity)
+        grow_ring_locked(history);
+    *slot_of(history, history->end++) = history->last = chunk;
+    add_weight_locked(history, revision, capacity);
     mutex_unlock(&history->lock);
     return chunk;
 }
@@ -148,6 +187,7 @@ struct kv_history *kv_history_create(u64 bytes_max)
         history->capacity *= 2;
     history->chunks = memory_alloc_zero(history->capacity, sizeof(struct kv_chunk *));
     history->first = history->end = 1;
+    history->read_through = UINT64_MAX;
     mutex_init(&history->lock);
     return history;
 }
@@ -197,7 +237,7 @@ void kv_history_note(struct kv_history *history, const struct kv_change *change,
                                      .apart = block != NULL,
                                      .is_new = change->is_new};
     u32 size = size_of(&head);
-    struct kv_chunk *chunk = chunk_for(history, size);
+    struct kv_chunk *chunk = chunk_for(history, change->revision, size);
     u32 at = atomic_load_explicit(&chunk->used, memory_order_relaxed);
     u8 *to = chunk->data + at;
     memcpy(to, &head, sizeof(head));
@@ -209,13 +249,10 @@ void kv_history_note(struct kv_history *history, const struct kv_change *change,
         (void)block_hold(block);
         memcpy(to, &block, sizeof(block));
         chunk->apart++;
+        mutex_lock(&history->lock);
         u64 more = block == history->last_block ? 0 : weight_of(history, block);
         history->last_block = block;
-        mutex_lock(&history->lock);
-        chunk->weight += more;
-        history->bytes += more;
-        while (history->bytes > history->bytes_max && history->end - history->first > 1)
-            forget_first_locked(history);
+        add_weight_locked(history, change->revision, more);
         mutex_unlock(&history->lock);
     } else if (head.value_size > 0) {
         memcpy(to, change->value.data, head.value_size);
@@ -249,11 +286,26 @@ void kv_history_begin(struct kv_history *history, u64 revision)
     history->end++; /* places at the end of what was there are gone, too */
     history->first = history->end;
     history->oldest = revision;
+    history->last = NULL;
+    trim_locked(history);
     mutex_unlock(&history->lock);
     kv_history_publish(history, revision);
 }
 
 /* ---- readers ---- */
+
+void kv_history_hold(struct kv_history *history, u64 read_through)
+{
+    mutex_lock(&history->lock);
+    history->read_through = read_through;
+    trim_locked(history);
+    mutex_unlock(&history->lock);
+}
+
+bool kv_history_is_overfull(const struct kv_history *history)
+{
+    return history->is_overfull;
+}
 
 void kv_history_track_expiry(struct kv_history *history, bool on)
 {
