@@ -13,28 +13,6 @@
 
 /* ---- from an answer to a result ---- */
 
-/* Errors begin with a word that says what kind they are: failure.c. A machine of the program's own
- * answers with bytes, and so never with an error. */
-static enum mailraft_result result_of(const struct value *value)
-{
-    static const struct {
-        const char *word;
-        enum mailraft_result result;
-    } words[] = {
-        {"CLUSTERDOWN ", MAILRAFT_NO_LEADER},
-        {"BUSY ", MAILRAFT_BUSY},
-        {"NOSPACE ", MAILRAFT_NO_SPACE},
-        {"TIMEOUT ", MAILRAFT_UNKNOWN},
-        {"ERR the command was executed", MAILRAFT_UNKNOWN}, /* its answer found no way */
-    };
-    for (size_t i = 0; i < ARRAY_LENGTH(words); i++) {
-        size_t size = strlen(words[i].word);
-        if (value->size >= size && memcmp(value->data, words[i].word, size) == 0)
-            return words[i].result;
-    }
-    return MAILRAFT_REFUSED;
-}
-
 static enum mailraft_result result_of_failure(enum command_failure why)
 {
     switch (why) {
@@ -123,7 +101,7 @@ static void take_answer(struct command_sink *sink, struct command *command, cons
     struct value value;
     size_t read = value_read(bytes, size, &value);
     if (read > 0 && value.kind == VALUE_ERROR) {
-        end(command, result_of(&value), NULL, &value);
+        end(command, MAILRAFT_REFUSED, NULL, &value);
         return;
     }
     /* What is no simple value is for whoever knows what it asked. */

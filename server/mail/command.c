@@ -126,7 +126,7 @@ void command_fail(struct command *command, enum command_failure why)
 
 void command_fail_order(struct command *command, enum transfer_result result, server_id about)
 {
-    fail(command, &(struct failure){COMMAND_ORDER_FAILED, result, about});
+    fail(command, &(struct failure){.why = COMMAND_ORDER_FAILED, .result = result, .about = about});
 }
 
 void command_tell_status(struct command *command, const struct server_status *status)

@@ -46,6 +46,7 @@ struct command {
     bool by_own_log;   /* WRITE: it is answered when this server has applied it, not sooner */
     bool is_applied;   /* with the reply: this server has applied through `wait_index` for it */
     bool is_windowed;  /* flow control has admitted it, so the mailbox does not refuse it */
+    bool has_result;   /* with the reply: the leader has marked it as the command's own */
     u8 reply_kind;     /* the sink's */
     struct span body;  /* the machine's encoding of the command; one reference is the command's */
     u64 arrived_ns;    /* monotonic time of arrival at this server */

@@ -79,7 +79,9 @@ static void order_value(enum transfer_result result, server_id about, struct buf
 
 void failure_value(const struct failure *failure, struct buffer *to)
 {
-    if (failure->why == COMMAND_ORDER_FAILED)
+    if (failure->relayed != NULL)
+        buffer_append(to, failure->relayed, failure->relayed_size);
+    else if (failure->why == COMMAND_ORDER_FAILED)
         order_value(failure->result, failure->about, to);
     else
         value_error(to, "%s", failure_words(failure->why));
@@ -95,4 +97,34 @@ bool failure_is_definite(enum command_failure why)
 #undef X
     }
     UNREACHABLE();
+}
+
+bool failure_is_refusal(enum command_failure why)
+{
+    return why == COMMAND_NO_LEADER || why == COMMAND_LEADER_LOST || why == COMMAND_STOPPING ||
+           why == COMMAND_STALLED || why == COMMAND_DIVERGED;
+}
+
+/* Only the codes are the same in all releases. */
+bool failure_parse(const u8 *value, size_t size, struct failure *failure)
+{
+    static const struct {
+        const char *start;
+        enum command_failure why;
+    } codes[] = {{"-CLUSTERDOWN ", COMMAND_LEADER_LOST},
+                 {"-BUSY ", COMMAND_BUSY},
+                 {"-NOSPACE ", COMMAND_NO_SPACE},
+                 {"-TIMEOUT ", COMMAND_UNKNOWN_OUTCOME},
+                 {"-ERR the command was executed", COMMAND_ANSWER_LOST}};
+    if (size == 0 || value[0] != '-' || !value_is_whole(value, size))
+        return false;
+    for (size_t i = 0; i < ARRAY_LENGTH(codes); i++) {
+        size_t length = strlen(codes[i].start);
+        if (size > length && memcmp(value, codes[i].start, length) == 0) {
+            *failure =
+                (struct failure){.why = codes[i].why, .relayed = value, .relayed_size = size};
+            return true;
+        }
+    }
+    return false;
 }

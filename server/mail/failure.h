@@ -57,12 +57,32 @@ struct failure {
     /* Of COMMAND_ORDER_FAILED alone: what became of the order, and whom that is about. */
     enum transfer_result result;
     server_id about;
+    /* The error value of the leader that has failed the command; borrowed. NULL: it failed here. */
+    const u8 *relayed;
+    size_t relayed_size;
 };
+
+/* How a command has ended. All zeros: it has a reply of its own, which may be an error. */
+struct command_outcome {
+    bool failed;
+    u8 why; /* enum command_failure */
+};
+
+static inline struct command_outcome outcome_of_failure(enum command_failure why)
+{
+    return (struct command_outcome){.failed = true, .why = (u8)why};
+}
 
 /* Appends the failure as an error, with its sentence. */
 void failure_value(const struct failure *failure, struct buffer *to);
 /* The sentence alone, for those that are about no server. */
 const char *failure_words(enum command_failure why);
 bool failure_is_definite(enum command_failure why);
+/* Whether its code is CLUSTERDOWN: this server cannot serve, and another one might. */
+bool failure_is_refusal(enum command_failure why);
+
+/* Classifies an error that a leader has not marked as the command's own reply (forward_format.h).
+ * Returns false if its code is not that of a failure. */
+bool failure_parse(const u8 *value, size_t size, struct failure *failure);
 
 #endif

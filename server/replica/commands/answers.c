@@ -86,6 +86,19 @@ void server_fail(struct server *server, struct command *command, enum command_fa
     command_fail(command, failure);
 }
 
+bool server_relay_failure(struct server *server, struct command *command, const u8 *reply,
+                          size_t size)
+{
+    struct command_sink *sink = command->sink;
+    struct failure failure;
+    if (command->has_result || sink->ops->fail == NULL || !failure_parse(reply, size, &failure))
+        return false;
+    note_sink(server, command);
+    give_gathered(server);
+    sink->ops->fail(sink, command, &failure);
+    return true;
+}
+
 void server_fail_order(struct server *server, struct command *command, enum transfer_result result,
                        server_id about)
 {

@@ -13,6 +13,9 @@ void server_answer(struct server *server, struct command *command, const u8 *ans
 void server_answer_applied(struct server *server, struct command *command, u64 index,
                            const u8 *answer, size_t size);
 void server_fail(struct server *server, struct command *command, enum command_failure failure);
+/* If the leader's reply is a failure and the sink takes failures, delivers it and returns true. */
+bool server_relay_failure(struct server *server, struct command *command, const u8 *reply,
+                          size_t size);
 void server_fail_order(struct server *server, struct command *command, enum transfer_result result,
                        server_id about);
 void server_tell_status(struct server *server, struct command *command,

@@ -11,6 +11,8 @@
 
 static void outcome_answer(void *context, struct command *command, const u8 *answer, size_t size)
 {
+    if (server_relay_failure(context, command, answer, size))
+        return;
     if (barrier_is(command))
         barrier_hold(context, command, answer, size);
     else

@@ -445,18 +445,20 @@ static bool answer_batch(struct forwarding *forwarding, struct forward_batch *ba
         if (batch->commands.first == NULL || left < ANSWER_HEADER_SIZE)
             return false;
         bool is_open = load_u32(at) == ANSWER_OPEN && batch->session != 0;
-        u32 size = is_open ? 0 : load_u32(at);
+        u32 size = is_open ? 0 : load_u32(at) & ~ANSWER_IS_RESULT;
+        bool is_result = (load_u32(at) & ANSWER_IS_RESULT) != 0;
         if (size > left - ANSWER_HEADER_SIZE)
             return false;
         struct command *command = next_answered(batch);
-        /* An error was not executed: no log will answer that. */
+        /* An unmarked error may not have been executed: no log will answer that. */
         bool waits = command != NULL && command->by_own_log && batch->session != 0 && size > 0 &&
-                     at[ANSWER_HEADER_SIZE] != '-';
+                     (is_result || at[ANSWER_HEADER_SIZE] != '-');
         if (command != NULL && (is_open || waits)) {
             leave_open(forwarding, command, deadline_of(forwarding, batch));
         } else if (command != NULL && !batch->writes && is_blocked(forwarding, batch, command)) {
             parked_put(&forwarding->deferred, command);
         } else if (command != NULL) {
+            command->has_result = is_result;
             outcome->answer(outcome->context, command, at + ANSWER_HEADER_SIZE, size);
         }
         at += ANSWER_HEADER_SIZE + size;

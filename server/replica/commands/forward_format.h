@@ -2,7 +2,7 @@
  * after another:
  *
  *   command: u8 class (1 write, 2 read, 3 order), u8 flags, u16 zero, u32 size, body
- *   answer:  u32 size, value; or the size ANSWER_OPEN alone */
+ *   answer:  u32 size, value; or the size ANSWER_OPEN alone. The size may carry ANSWER_IS_RESULT */
 #ifndef MAILRAFT_REPLICA_FORWARD_FORMAT_H
 #define MAILRAFT_REPLICA_FORWARD_FORMAT_H
 
@@ -23,5 +23,9 @@ enum {
 /* The leader knows no answer to this write, which has a session: it is in the log already, or may
  * be. The taker finds the answer in its own log. */
 #define ANSWER_OPEN UINT32_MAX
+
+/* From FEATURE_VERSIONS on: the value is an error that the command itself has returned. A script
+ * can give it any text, so it must not be taken for a failure (failure_parse). */
+#define ANSWER_IS_RESULT (UINT32_C(1) << 31)
 
 #endif

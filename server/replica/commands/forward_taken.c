@@ -43,9 +43,9 @@ static void send_ready(struct unpacked_batch *batch)
     batch->sent = batch->ready;
 }
 
-static void put_answer(struct buffer *to, const u8 *answer, size_t size)
+static void put_answer(struct buffer *to, const u8 *answer, size_t size, u32 mark)
 {
-    store_u32(buffer_reserve(to, ANSWER_HEADER_SIZE + size), (u32)size);
+    store_u32(buffer_reserve(to, ANSWER_HEADER_SIZE + size), (u32)size | mark);
     to->size += ANSWER_HEADER_SIZE;
     buffer_append(to, answer, size);
 }
@@ -93,13 +93,14 @@ static void batch_done_with(struct unpacked_batch *batch, struct command *comman
     memory_free(batch);
 }
 
-static void keep_answer(struct unpacked_batch *batch, u64 slot, const void *answer, size_t size)
+static void keep_answer(struct unpacked_batch *batch, u64 slot, const void *answer, size_t size,
+                        u32 mark)
 {
     if (slot != batch->ready) {
-        put_answer(&batch->answers[slot], answer, size);
+        put_answer(&batch->answers[slot], answer, size, mark);
         return;
     }
-    put_answer(begin_answer(batch, ANSWER_HEADER_SIZE + size), answer, size);
+    put_answer(begin_answer(batch, ANSWER_HEADER_SIZE + size), answer, size, mark);
     end_answer(batch);
 }
 
@@ -119,10 +120,9 @@ static void leave_open(struct unpacked_batch *batch, struct command *command)
     batch_done_with(batch, command);
 }
 
-static void batch_answer(struct command_sink *sink, struct command *command, const u8 *answer,
-                         size_t size)
+static void take_answer(struct unpacked_batch *batch, struct command *command, const u8 *answer,
+                        size_t size, u32 mark)
 {
-    struct unpacked_batch *batch = CONTAINER_OF(sink, struct unpacked_batch, sink);
     u64 size_max = batch->chunk_bytes != 0 ? INT32_MAX : batch->bytes_max;
     bool too_large = size + ANSWER_HEADER_SIZE > size_max;
     if (too_large && command->class == COMMAND_WRITE && command->session != 0) {
@@ -137,12 +137,22 @@ static void batch_answer(struct command_sink *sink, struct command *command, con
                                 "forwarded: connect to the leader");
             answer = error.data;
             size = error.size;
+            mark = 0;
         }
-        keep_answer(batch, command->slot, answer, size);
+        keep_answer(batch, command->slot, answer, size, mark);
         buffer_deinit(&error);
         send_answers(batch);
     }
     batch_done_with(batch, command);
+}
+
+static void batch_answer(struct command_sink *sink, struct command *command, const u8 *answer,
+                         size_t size)
+{
+    struct unpacked_batch *batch = CONTAINER_OF(sink, struct unpacked_batch, sink);
+    bool marks =
+        size > 0 && answer[0] == '-' && batch->raft->configuration.feature >= FEATURE_VERSIONS;
+    take_answer(batch, command, answer, size, marks ? ANSWER_IS_RESULT : 0);
 }
 
 /* Failures leave as values, since other servers are told the sentence. */
@@ -157,7 +167,8 @@ static void batch_fail(struct command_sink *sink, struct command *command,
     struct buffer value;
     buffer_init(&value);
     failure_value(failure, &value);
-    batch_answer(sink, command, value.data, value.size);
+    take_answer(CONTAINER_OF(sink, struct unpacked_batch, sink), command, value.data, value.size,
+                0);
     buffer_deinit(&value);
 }
 

@@ -45,7 +45,8 @@ END_TEST
 START_TEST(failure_value__of_an_order_names_the_server)
 {
     for (u32 i = TRANSFER_BEGUN; i <= MEMBER_TOO_OLD; i++) {
-        say(&(struct failure){COMMAND_ORDER_FAILED, (enum transfer_result)i, UINT32_MAX});
+        say(&(struct failure){
+            .why = COMMAND_ORDER_FAILED, .result = (enum transfer_result)i, .about = UINT32_MAX});
         ck_assert_ptr_nonnull(strstr(words, "server"));
         ck_assert_ptr_nonnull(strstr(words, "4294967295"));
     }
