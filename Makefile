@@ -71,7 +71,7 @@ GROUP    = -Wl,--start-group $(1) -Wl,--end-group
 
 # ---- sources: found, not listed ----
 # The world: the seams that the simulator replaces with its own.
-WORLD_SOURCES := common/memory.c common/sync.c common/clock.c
+WORLD_SOURCES := common/memory.c common/sync.c common/clock.c common/seed.c common/sockets.c
 COMMON_SOURCES := $(filter-out $(WORLD_SOURCES),$(wildcard common/*.c))
 # A transport of its own library: built where libmicrohttpd and libcurl are there.
 HTTP_SOURCES := $(wildcard server/http_transport/*.c)

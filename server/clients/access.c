@@ -1,11 +1,9 @@
 /* access.c - see access.h. */
 #include "server/clients/access.h"
 
-#include <netinet/in.h>
 #include <string.h>
-#include <sys/socket.h>
 
-#include "common/rng.h"
+#include "common/seed.h"
 #include "common/text_file.h"
 #include "server/kv/acl/kv_access.h"
 
@@ -54,8 +52,8 @@ struct kv_password access_salt(const struct digest *digest)
 {
     struct kv_password password;
     u8 salt[KV_SALT_SIZE];
-    store_u64(salt, rng_entropy());
-    store_u64(salt + 8, rng_entropy());
+    store_u64(salt, seed_draw());
+    store_u64(salt + 8, seed_draw());
     kv_password_make(digest, salt, &password);
     return password;
 }
@@ -259,22 +257,4 @@ struct access_verdict access_to_port(const struct kv_user *user, const char *nam
             !kv_is_sentinel_topic(&arguments[i]))
             return (struct access_verdict){ACCESS_NO_CHANNEL, arguments[i]};
     return granted;
-}
-
-/* ---- from where ---- */
-
-bool access_is_local(int fd)
-{
-    struct sockaddr_storage peer;
-    socklen_t size = sizeof(peer);
-    if (getpeername(fd, (struct sockaddr *)&peer, &size) != 0)
-        return false;
-    const struct sockaddr_in *v4 = (const void *)&peer;
-    const struct sockaddr_in6 *v6 = (const void *)&peer;
-    if (peer.ss_family == AF_INET)
-        return ntohl(v4->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
-    if (peer.ss_family != AF_INET6)
-        return false;
-    return IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr) ||
-           (IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr) && v6->sin6_addr.s6_addr[12] == IN_LOOPBACKNET);
 }

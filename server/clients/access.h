@@ -120,7 +120,4 @@ struct access_verdict access_to_port(const struct kv_user *user, const char *nam
 /* The category that such a command needs; 0: none. */
 u8 access_right_of(const struct port_access *rule, const struct kv_argument *arguments, u32 count);
 
-/* Whether the other end of the connection is on this machine, by a loopback address. */
-bool access_is_local(int fd);
-
 #endif

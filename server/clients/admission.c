@@ -1,25 +1,12 @@
 /* admission.c - see admission.h. */
 #include "server/clients/admission.h"
 
-#include <sys/resource.h>
-
 enum {
     DESCRIPTORS_KEPT = 128,      /* for peers, files, the port itself and the reserve */
     ADMIN_CONNECTIONS_MAX = 128, /* few enough to fit an embedding program's open file limit */
     CHECK_INTERVAL_MS = 500,
     RESERVE_IDLE_S = 2
 };
-
-/* Raises the soft limit on open files to `wanted` if it can. Returns the smaller of the two. */
-static u64 obtain_descriptors(u64 wanted)
-{
-    struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted)
-        return wanted;
-    u64 before = limit.rlim_cur;
-    limit.rlim_cur = u64_min(limit.rlim_max, wanted);
-    return setrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : before;
-}
 
 void admission_follow_limit(struct clients *clients)
 {
@@ -30,7 +17,7 @@ void admission_follow_limit(struct clients *clients)
     admission->configured = configured;
     u64 wanted =
         clients->options.admin_only ? u64_min(configured, ADMIN_CONNECTIONS_MAX) : configured;
-    u64 descriptors = obtain_descriptors(wanted + DESCRIPTORS_KEPT);
+    u64 descriptors = sockets_obtain_descriptors(wanted + DESCRIPTORS_KEPT);
     u64 kept = descriptors == wanted + DESCRIPTORS_KEPT
                    ? DESCRIPTORS_KEPT
                    : u64_min(DESCRIPTORS_KEPT, descriptors - descriptors / 2);

@@ -19,10 +19,6 @@
  * have answers to get we ask the kernel whether it still hears of them (tcp.h).
  *
  * Thread: the port's. */
-#include <errno.h>
-#include <sys/epoll.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "common/memory.h"
 #include "common/quantity.h"
@@ -125,7 +121,7 @@ void bounds_note(struct clients *clients, struct connection *connection)
 static bool gets_on(const struct clients *clients, struct connection *connection)
 {
     if (connection->patience == PATIENCE_HOST)
-        return !tcp_host_is_gone(connection->fd, clients->options.stall_ns_max);
+        return !sockets_host_is_gone(connection->fd, clients->options.stall_ns_max);
     if (connection->patience == PATIENCE_NAME)
         return false;
     struct connection_progress before = connection->seen;
@@ -313,8 +309,8 @@ void bounds_refuse_host(struct clients *clients, int fd)
 {
     static const char text[] =
         "-ERR max number of clients per address reached (max-clients-per-address)\r\n";
-    (void)send(fd, text, sizeof(text) - 1, MSG_DONTWAIT | MSG_NOSIGNAL);
-    (void)close(fd);
+    (void)sockets_send(fd, text, sizeof(text) - 1);
+    sockets_close(fd);
     clients->counters.rejected++;
     REPORT_LIMITED(clients->report, &clients->lines.denials, REPORT_WARN, "clients",
                    "a client was refused: its address has %u connections already "
@@ -327,14 +323,11 @@ void bounds_refuse_host(struct clients *clients, int fd)
 void bounds_tune(const struct clients *clients, int fd)
 {
     u64 patience_s = u64_max(clients->options.stall_ns_max / NS_PER_S, 1);
-    tcp_tune(fd, patience_s, u64_max(patience_s / TCP_KEEPALIVE_COUNT, 1));
+    sockets_tune(fd, patience_s, u64_max(patience_s / TCP_KEEPALIVE_COUNT, 1));
 }
 
 void bounds_note_failure(struct clients *clients, struct connection *connection)
 {
-    int failure = 0;
-    socklen_t size = sizeof(failure);
-    if (getsockopt(connection->fd, SOL_SOCKET, SO_ERROR, &failure, &size) == 0 &&
-        (failure == ETIMEDOUT || failure == EHOSTUNREACH))
+    if (sockets_has_timed_out(connection->fd))
         clients->counters.vanished++;
 }

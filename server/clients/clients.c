@@ -2,16 +2,10 @@
 #include "server/clients/clients.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
-#include <sys/epoll.h>
-#include <sys/eventfd.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "common/clock.h"
 #include "common/memory.h"
-#include "common/resolver.h"
 #include "common/text.h"
 #include "server/clients/admission.h"
 #include "server/clients/client_ids.h"
@@ -19,11 +13,6 @@
 #include "server/clients/fan_out.h"
 #include "server/clients/login.h"
 #include "server/clients/publishing.h"
-
-enum { BACKLOG = 1024 };
-
-/* The own name was resolved just before, by whoever made this. */
-#define RESOLVE_NS_MAX (5 * NS_PER_S)
 
 /* ---- settings ---- */
 
@@ -89,6 +78,11 @@ void clients_count(const struct clients *clients, u32 *connections, u32 *connect
     *connections_max = clients->admission.limit;
 }
 
+u64 clients_memory(const struct clients *clients)
+{
+    return clients->bounds.memory;
+}
+
 bool clients_password_differs(const struct clients *clients)
 {
     return clients->users.password_differs;
@@ -107,27 +101,12 @@ void clients_set_tls(struct clients *clients, enum tls_mode mode)
 
 /* ---- opening ---- */
 
-static enum error_code listen_at(struct listeners *listeners, const char *address,
-                                 struct error *error)
-{
-    struct resolver resolver = {0};
-    struct addrinfo *found = NULL;
-    enum error_code code = resolver_ask(&resolver, address, true, -1,
-                                        clock_monotonic_ns() + RESOLVE_NS_MAX, &found, error);
-    if (code == ERROR_NONE) {
-        code = listeners_open(listeners, found, address, BACKLOG, error);
-        freeaddrinfo(found);
-    }
-    resolver_deinit(&resolver);
-    return code;
-}
-
 static enum error_code open_listener(struct clients *clients, struct error *error)
 {
     const char *address = clients->options.listen_address;
-    if (listen_at(&clients->listeners, address, error) != ERROR_NONE)
+    if (sockets_listen(&clients->listeners, address, error) != ERROR_NONE)
         return error_add(error, "client port");
-    clients->port = listeners_port(&clients->listeners);
+    clients->port = sockets_listening_port(&clients->listeners);
     const struct sentinel_port *wanted = &clients->options.sentinel_port;
     if (wanted->number == 0)
         return ERROR_NONE;
@@ -142,7 +121,7 @@ static enum error_code open_listener(struct clients *clients, struct error *erro
     const char *colon = strrchr(address, ':');
     (void)snprintf(sentinel, sizeof(sentinel), "%.*s:%u",
                    colon != NULL ? (int)(colon - address) : 0, address, port);
-    if (listen_at(&clients->sentinel_listeners, sentinel, error) != ERROR_NONE)
+    if (sockets_listen(&clients->sentinel_listeners, sentinel, error) != ERROR_NONE)
         return error_add(error, "sentinel-port");
     REPORT(clients->report, REPORT_INFO, "clients", "listening for Sentinel clients at %s",
            sentinel);
@@ -151,16 +130,11 @@ static enum error_code open_listener(struct clients *clients, struct error *erro
 
 static enum error_code open_epoll(struct clients *clients, struct error *error)
 {
-    struct epoll_event listener = {.events = EPOLLIN, .data.ptr = clients};
-    struct epoll_event wake = {.events = EPOLLIN, .data.ptr = &clients->wake_fd};
-    if ((clients->epoll_fd = epoll_create1(EPOLL_CLOEXEC)) < 0 ||
-        (clients->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) < 0 ||
-        (clients->spare_fd = clients_spare(clients)) < 0 ||
-        epoll_ctl(clients->epoll_fd, EPOLL_CTL_ADD, clients->listeners.set, &listener) != 0 ||
+    struct poller *poller = &clients->poller;
+    if (!poller_open(poller) || (clients->spare_fd = poller_spare(poller)) < 0 ||
+        !poller_add(poller, clients->listeners.set, EPOLLIN, clients) ||
         (clients->sentinel_listeners.set >= 0 &&
-         epoll_ctl(clients->epoll_fd, EPOLL_CTL_ADD, clients->sentinel_listeners.set, &listener) !=
-             0) ||
-        epoll_ctl(clients->epoll_fd, EPOLL_CTL_ADD, clients->wake_fd, &wake) != 0)
+         !poller_add(poller, clients->sentinel_listeners.set, EPOLLIN, clients)))
         return error_set_errno(error, ERROR_SYSTEM, errno, "client port: epoll");
     clients->listening = true;
     return ERROR_NONE;
@@ -234,7 +208,7 @@ static struct clients *make_clients(const struct clients_options *options, struc
     clients_set_tls(clients, options->tls_mode);
     store_tunables(clients, options);
     clients->sentinel_listeners.set = -1;
-    clients->epoll_fd = clients->wake_fd = clients->listeners.set = clients->spare_fd = -1;
+    clients->poller.set = clients->poller.wake = clients->listeners.set = clients->spare_fd = -1;
     mutex_init(&clients->shared.lock);
     condition_init(&clients->shared.changed);
     buffer_init(&clients->reply);
@@ -246,12 +220,6 @@ static struct clients *make_clients(const struct clients_options *options, struc
     hosts_init(&clients->hosts, options->host_connections_max);
     clients->scratch = memory_alloc(SCRATCH_SIZE);
     return clients;
-}
-
-static void close_descriptor(int fd)
-{
-    if (fd >= 0)
-        (void)close(fd);
 }
 
 /* ---- notifications from other threads ---- */
@@ -346,9 +314,8 @@ static void log_script_denial(void *context, const struct kv_argument *user, con
 static void free_clients(struct clients *clients)
 {
     port_close_listeners(clients);
-    close_descriptor(clients->spare_fd);
-    close_descriptor(clients->wake_fd);
-    close_descriptor(clients->epoll_fd);
+    sockets_close(clients->spare_fd);
+    poller_close(&clients->poller);
     if (clients->parser != NULL) {
         resp_parser_deinit(clients->parser);
         memory_free(clients->parser);

@@ -3,11 +3,9 @@
 
 #include <arpa/inet.h>
 #include <stdio.h>
-#include <sys/ioctl.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "common/memory.h"
+#include "common/sockets.h"
 #include "common/tls.h"
 #include "common/value.h"
 
@@ -213,9 +211,7 @@ static const char *refusal_in(const u8 *reply, size_t size)
 
 static bool has_input(const struct connection *connection)
 {
-    int unread = 0;
-    return connection->input.size > connection->input_start ||
-           (ioctl(connection->fd, FIONREAD, &unread) == 0 && unread > 0);
+    return connection->input.size > connection->input_start || sockets_has_input(connection->fd);
 }
 
 /* Thread: the port's, between two commands, when every submitted write has its place. */
@@ -743,12 +739,12 @@ void connection_close(struct connection *connection)
     connection->tls = NULL;
     if (connection->closing && !connection->broken) {
         u8 waste[LINGER_BYTES];
-        (void)shutdown(connection->fd, SHUT_WR);
+        sockets_shut_output(connection->fd);
         for (int i = 0; i < LINGER_READS; i++)
-            if (recv(connection->fd, waste, sizeof(waste), MSG_DONTWAIT) <= 0)
+            if (sockets_receive(connection->fd, waste, sizeof(waste)) <= 0)
                 break;
     }
-    (void)close(connection->fd);
+    sockets_close(connection->fd);
     connection->fd = -1;
     output_deinit(&connection->output);
     atomic_fetch_sub_explicit(&connection->bounds->connections, 1, memory_order_relaxed);
@@ -871,19 +867,16 @@ bool connection_take_watched(struct connection *connection, struct buffer *watch
 
 void connection_address(const struct connection *connection, bool peer, char *text, size_t size)
 {
-    int fd = connection->fd;
     struct sockaddr_storage address = {0};
-    socklen_t address_size = sizeof(address);
     char host[INET6_ADDRSTRLEN] = "?";
-    int code = peer ? getpeername(fd, (struct sockaddr *)&address, &address_size)
-                    : getsockname(fd, (struct sockaddr *)&address, &address_size);
+    bool is_known = sockets_address(connection->fd, peer, &address);
     const struct sockaddr_in *v4 = (const void *)&address;
     const struct sockaddr_in6 *v6 = (const void *)&address;
     u16 port = 0;
-    if (code == 0 && address.ss_family == AF_INET) {
+    if (is_known && address.ss_family == AF_INET) {
         (void)inet_ntop(AF_INET, &v4->sin_addr, host, sizeof(host));
         port = ntohs(v4->sin_port);
-    } else if (code == 0 && address.ss_family == AF_INET6) {
+    } else if (is_known && address.ss_family == AF_INET6) {
         (void)inet_ntop(AF_INET6, &v6->sin6_addr, host, sizeof(host));
         port = ntohs(v6->sin6_port);
     }

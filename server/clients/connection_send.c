@@ -2,8 +2,8 @@
 #include "server/clients/connection.h"
 
 #include <errno.h>
-#include <sys/socket.h>
 
+#include "common/sockets.h"
 #include "common/tls.h"
 
 /* Smaller replies are cheap to copy. Larger ones would occupy the server thread for too long. */
@@ -42,8 +42,6 @@ enum connection_sent connection_send_locked(struct connection *connection, u64 *
         return send_tls_locked(connection, sent_bytes);
     while (connection->output.size > 0) {
         ssize_t sent = output_send(&connection->output, connection->fd);
-        if (sent < 0 && errno == EINTR)
-            continue;
         if (sent < 0 && errno == EAGAIN) {
             connection->port_sends = true;
             connection_charge_locked(connection, 0);
@@ -76,7 +74,7 @@ void connection_output_reply_locked(struct connection *connection, const u8 *rep
 {
     ssize_t sent = 0;
     if (size >= DIRECT_SEND_MIN && size <= DIRECT_SEND_MAX && may_send_directly_locked(connection))
-        sent = send(connection->fd, reply, size, MSG_DONTWAIT | MSG_NOSIGNAL);
+        sent = sockets_send(connection->fd, reply, size);
     if (sent > 0) { /* after an error, the flush tries again and reports it */
         connection->sent += (u64)sent;
         atomic_fetch_add_explicit(&connection->bounds->output_bytes, (u64)sent,

@@ -19,11 +19,6 @@
  * Connections are looked at every DRAIN_LOOK_MS: nobody else would tell that nothing has happened.
  *
  * Thread: the port's. */
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include "common/clock.h"
 #include "server/clients/port.h"
 
@@ -43,26 +38,19 @@ static void begin(struct clients *clients, u64 grace_ns)
         connection_begin_leaving(at);
 }
 
-static bool has_unread_input(const struct connection *connection)
-{
-    u8 next;
-    return recv(connection->fd, &next, 1, MSG_PEEK | MSG_DONTWAIT) > 0;
-}
-
 static bool has_more_to_say(struct connection *connection)
 {
     return connection_is_in_transaction(connection) ||
-           connection->input.size > connection->input_start || has_unread_input(connection);
+           connection->input.size > connection->input_start || sockets_has_input(connection->fd);
 }
 
 void drain_note_answer(struct clients *clients, struct connection *connection)
 {
-    const int on = 1;
     if (drain_refuses(clients) || !connection_has_last_answer(connection) ||
         has_more_to_say(connection))
         return;
     /* The kernel holds the end of the answer back until the socket is closed. */
-    if (setsockopt(connection->fd, IPPROTO_TCP, TCP_CORK, &on, sizeof(on)) == 0)
+    if (sockets_cork(connection->fd))
         connection_close_when_done(connection);
 }
 
@@ -77,7 +65,8 @@ static bool may_end(const struct clients *clients, struct connection *connection
         connection->quiet_ns = clock_monotonic_ns();
     u64 since_ns = u64_max(connection->quiet_ns, connection->heard_ns);
     /* This thread may have been paused since it last polled the socket. */
-    return clients->now_ns >= since_ns + clients->drain.idle_ns && !has_unread_input(connection);
+    return clients->now_ns >= since_ns + clients->drain.idle_ns &&
+           !sockets_has_input(connection->fd);
 }
 
 static void end_the_quiet(struct clients *clients)

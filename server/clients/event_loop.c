@@ -8,10 +8,6 @@
  * Interest in input is dropped only when input comes that cannot be taken now, so that the many
  * short waits (a write behind a read) cost no system call. */
 #include <errno.h>
-#include <fcntl.h>
-#include <sys/epoll.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "common/clock.h"
 #include "common/memory.h"
@@ -45,8 +41,7 @@ static void watch(struct clients *clients, struct connection *connection, u32 in
 {
     if (connection->interest == interest)
         return;
-    struct epoll_event event = {.events = interest, .data.ptr = connection};
-    if (epoll_ctl(clients->epoll_fd, EPOLL_CTL_MOD, connection->fd, &event) == 0)
+    if (poller_change(&clients->poller, connection->fd, interest, connection))
         connection->interest = interest;
 }
 
@@ -54,10 +49,10 @@ static void watch_listener(struct clients *clients, bool listening)
 {
     if (clients->listening == listening)
         return;
-    struct epoll_event event = {.events = listening ? EPOLLIN : 0U, .data.ptr = clients};
+    u32 interest = listening ? EPOLLIN : 0U;
     if (clients->sentinel_listeners.set >= 0)
-        (void)epoll_ctl(clients->epoll_fd, EPOLL_CTL_MOD, clients->sentinel_listeners.set, &event);
-    if (epoll_ctl(clients->epoll_fd, EPOLL_CTL_MOD, clients->listeners.set, &event) == 0)
+        (void)poller_change(&clients->poller, clients->sentinel_listeners.set, interest, clients);
+    if (poller_change(&clients->poller, clients->listeners.set, interest, clients))
         clients->listening = listening;
 }
 
@@ -225,10 +220,7 @@ static void parse_held(struct clients *clients, struct connection *connection)
 static enum got receive(struct clients *clients, struct connection *connection, u8 *to, size_t room,
                         size_t *size)
 {
-    ssize_t got;
-    do {
-        got = recv(connection->fd, to, secure_room(connection, room), MSG_DONTWAIT);
-    } while (got < 0 && errno == EINTR);
+    ssize_t got = sockets_receive(connection->fd, to, secure_room(connection, room));
     if (got > 0) {
         *size = (size_t)got;
         crowd_hear(&clients->crowd, connection->heard_ns);
@@ -313,7 +305,7 @@ static void close_after_publishing(struct clients *clients, struct connection *c
         port_close(clients, connection);
         return;
     }
-    (void)epoll_ctl(clients->epoll_fd, EPOLL_CTL_DEL, connection->fd, NULL);
+    poller_remove(&clients->poller, connection->fd);
     flow_forget(&clients->flow, connection);
     note_end_of_input(connection);
 }
@@ -395,16 +387,11 @@ static void serve_turns(struct clients *clients)
 
 /* ---- accepting ---- */
 
-int clients_spare(const struct clients *clients)
-{
-    return fcntl(clients->wake_fd, F_DUPFD_CLOEXEC, 0);
-}
-
 static void refuse_connection(struct clients *clients, int fd)
 {
     static const char text[] = ADMISSION_ERROR;
-    (void)send(fd, text, sizeof(text) - 1, MSG_DONTWAIT | MSG_NOSIGNAL);
-    (void)close(fd);
+    (void)sockets_send(fd, text, sizeof(text) - 1);
+    sockets_close(fd);
     clients->counters.rejected++;
 }
 
@@ -418,12 +405,11 @@ static void complain(struct clients *clients, const char *text)
  * descriptor before it looks whether somebody does. */
 static bool refuse_without_descriptor(struct clients *clients, const struct listeners *listeners)
 {
-    if (clients->spare_fd >= 0)
-        (void)close(clients->spare_fd);
-    int fd = listeners_accept(listeners);
+    sockets_close(clients->spare_fd);
+    int fd = sockets_accept(listeners);
     if (fd >= 0)
         refuse_connection(clients, fd);
-    clients->spare_fd = clients_spare(clients);
+    clients->spare_fd = poller_spare(&clients->poller);
     if (clients->spare_fd < 0)
         watch_listener(clients, false);
     complain(clients,
@@ -449,7 +435,6 @@ static void admit(struct clients *clients, int fd, bool is_sentinel)
     clients->last_id = client_id_next(clients->last_id);
     struct connection *connection =
         connection_create(fd, clients->last_id, clients->now_ns, &clients->bounds);
-    struct epoll_event event = {.events = EPOLLIN, .data.ptr = connection};
     connection->host = host;
     connection->is_sentinel = is_sentinel;
     admission_enter(clients, connection);
@@ -465,7 +450,7 @@ static void admit(struct clients *clients, int fd, bool is_sentinel)
     clients->connections = connection;
     clients->connection_count++;
     clients->counters.accepted++;
-    if (epoll_ctl(clients->epoll_fd, EPOLL_CTL_ADD, fd, &event) != 0)
+    if (!poller_add(&clients->poller, fd, EPOLLIN, connection))
         port_close(clients, connection);
     else
         bounds_note(clients, connection);
@@ -474,7 +459,7 @@ static void admit(struct clients *clients, int fd, bool is_sentinel)
 static bool accept_from(struct clients *clients, const struct listeners *listeners)
 {
     for (int i = 0; i < ACCEPTS_MAX; i++) {
-        int fd = listeners_accept(listeners);
+        int fd = sockets_accept(listeners);
         int failure = fd < 0 ? errno : 0;
         if (fd >= 0 && !admission_make_room(clients))
             refuse_connection(clients, fd);
@@ -541,18 +526,6 @@ static bool serve_handed_over(struct clients *clients)
         connection_release(connection, 1);
     }
     return end;
-}
-
-/* Must come first in a round: a change that the round misses then causes another round. */
-static void consume_wakeups(struct clients *clients, const struct epoll_event *events, int count)
-{
-    for (int i = 0; i < count; i++) {
-        if (events[i].data.ptr == &clients->wake_fd) {
-            u64 wakeups;
-            ssize_t got = read(clients->wake_fd, &wakeups, sizeof(wakeups));
-            (void)got;
-        }
-    }
 }
 
 /* ---- push messages ---- */
@@ -633,7 +606,7 @@ static void round_of_events(struct clients *clients, const struct epoll_event *e
         if (events[i].data.ptr == clients) {
             if (clients->listeners.set >= 0)
                 (void)port_accept(clients);
-        } else if (events[i].data.ptr != &clients->wake_fd) {
+        } else if (events[i].data.ptr != &clients->poller) {
             serve_event(clients, events[i].data.ptr, events[i].events);
         }
     }
@@ -644,7 +617,7 @@ static void listen_again(struct clients *clients)
     if (clients->listeners.set < 0)
         return;
     if (clients->spare_fd < 0)
-        clients->spare_fd = clients_spare(clients);
+        clients->spare_fd = poller_spare(&clients->poller);
     if (clients->spare_fd >= 0)
         watch_listener(clients, true);
 }
@@ -713,8 +686,7 @@ void port_run(void *context)
     struct epoll_event events[EVENTS_MAX];
     for (bool end = false; !end;) {
         bool waits = clients->listeners.set >= 0 && !clients->listening;
-        int count = epoll_wait(clients->epoll_fd, events, EVENTS_MAX, patience_ms(clients, waits));
-        consume_wakeups(clients, events, count);
+        int count = poller_wait(&clients->poller, events, EVENTS_MAX, patience_ms(clients, waits));
         clients->now_ns = clock_monotonic_ns();
         crowd_look(&clients->crowd, clients->now_ns);
         info_note_rate(clients);

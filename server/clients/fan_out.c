@@ -2,7 +2,7 @@
 #include "server/clients/fan_out.h"
 
 #include "common/memory.h"
-#include "common/rng.h"
+#include "common/seed.h"
 #include "server/clients/login.h"
 
 enum { HEADER_SIZE = 17, CHECK_INTERVAL_MS = 100, DEADLINE_ELECTION_TIMEOUTS = 3 };
@@ -311,7 +311,7 @@ void fan_out_init(struct clients *clients, void (*run)(struct call *call))
 {
     /* A late result for a request from before a restart must match no new one. */
     clients->fan_out = (struct fan_out){
-        .run = run, .take_counts = clients->pubsub.take_counts, .last_number = rng_entropy()};
+        .run = run, .take_counts = clients->pubsub.take_counts, .last_number = seed_draw()};
     clients->pubsub.take_counts = take_message;
     clients->pubsub.counts_context = clients;
 }

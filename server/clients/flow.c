@@ -1,8 +1,7 @@
 /* flow.c - see flow.h. */
 #include "server/clients/flow.h"
 
-#include <sys/epoll.h>
-
+#include "common/sockets.h"
 #include "server/clients/transaction.h"
 
 /* A client keeps the grant while it moves GRANT_BYTES_MIN in this time. */

@@ -3,10 +3,10 @@
 
 #include <netinet/in.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include "common/check.h"
 #include "common/memory.h"
+#include "common/sockets.h"
 
 /* The address is that of IPv4, or the first half of one of IPv6. */
 struct host {
@@ -33,8 +33,7 @@ void hosts_deinit(struct hosts *hosts)
 static bool read_address(int fd, struct host *host)
 {
     struct sockaddr_storage peer;
-    socklen_t size = sizeof(peer);
-    if (getpeername(fd, (struct sockaddr *)&peer, &size) != 0)
+    if (!sockets_address(fd, true, &peer))
         return false;
     const struct sockaddr_in *v4 = (const void *)&peer;
     const struct sockaddr_in6 *v6 = (const void *)&peer;
@@ -88,4 +87,19 @@ void hosts_leave(struct hosts *hosts, struct host *host)
         link = &(*link)->next;
     *link = host->next;
     memory_free(host);
+}
+
+bool hosts_is_local(int fd)
+{
+    struct sockaddr_storage peer;
+    if (!sockets_address(fd, true, &peer))
+        return false;
+    const struct sockaddr_in *v4 = (const void *)&peer;
+    const struct sockaddr_in6 *v6 = (const void *)&peer;
+    if (peer.ss_family == AF_INET)
+        return ntohl(v4->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
+    if (peer.ss_family != AF_INET6)
+        return false;
+    return IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr) ||
+           (IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr) && v6->sin6_addr.s6_addr[12] == IN_LOOPBACKNET);
 }

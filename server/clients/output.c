@@ -1,10 +1,8 @@
 /* output.c - see output.h. */
 #include "server/clients/output.h"
 
-#include <sys/socket.h>
-#include <sys/uio.h>
-
 #include "common/memory.h"
+#include "common/sockets.h"
 
 enum { PIECES_SENT_MAX = 64 };
 
@@ -89,18 +87,15 @@ void output_drop(struct output *output, size_t sent)
 ssize_t output_send(struct output *output, int fd)
 {
     struct iovec pieces[PIECES_SENT_MAX];
-    struct msghdr message = {.msg_iov = pieces};
+    size_t count = 0;
     size_t skipped = output->sent;
     ASSERT(output->size > 0);
-    for (struct output_piece *piece = output->first;
-         piece != NULL && message.msg_iovlen < PIECES_SENT_MAX; piece = piece->next) {
-        pieces[message.msg_iovlen++] = (struct iovec){piece->data + skipped, piece->size - skipped};
+    for (struct output_piece *piece = output->first; piece != NULL && count < PIECES_SENT_MAX;
+         piece = piece->next) {
+        pieces[count++] = (struct iovec){piece->data + skipped, piece->size - skipped};
         skipped = 0;
     }
-    /* Nearly always there is one piece, and then the kernel need not copy a header and a list. */
-    const int flags = MSG_DONTWAIT | MSG_NOSIGNAL;
-    ssize_t sent = message.msg_iovlen == 1 ? send(fd, pieces[0].iov_base, pieces[0].iov_len, flags)
-                                           : sendmsg(fd, &message, flags);
+    ssize_t sent = sockets_send_pieces(fd, pieces, count);
     if (sent > 0)
         output_drop(output, (size_t)sent);
     return sent;

@@ -13,7 +13,7 @@
 #ifndef MAILRAFT_CLIENTS_PORT_H
 #define MAILRAFT_CLIENTS_PORT_H
 
-#include "common/listeners.h"
+#include "common/sockets.h"
 #include "common/sync.h"
 #include "server/clients/acl_log.h"
 #include "server/clients/command_times.h"
@@ -205,8 +205,7 @@ struct clients {
     u64 started_ns;
     u16 port;          /* the rest of the address is in listeners.names */
     u16 sentinel_port; /* 0: none */
-    int epoll_fd;
-    int wake_fd;
+    struct poller poller;
 
     /* ---- for any thread ---- */
     struct connection_bounds bounds;
@@ -272,8 +271,8 @@ static inline struct pubsub *port_pubsub(struct clients *clients,
 
 static inline void port_close_listeners(struct clients *clients)
 {
-    listeners_close(&clients->listeners);
-    listeners_close(&clients->sentinel_listeners);
+    sockets_stop_listening(&clients->listeners);
+    sockets_stop_listening(&clients->sentinel_listeners);
 }
 
 /* The thread. */
@@ -403,8 +402,5 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
 /* The same after RESP_SKIPPED: replies with the parser's error. */
 enum dispatched dispatch_skipped(struct clients *clients, struct connection *connection,
                                  const struct resp_parser *parser);
-
-/* A descriptor that is open for no other purpose than to be given up; -1: none is left. */
-int clients_spare(const struct clients *clients);
 
 #endif

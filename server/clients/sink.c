@@ -3,8 +3,6 @@
  * The sink runs in the server thread. It takes two locks, one after the other, never one in the
  * other: the connection's, to put the answer in its place; and the lists', to remember whom to
  * send to or whom to hand to the port. */
-#include <unistd.h>
-
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/clients/clients.h"
@@ -19,9 +17,7 @@ static struct clients *clients_of(struct command_sink *sink)
 void clients_wake(void *context)
 {
     const struct clients *clients = context;
-    u64 one = 1;
-    ssize_t written = write(clients->wake_fd, &one, sizeof(one));
-    (void)written; /* it fails only when the counter is full, and then the port wakes anyway */
+    poller_wake(&clients->poller);
 }
 
 static void clients_notice(struct clients *clients, struct connection *connection, u32 notice)

@@ -6,8 +6,6 @@
  * so whoever was told OK can be that user here at once. */
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "common/clock.h"
 #include "common/memory.h"
@@ -44,11 +42,11 @@ bool users_keep_out(struct clients *clients, int fd)
     static const char text[] = "-DENIED This server is in protected mode: no password is set, so "
                                "it accepts loopback connections only. Set requirepass in its "
                                "cluster.conf or, on a trusted network only, protected-mode no.\r\n";
-    if (!clients->access.is_open || access_is_local(fd) ||
+    if (!clients->access.is_open || hosts_is_local(fd) ||
         !atomic_load_explicit(&clients->users.is_protected, memory_order_relaxed))
         return false;
-    (void)send(fd, text, sizeof(text) - 1, MSG_DONTWAIT | MSG_NOSIGNAL);
-    (void)close(fd);
+    (void)sockets_send(fd, text, sizeof(text) - 1);
+    sockets_close(fd);
     REPORT_LIMITED(
         clients->report, &clients->lines.denials, REPORT_WARN, "clients",
         "remote client refused: no password is set (requirepass) and protected-mode is on");

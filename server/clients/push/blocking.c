@@ -1,8 +1,6 @@
 /* blocking.c - see blocking.h. */
 #include "server/clients/push/blocking.h"
 
-#include <poll.h>
-
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/clients/push/blocked.h"
@@ -39,8 +37,7 @@ static bool is_late(const struct clients *clients, const struct blocked *blocked
 /* The port does not watch a connection's input while earlier commands hold it up. */
 static bool has_closed_unnoticed(const struct connection *connection)
 {
-    struct pollfd socket = {.fd = connection->fd, .events = POLLRDHUP};
-    return poll(&socket, 1, 0) > 0;
+    return sockets_has_hung_up(connection->fd);
 }
 
 /* A client that has closed only its sending side looks like one that has left. It is served if the

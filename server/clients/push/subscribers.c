@@ -2,7 +2,7 @@
 #include "server/clients/push/subscribers.h"
 
 #include "common/memory.h"
-#include "common/rng.h"
+#include "common/seed.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -181,7 +181,7 @@ static void end_subscription(struct subscribers *subscribers, struct subscriptio
 
 void subscribers_init(struct subscribers *subscribers)
 {
-    *subscribers = (struct subscribers){.seed = rng_entropy()};
+    *subscribers = (struct subscribers){.seed = seed_draw()};
 }
 
 void subscribers_deinit(struct subscribers *subscribers)

@@ -2,7 +2,7 @@
 #include "server/clients/push/waiters.h"
 
 #include "common/memory.h"
-#include "common/rng.h"
+#include "common/seed.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -34,7 +34,7 @@ struct waiter_link {
 
 void waiters_init(struct waiters *waiters)
 {
-    *waiters = (struct waiters){.seed = rng_entropy()};
+    *waiters = (struct waiters){.seed = seed_draw()};
     mutex_init(&waiters->lock);
 }
 

@@ -1,5 +1,6 @@
 /* check_clients_users.c - who is let in at the client port, and what clients may do. */
 #include "server/clients/access.h"
+#include "server/clients/hosts.h"
 
 #include "test/unit/support/clients_unit.h"
 
@@ -378,9 +379,9 @@ START_TEST(access__which_addresses_are_this_machine)
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     ck_assert_int_eq(connect(fd, (struct sockaddr *)&v4, sizeof(v4)), 0);
     int accepted = accept(listener, NULL, NULL);
-    ck_assert(access_is_local(fd));
-    ck_assert(access_is_local(accepted)); /* as ::ffff:127.0.0.1 */
-    ck_assert(!access_is_local(listener));
+    ck_assert(hosts_is_local(fd));
+    ck_assert(hosts_is_local(accepted)); /* as ::ffff:127.0.0.1 */
+    ck_assert(!hosts_is_local(listener));
     close(accepted);
     close(fd);
     close(listener);

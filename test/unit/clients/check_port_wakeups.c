@@ -27,7 +27,7 @@ static void observe(const struct rig *rig)
 {
     usleep(SETTLE_US);
     atomic_store(&wakeups_read, 0);
-    atomic_store(&wake_fd, rig->clients->wake_fd);
+    atomic_store(&wake_fd, rig->clients->poller.wake);
 }
 
 static void expect_wakeup(void)
