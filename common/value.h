@@ -2,10 +2,10 @@
  *
  * Whoever executes a command appends its answer to a buffer, as one value; lists are a head, with
  * their values behind it. What the client's protocol makes of that is decided where the client is
- * (server/clients/reply.h), perhaps on another server.
+ * (server/clients/resp/reply.h), perhaps on another server.
  *
- * How a value stands in memory is this module's affair, and that of clients/reply.c: it is RESP3,
- * since servers have always sent each other answers in this form, so that those of different
+ * How a value stands in memory is this module's affair, and that of clients/resp/reply.c: it is
+ * RESP3, since servers have always sent each other answers in this form, so that those of different
  * versions understand each other, and since a client of RESP3 gets the bytes as they are.
  *
  * Thread: one at a time a buffer. All that append take NULL for it: nobody waits for the answer,
@@ -44,7 +44,8 @@ void value_set(struct buffer *to, size_t count);
  *   value_map    a map            a flat array
  *   value_pairs  array of pairs   a flat array
  *   value_keyed  a map            array of pairs
- * RESP3 has no types for the last two, so they have their own, which clients/reply.c converts. */
+ * RESP3 has no types for the last two, so they have their own, which clients/resp/reply.c converts.
+ */
 void value_map(struct buffer *to, size_t count);
 void value_pairs(struct buffer *to, size_t count);
 void value_keyed(struct buffer *to, size_t count);

@@ -4,8 +4,8 @@
 
 #include "common/liveness.h"
 #include "common/tls.h"
-#include "server/clients/access.h"
-#include "server/clients/slow_log.h"
+#include "server/clients/access/access.h"
+#include "server/clients/statistics/slow_log.h"
 #include "server/kv/kv_history.h"
 #include "server/mail/command.h"
 #include "server/mail/limits.h"

@@ -147,7 +147,8 @@ void kv_journal_renewed(struct kv *kv, struct kv_session *session)
 }
 
 /* Which leaves are copied depends on the shape of a tree, so each change counts as one. Half of
- * this bound is charged: changes often share a leaf, and clients/budgets.c allows for the rest. */
+ * this bound is charged: changes often share a leaf, and clients/requests/budgets.c allows for the
+ * rest. */
 u64 kv_journal_copies_after(const struct kv *kv, u64 changes)
 {
     const struct kv_journal *journal = &kv->journal;

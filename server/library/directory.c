@@ -15,7 +15,7 @@
 #include "common/crc32c.h"
 #include "common/permissions.h"
 #include "common/rng.h"
-#include "server/clients/written_users.h"
+#include "server/clients/access/written_users.h"
 #include "server/kv/lua/script.h"
 #include "server/library/salvage.h"
 #include "server/replica/lua_build.h"

@@ -1,6 +1,6 @@
 /* metrics.c - see metrics.h.
  *
- * Most metrics are rows of status/statistics.def and clients/statistics.def. */
+ * Most metrics are rows of status/statistics.def and clients/statistics/statistics.def. */
 #include "server/library/metrics.h"
 
 #include <dirent.h>

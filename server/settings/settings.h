@@ -50,8 +50,9 @@ struct settings_values {
     bool admin_port;
     bool is_insecure; /* `insecure` */
     char *requirepass;
-    struct kv_users *users; /* `user` lines or aclfile (clients/written_users.h); NULL: none */
-    char *tls_cert_file;    /* "": none, as the two below */
+    struct kv_users
+        *users;          /* `user` lines or aclfile (clients/access/written_users.h); NULL: none */
+    char *tls_cert_file; /* "": none, as the two below */
     char *tls_key_file;
     char *tls_ca_cert_file;
     char *tls_client_ca_cert_file;

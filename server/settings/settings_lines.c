@@ -6,8 +6,8 @@
 
 #include "common/address.h"
 #include "common/text.h"
+#include "server/clients/access/written_users.h"
 #include "server/clients/push/keyspace_classes.h"
-#include "server/clients/written_users.h"
 #include "server/settings/settings.h"
 
 static enum error_code check_form(const char *address, struct error *error)

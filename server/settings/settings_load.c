@@ -3,8 +3,8 @@
 
 #include "common/address.h"
 #include "common/text_file.h"
-#include "server/clients/acl_file.h"
-#include "server/clients/written_users.h"
+#include "server/clients/access/acl_file.h"
+#include "server/clients/access/written_users.h"
 #include "server/settings/settings.h"
 
 static enum error_code parse_file(struct settings_values *values, const char *path,

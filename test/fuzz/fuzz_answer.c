@@ -1,7 +1,7 @@
-/* fuzz_answer.c - answers on their way to a client (clients/reply.h). They may come from another
- * server, so they may be anything. */
+/* fuzz_answer.c - answers on their way to a client (clients/resp/reply.h). They may come from
+ * another server, so they may be anything. */
 #include "common/value.h"
-#include "server/clients/reply.h"
+#include "server/clients/resp/reply.h"
 
 #include "test/fuzz/fuzz.h"
 #include "test/fuzz/fuzz_resp_value.h"

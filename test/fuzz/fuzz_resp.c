@@ -1,6 +1,6 @@
-/* fuzz_resp.c - what clients send (clients/resp_parser.h). Of an input the first byte says how the
- * rest is cut into pieces. */
-#include "server/clients/resp_parser.h"
+/* fuzz_resp.c - what clients send (clients/resp/resp_parser.h). Of an input the first byte says how
+ * the rest is cut into pieces. */
+#include "server/clients/resp/resp_parser.h"
 
 #include "common/rng.h"
 #include "test/fuzz/fuzz.h"

@@ -1,6 +1,6 @@
 /* arguments.c - argument parsing, standard errors and submission, for all command handlers. */
 #include "common/redis_hints.h"
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 
 enum { UNKNOWN_ARGUMENTS_MAX = 128 };
 

@@ -3,10 +3,10 @@
 #include <stdlib.h>
 
 #include "common/memory.h"
-#include "server/clients/client_ids.h"
-#include "server/clients/fan_out.h"
-#include "server/clients/push/blocked.h"
-#include "server/clients/transaction.h"
+#include "server/clients/commands/client_ids.h"
+#include "server/clients/commands/fan_out.h"
+#include "server/clients/connection/transaction.h"
+#include "server/clients/requests/blocked.h"
 
 enum { NAME_MAX_BYTES = 4096 };
 

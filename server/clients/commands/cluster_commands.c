@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 
 /* ---- slots ---- */
 

@@ -1,6 +1,6 @@
 /* command_docs.c - what COMMAND DOCS says of the machine's commands: redis-cli makes its hints and
  * its help of that. */
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 
 /* The next argument's text, without the brackets around it. Returns what is behind it; NULL: there
  * was none. */

@@ -1,6 +1,6 @@
 /* command_info.c - COMMAND. Cluster clients and proxies route by its flags and key positions, and
  * redis-cli takes its hints from COMMAND DOCS. */
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 #include "server/kv/kv_traits.h"
 
 /* What the store's table or the port's says of a command. */

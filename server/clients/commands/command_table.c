@@ -1,5 +1,5 @@
 /* command_table.c - the port's own commands. Their rows are in kv/table/port.def. */
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 
 /* clang-format off */
 #define ANY_USER                   {0, PORT_KEYS_NONE, NULL}

@@ -10,9 +10,9 @@
 
 #include "common/clock.h"
 #include "common/memory_limit.h"
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 #include "server/clients/commands/status_text.h"
-#include "server/clients/figures.h"
+#include "server/clients/statistics/figures.h"
 #include "server/include/mailraft.h"
 
 typedef void section_function(struct clients *clients, const struct server_status *status,

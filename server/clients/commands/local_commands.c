@@ -4,10 +4,10 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 #include "server/clients/commands/status_text.h"
-#include "server/clients/login.h"
-#include "server/clients/transaction.h"
+#include "server/clients/connection/transaction.h"
+#include "server/clients/requests/login.h"
 #include "server/status/health.h"
 
 enum {

@@ -7,7 +7,7 @@
 
 #include "common/address.h"
 #include "common/text.h"
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 #include "server/rules/membership/membership.h"
 
 struct member_word {

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 #include "common/value.h"
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 
 /* Replaces the value that GET has returned by its size in memory. */
 static void measure_value(struct connection *connection, u32 key_size, struct filtered_reply *reply)

@@ -6,9 +6,9 @@
  * a key has changed finds it changed, at any server. */
 #include "common/memory.h"
 #include "common/value.h"
-#include "server/clients/commands/prerequisite.h"
-#include "server/clients/publishing.h"
 #include "server/clients/push/audience.h"
+#include "server/clients/requests/prerequisite.h"
+#include "server/clients/requests/publishing.h"
 #include "server/kv/acl/kv_access.h"
 
 static struct subscribers *own_subscribers(const struct call *call)

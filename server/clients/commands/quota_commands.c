@@ -1,6 +1,6 @@
 /* quota_commands.c - maxmemory in CONFIG. Unlike other settings it is replicated, so
  * CONFIG SET becomes a write, which is acknowledged once this server has applied it. */
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 
 u64 quota_maxmemory(const struct clients *clients)
 {

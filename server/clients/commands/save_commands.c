@@ -3,7 +3,7 @@
  * Behind a load balancer, each command of a backup script may reach another server. So the request
  * goes through the log, and LASTSAVE returns the request's date, which is the same on every server,
  * once the replying server has its snapshot. */
-#include "server/clients/commands/prerequisite.h"
+#include "server/clients/requests/prerequisite.h"
 
 /* Returns false after replying with an error. */
 static bool prepare_request(struct call *call, const char *name, struct prepared *request)

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 
 enum query { QUERY_MASTERS, QUERY_MASTER, QUERY_ADDRESS, QUERY_REPLICAS, QUERY_SENTINELS };
 

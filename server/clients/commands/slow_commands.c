@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "common/clock.h"
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 
 /* ---- noting ---- */
 

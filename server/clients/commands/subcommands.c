@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "common/redis_hints.h"
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 
 enum { WORD_SHOWN_MAX = 128 };
 

@@ -1,7 +1,7 @@
 /* tracking_commands.c - CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO. See push/tracking.h.
  * Errors that Redis has too use its texts. */
-#include "server/clients/client_ids.h"
-#include "server/clients/commands.h"
+#include "server/clients/commands/client_ids.h"
+#include "server/clients/commands/commands.h"
 
 enum { PREFIXES_MAX = 1024, PREFIX_BYTES_MAX = 64 * 1024, PREFIX_SHOWN_MAX = 128 };
 

@@ -11,10 +11,10 @@
  * All queued commands together may be as large, and have as many words, as a single one. */
 #include "common/clock.h"
 #include "common/value.h"
-#include "server/clients/commands.h"
-#include "server/clients/login.h"
+#include "server/clients/commands/commands.h"
+#include "server/clients/connection/transaction.h"
 #include "server/clients/push/audience.h"
-#include "server/clients/transaction.h"
+#include "server/clients/requests/login.h"
 #include "server/kv/kv_transaction.h"
 
 enum { WATCHED_MAX = 1024 * 1024 /* bytes: each transaction carries them into the log */ };

@@ -10,12 +10,12 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/rng.h"
-#include "server/clients/acl_file.h"
-#include "server/clients/commands.h"
-#include "server/clients/login.h"
-#include "server/clients/rule_names.h"
-#include "server/clients/transaction.h"
-#include "server/clients/written_users.h"
+#include "server/clients/access/acl_file.h"
+#include "server/clients/access/rule_names.h"
+#include "server/clients/access/written_users.h"
+#include "server/clients/commands/commands.h"
+#include "server/clients/connection/transaction.h"
+#include "server/clients/requests/login.h"
 
 enum { GENERATED_BITS = 256, GENERATED_BITS_MAX = 4096, SEED_AGAIN_MS = 1000 };
 

@@ -2,7 +2,7 @@
  * push/raft_events.h. */
 #include <inttypes.h>
 
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 
 static void take_state(struct completion *completion)
 {

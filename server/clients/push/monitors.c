@@ -3,7 +3,7 @@
 
 #include "common/clock.h"
 #include "common/listeners.h"
-#include "server/clients/transaction.h"
+#include "server/clients/connection/transaction.h"
 
 /* These bound the port's work for one command. */
 enum { WORD_BYTES_MAX = 4096, LINE_BYTES_MAX = 64 * 1024 };

@@ -10,7 +10,7 @@
 #define MAILRAFT_CLIENTS_PUSH_H
 
 #include "common/report.h"
-#include "server/clients/connection.h"
+#include "server/clients/connection/connection.h"
 
 enum { PUSH_CAPACITY_KEPT = 64 * 1024 /* a larger scratch buffer is freed after use */ };
 

@@ -3,7 +3,7 @@
  * The rules are stored as text and evaluated in order; the last one that covers a command decides.
  * Apply checks only their syntax, so its result does not depend on which commands a release has. A
  * name that this release lacks covers nothing, and a category covers the commands that later
- * releases add to it. The client port refuses unknown names (clients/rule_names.h).
+ * releases add to it. The client port refuses unknown names (clients/access/rule_names.h).
  *
  * @read, @write and @admin have two meanings. The classic one is the ACL column of the command
  * tables, where commands about the connection need no category. Redis' is that of kv_traits.h.

@@ -32,7 +32,8 @@
  * - The leader answers in order, so a read index covers what earlier forwarded reads have seen.
  * - This server's state may be newer than the leader's was when it answered a later read. So all
  *   local batches are taken back before reads are forwarded again. Reads marked `after_write` are
- *   always forwarded: no unmarked read of their connection is in flight (clients/ordering.h).
+ *   always forwarded: no unmarked read of their connection is in flight
+ * (clients/connection/ordering.h).
  *
  * How commands and answers lie in a message is said in forward_format.h.
  *

@@ -1,4 +1,5 @@
-/* logged_reads.h - reads that go through the log (clients/ordering.h), from FEATURE_REFUSALS on.
+/* logged_reads.h - reads that go through the log (clients/connection/ordering.h), from
+ * FEATURE_REFUSALS on.
  *
  * A logged read is a COMMAND_WRITE that changes nothing. It has a sequence number, is forwarded and
  * resent as a write is, and takes effect at its first entry. Nothing stores its reply: the leader

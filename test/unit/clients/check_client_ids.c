@@ -1,5 +1,5 @@
-/* check_client_ids.c - tests of server/clients/client_ids.c. */
-#include "server/clients/client_ids.h"
+/* check_client_ids.c - tests of server/clients/commands/client_ids.c. */
+#include "server/clients/commands/client_ids.h"
 
 #include "test/unit/support/unit.h"
 

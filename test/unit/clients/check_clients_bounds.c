@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
-#include "server/clients/flow_window.h"
+#include "server/clients/flow/flow_window.h"
 #include "test/unit/support/clients_unit.h"
 
 /* In place of libc's: it fails as long as the kernel is said to have no memory. */

@@ -1,6 +1,6 @@
 /* check_clients_commands.c - the commands that the client port answers itself, or asks the server
  * for: of the connection, of the command table, of the cluster, of the status and the settings. */
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 
 #include "test/unit/support/clients_unit.h"
 

@@ -1,6 +1,6 @@
 /* check_clients_users.c - who is let in at the client port, and what clients may do. */
-#include "server/clients/access.h"
-#include "server/clients/hosts.h"
+#include "server/clients/access/access.h"
+#include "server/clients/port/hosts.h"
 
 #include "test/unit/support/clients_unit.h"
 

@@ -2,7 +2,7 @@
  * answers and sends, the port takes commands, sends what is left, and waits. Each order of the
  * steps may happen; here a generator chooses, and one thread takes them all. Whatever the order,
  * answers leave in the order of the commands, and a port that waits is called when it may go on. */
-#include "server/clients/connection.h"
+#include "server/clients/connection/connection.h"
 
 #include <stdio.h>
 #include <sys/socket.h>

@@ -1,5 +1,5 @@
 /* check_crowd.c - the scheduling policy of the port's thread, as the kernel reports it. */
-#include "server/clients/crowd.h"
+#include "server/clients/port/crowd.h"
 
 #include <sched.h>
 

@@ -1,5 +1,5 @@
 /* check_flow_window.c - the window against a sender that always has more commands. */
-#include "server/clients/flow_window.h"
+#include "server/clients/flow/flow_window.h"
 
 #include "test/unit/support/unit.h"
 

@@ -1,5 +1,5 @@
 /* check_hosts.c - how many connections come from one address. */
-#include "server/clients/hosts.h"
+#include "server/clients/port/hosts.h"
 
 #include "test/unit/support/clients_unit.h"
 

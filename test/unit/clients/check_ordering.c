@@ -1,5 +1,5 @@
 /* check_ordering.c - which path a read takes, and what a write waits for. */
-#include "server/clients/ordering.h"
+#include "server/clients/connection/ordering.h"
 #include "test/unit/support/unit.h"
 
 static struct command submit(struct ordering *ordering, enum command_class class)

@@ -1,5 +1,5 @@
 /* check_output.c - the queue of bytes on their way to a client: nothing is lost, moved or kept. */
-#include "server/clients/output.h"
+#include "server/clients/connection/output.h"
 
 #include <errno.h>
 #include <sys/socket.h>

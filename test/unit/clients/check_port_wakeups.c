@@ -1,7 +1,7 @@
 /* check_port_wakeups.c - a change by another thread reaches a port that has no other events. */
 #include <sys/syscall.h>
 
-#include "server/clients/port.h"
+#include "server/clients/requests/state.h"
 #include "test/unit/support/clients_unit.h"
 
 enum { PATIENCE_S = 20, SETTLE_US = 20000 };

@@ -1,8 +1,8 @@
 /* check_resp.c - the request parser and the reply writer. */
 #include <stdio.h>
 
-#include "server/clients/reply.h"
-#include "server/clients/resp_parser.h"
+#include "server/clients/resp/reply.h"
+#include "server/clients/resp/resp_parser.h"
 #include "test/unit/support/unit.h"
 
 static struct resp_limits limits = {.arguments_max = 1000, .bytes_max = 1024 * 1024};

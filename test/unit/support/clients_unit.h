@@ -14,7 +14,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/clients/clients.h"
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 #include "server/clients/commands/status_text.h"
 #include "server/rules/membership/membership.h"
 #include "test/unit/support/unit.h"

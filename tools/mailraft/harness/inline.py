@@ -1,4 +1,4 @@
-"""Splits an inline command into arguments. The rules must match server/clients/resp_parser.c."""
+"""Splits an inline command into arguments. The rules must match server/clients/resp/resp_parser.c."""
 import re
 
 ARGUMENT = re.compile(rb"""([^\s"']*) (?: "((?:\\.|[^"\\])*)" | '((?:\\'|\\(?!')|[^'\\])*)' )? (?:\s+|\Z)""",

@@ -5,8 +5,8 @@
  * never learns.
  *
  * A client has one connection to each server. Its commands arrive in order, and the server's end
- * submits them under the client port's rules (server/clients/ordering.h). Every reply is checked,
- * even one that the client has stopped waiting for. */
+ * submits them under the client port's rules (server/clients/connection/ordering.h). Every reply is
+ * checked, even one that the client has stopped waiting for. */
 #include <string.h>
 
 #include "common/memory.h"

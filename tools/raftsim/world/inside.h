@@ -26,7 +26,7 @@
 #include <stdio.h>
 
 #include "common/report.h"
-#include "server/clients/ordering.h"
+#include "server/clients/connection/ordering.h"
 #include "server/rules/membership/addresses.h"
 #include "server/server.h"
 #include "tools/lib/history/history.h"

@@ -2,7 +2,7 @@
  * leader is lost, or knows no answer. */
 #include "server/replica/commands/forward.h"
 
-#include "server/clients/ordering.h"
+#include "server/clients/connection/ordering.h"
 #include "test/unit/support/rules_unit.h"
 
 enum { SESSION = 9, DEADLINE_NS = 100 };

@@ -5,7 +5,7 @@
 #include <ctype.h>
 
 #include "server/clients/commands/status_text.h"
-#include "server/clients/port.h"
+#include "server/clients/requests/state.h"
 #include "server/replica/elections.h"
 #include "server/replica/long_work.h"
 #include "test/unit/support/server_unit.h"

@@ -1,0 +1,27 @@
+/* shedding.h - disconnects the clients of a server that cannot serve them.
+ *
+ * A load balancer steers only new connections, so clients stay with an isolated server until it
+ * closes theirs. A server is *cut off* once it has been leaderless, stalled or quarantined for an
+ * election timeout plus leader-wait. It then stops reporting the role master and, with
+ * shed-clients, closes its data and pub/sub connections. Monitoring connections stay open.
+ *
+ * Rejected: shedding whenever the applied state is stale (freshness.h). That includes a server that
+ * applies a backlog, so a bulk load would disconnect the clients of all servers.
+ *
+ * Thread: the port's. */
+#ifndef MAILRAFT_CLIENTS_SHEDDING_H
+#define MAILRAFT_CLIENTS_SHEDDING_H
+
+#include "server/clients/requests/state.h"
+
+/* Updates clients->shedding. Call it at the start of each round, after stall_look. */
+void shedding_refresh(struct clients *clients);
+/* Closes connections if that is due. Call it in each round. */
+void shedding_work(struct clients *clients);
+/* Time until those two are due without an event; -1: never. */
+int shedding_timeout_ms(const struct clients *clients);
+
+/* Closes all data and pub/sub connections, after the replies to their commands in flight. */
+void shedding_close_connections(struct clients *clients);
+
+#endif

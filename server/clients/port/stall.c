@@ -1,0 +1,38 @@
+/* stall.c - the port while the server's thread has stalled: nobody waits for it in vain.
+ *
+ * Until the stall has lasted for leader-wait, all commands wait; new ones do so in the port
+ * (dispatch_post), where they can still get a definite error. From then on they are refused, and
+ * those that the server has are given up after forward-timeout: reads with a definite error, writes
+ * with -TIMEOUT, since the server may execute them yet. A request for the status gets the last
+ * known one. Late replies to commands that were given up are dropped.
+ *
+ * Thread: the port's. */
+#include "server/clients/requests/submit.h"
+
+/* Who has asked for the status before the stall was known has waited long enough. */
+#define STATUS_PATIENCE_NS (200 * NS_PER_MS)
+
+void stall_work(struct clients *clients)
+{
+    if (!clients->stalled || clients->stopping)
+        return;
+    struct server_status status;
+    status_take_stalled(clients->options.liveness, clients->now_ns, &status);
+    struct stall_answers answers = {
+        .now_ns = clients->now_ns,
+        .patience_ns = atomic_load(&clients->options.liveness->patience_ns),
+        .status_patience_ns = STATUS_PATIENCE_NS,
+        .status_only = !clients->stall_is_long,
+        .status = &status,
+    };
+    struct connection *next;
+    for (struct connection *at = clients->connections; at != NULL; at = next) {
+        next = at->next;
+        if (connection_is_quiet(at))
+            continue;
+        connection_give_up(at, &answers);
+        dispatch_resume(clients, at);
+        port_serve(clients, at);
+        bounds_note(clients, at);
+    }
+}

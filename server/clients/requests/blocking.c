@@ -1,0 +1,158 @@
+/* blocking.c - see blocking.h. */
+#include "server/clients/requests/blocking.h"
+
+#include "common/memory.h"
+#include "common/value.h"
+#include "server/clients/requests/blocked.h"
+
+#define PROMPT_MIN_NS (100 * NS_PER_MS)
+
+static const char closing_error[] = "UNBLOCKED the connection is closing; nothing was executed";
+
+/* ---- commands to the server ---- */
+
+static void take_reply(struct completion *completion);
+
+static void submit_step(struct clients *clients, struct blocked *blocked)
+{
+    static const struct continuation then = {.resume = take_reply, .relays = true};
+    struct blocking_request request;
+    blocking_steps_request(&blocked->steps, &request);
+    submit_store_command(clients, blocked->connection, blocked->connection->database,
+                         request.command, request.arguments, request.count, &then);
+    blocked->active_ns = clients->now_ns;
+}
+
+/* Whether the command has taken longer than an election timeout. */
+static bool is_late(const struct clients *clients, const struct blocked *blocked)
+{
+    u64 elapsed_ns = clients->now_ns - blocked->received_ns;
+    if (elapsed_ns <= PROMPT_MIN_NS || clients->options.liveness == NULL)
+        return false;
+    struct server_status status;
+    status_take_stalled(clients->options.liveness, clients->now_ns, &status);
+    return elapsed_ns > status.raft_election_timeout_ms * NS_PER_MS;
+}
+
+/* The port does not watch a connection's input while earlier commands hold it up. */
+static bool has_closed_unnoticed(const struct connection *connection)
+{
+    return sockets_has_hung_up(connection->fd);
+}
+
+/* A client that has closed only its sending side looks like one that has left. It is served if the
+ * first attempt is prompt. */
+static bool is_abandoned(const struct clients *clients, const struct blocked *blocked)
+{
+    const struct connection *connection = blocked->connection;
+    bool closed = connection->closing || connection->hung_up;
+    if (blocked->steps.waiter.has_waited)
+        return closed;
+    return is_late(clients, blocked) && (closed || has_closed_unnoticed(connection));
+}
+
+/* Submits the next step, unless permissions or the server's condition have changed since the
+ * command was accepted. Then `reply` says why. */
+static bool proceed(struct clients *clients, struct blocked *blocked, struct reply *reply)
+{
+    if (clients->stopping || drain_refuses(clients) || clients->stall_is_long) {
+        enum command_failure why = clients->stall_is_long ? COMMAND_STALLED : COMMAND_STOPPING;
+        failure_value(&(struct failure){.why = why}, reply->to);
+        return false;
+    }
+    if (!command_is_allowed(clients, blocked->connection, blocked->steps.info, NULL,
+                            blocked->steps.words, blocked->steps.count + 1, reply))
+        return false;
+    submit_step(clients, blocked);
+    return true;
+}
+
+/* ---- the beginning ---- */
+
+void blocking_begin(struct clients *clients, struct connection *connection,
+                    const struct kv_command_info *info, const struct kv_argument *arguments,
+                    u32 count, const struct blocking_form *form)
+{
+    struct blocked *blocked = memory_alloc(sizeof(*blocked));
+    *blocked = (struct blocked){.connection = connection,
+                                .received_ns = connection->heard_ns,
+                                .muted = connection->quiet || connection->quiet_this};
+    connection->blocked = blocked;
+    connection->blocked_memory =
+        sizeof(*blocked) + blocking_steps_begin(&blocked->steps, &clients->waiters,
+                                                connection->database, info, arguments, count, form,
+                                                clients->now_ns);
+    submit_step(clients, blocked);
+}
+
+/* ---- replies from the server ---- */
+
+/* Writes the client's reply only if the blocking command ends with this step. */
+static void take_reply(struct completion *completion)
+{
+    struct clients *clients = completion->clients;
+    struct connection *connection = completion->connection;
+    struct reply *reply = &completion->reply;
+    const u8 *value = completion->value;
+    size_t size = completion->size;
+    struct blocked *blocked = connection->blocked;
+    if (blocked == NULL) /* the connection was closed in this round */
+        return;
+    if (size == 0 || !value_is_whole(value, size)) {
+        bool wrote = blocked->steps.step == STEP_EXECUTE && blocked->steps.info->writes;
+        failure_value(&(struct failure){.why = wrote ? COMMAND_UNKNOWN_OUTCOME : COMMAND_STALLED},
+                      reply->to);
+        blocked_finish(clients, blocked, reply->to, false);
+        return;
+    }
+    enum blocking_next next =
+        blocking_steps_take_reply(&blocked->steps, &clients->waiters, value, size, clients->now_ns);
+    if (next == BLOCKING_REPLY) {
+        reply_convert(reply->to, reply->protocol, value, size);
+        blocked_finish(clients, blocked, reply->to, value[0] != '-');
+    } else if (is_abandoned(clients, blocked)) {
+        reply_error(reply, "%s", closing_error);
+        blocked_finish(clients, blocked, reply->to, false);
+        connection_close_when_done(connection);
+    } else if (next == BLOCKING_SUBMIT && !proceed(clients, blocked, reply)) {
+        blocked_finish(clients, blocked, reply->to, false);
+    }
+}
+
+/* ---- the port's rounds ---- */
+
+static void resume(void *context, struct blocking_steps *steps, enum blocking_wake why)
+{
+    struct clients *clients = context;
+    struct blocked *blocked = CONTAINER_OF(steps, struct blocked, steps);
+    if (why == BLOCKING_STALE) {
+        blocked_fail_stale(clients, blocked->connection);
+        return;
+    }
+    /* The client may have left before the push, during this round. A probe lets the port notice. */
+    if (steps->waiter.is_offered && has_closed_unnoticed(blocked->connection))
+        steps->waiter.is_offered = false;
+    bool expired = why == BLOCKING_EXPIRED;
+    struct reply reply = {&clients->reply, blocked->connection->protocol};
+    buffer_clear(reply.to);
+    if (expired && blocked->unblock_with_error) {
+        reply_error(&reply, "UNBLOCKED client unblocked via CLIENT UNBLOCK");
+    } else if (expired) {
+        reply_null_array(&reply);
+    } else if (is_abandoned(clients, blocked)) {
+        reply_error(&reply, "%s", closing_error);
+    } else if (proceed(clients, blocked, &reply)) {
+        return;
+    }
+    blocked_finish_idle(clients, blocked);
+}
+
+void blocking_work(struct clients *clients)
+{
+    struct waiters *waiters = &clients->waiters;
+    if (waiters->count == 0)
+        return;
+    waiters_deliver(waiters);
+    users_take(clients);
+    blocking_steps_round(waiters, clients->now_ns, stall_stale_from_ns(clients), resume, clients);
+}

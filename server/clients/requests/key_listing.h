@@ -1,0 +1,21 @@
+/* key_listing.h - KEYS in a database that is too large to examine in one read.
+ *
+ * The command stays in the connection's input while the port runs a SCAN for it, so that the server
+ * thread never pauses for long. The result then has SCAN's guarantee instead of being atomic.
+ *
+ * Thread: the port's. */
+#ifndef MAILRAFT_CLIENTS_KEY_LISTING_H
+#define MAILRAFT_CLIENTS_KEY_LISTING_H
+
+#include "server/clients/commands/commands.h"
+
+bool key_listing_is_needed(const struct clients *clients, const struct connection *connection);
+
+/* Submits the next read, or returns true after appending the result to clients->reply. No other
+ * command of the connection may be in flight. */
+bool key_listing_advance(struct clients *clients, struct connection *connection,
+                         const struct kv_argument *pattern);
+
+void key_listing_reset(struct key_listing *listing);
+
+#endif

@@ -1,0 +1,44 @@
+/* login.h - confirms that a connection has authenticated against the cluster's current users.
+ *
+ * AUTH is checked against the table that this server has applied, which is outdated while it
+ * starts, lags or is partitioned. So a login, also one without a password, is provisional: it is
+ * checked again whenever the table changes. Before the first command that reaches data, a
+ * linearizable read fetches the version of the leader's table. If the local one differs, or the
+ * leader is too old to say, a barrier waits until this server has caught up. A login that is still
+ * valid is confirmed.
+ *
+ * Rejected: the barrier alone. A follower that lags or whose disk is full could serve no new
+ * client.
+ *
+ * Thread: the port's. */
+#ifndef MAILRAFT_CLIENTS_LOGIN_H
+#define MAILRAFT_CLIENTS_LOGIN_H
+
+#include "server/clients/commands/commands.h"
+
+/* Starts a provisional login. `user` and `password` may be NULL. */
+void login_begin(struct connection *connection, const struct kv_user *user,
+                 const struct digest *password);
+
+/* AUTH inside MULTI takes effect at once, so that the commands after it are checked as that user's.
+ * Call the first function before it, and the second once the transaction's outcome is known. Unless
+ * it was executed, the connection logs in again with its earlier credentials. */
+void login_save(struct connection *connection);
+void login_end_transaction(struct clients *clients, struct connection *connection,
+                           bool was_executed);
+
+/* Whether the command needs a confirmation first. `local`: NULL for a command of the store. */
+bool login_is_due(struct clients *clients, const struct connection *connection,
+                  const struct local_command *local, const struct kv_argument *arguments,
+                  u32 count);
+
+/* Whether the table has been current at some time since this server started. Until then no pub/sub
+ * message is delivered. */
+bool login_has_caught_up(struct clients *clients);
+
+enum login_result { LOGIN_CONFIRMED, LOGIN_PENDING, LOGIN_UNAVAILABLE /* see `failure` */ };
+
+/* Takes the next step. No command of the connection may be in flight. */
+enum login_result login_advance(struct clients *clients, struct connection *connection);
+
+#endif

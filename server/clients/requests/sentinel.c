@@ -1,0 +1,139 @@
+/* sentinel.c - failover for clients that use the Redis Sentinel protocol.
+ *
+ * Every server acts as a sentinel whose master is the leader. This module tracks the leader and
+ * publishes Sentinel's events; commands/sentinel_commands.c answers the queries.
+ *
+ * Such clients look for the master again only when their connection closes, so a server that is cut
+ * off must disconnect them. Their data connections look like any other. Disconnecting therefore
+ * starts only once Sentinel is in use: a client has queried this server, or a peer has reported a
+ * query by publishing to SENTINEL_HELLO.
+ *
+ * Thread: the port's, except for sentinel_note_event. */
+#include "server/clients/commands/commands.h"
+#include "server/clients/port/shedding.h"
+
+enum { CHECK_INTERVAL_MS = 100, CUT_OFF_ELECTION_TIMEOUTS = 3 };
+
+bool sentinel_note_event(struct sentinel *sentinel, const struct mailraft_event *event)
+{
+    if (event->kind == MAILRAFT_EVENT_TERM || event->kind == MAILRAFT_EVENT_LEADER)
+        atomic_store(&sentinel->term, event->term);
+    if (event->kind == MAILRAFT_EVENT_LEADER)
+        atomic_store(&sentinel->leader, (server_id)event->now);
+    else if (event->kind == MAILRAFT_EVENT_DIVERGED)
+        atomic_store(&sentinel->diverged, event->now == MAILRAFT_DIVERGENCE_MINORITY);
+    else
+        return false;
+    return true;
+}
+
+/* The leader, provided that this server can serve clients. */
+static server_id reachable_leader(const struct clients *clients)
+{
+    const struct sentinel *sentinel = &clients->sentinel;
+    return clients->stalled || atomic_load(&sentinel->diverged) ? SERVER_NONE
+                                                                : atomic_load(&sentinel->leader);
+}
+
+static void append_address(struct buffer *text, const char *address)
+{
+    char host[ADDRESS_SIZE];
+    u32 port = 0;
+    address_split(address, host, &port);
+    buffer_append_format(text, " %s %u", host, port);
+}
+
+/* Consumes `text`. An application with PSUBSCRIBE * that does not use Sentinel receives nothing. */
+static void publish(struct clients *clients, const char *name, struct buffer *text)
+{
+    const struct kv_argument channel = {(const u8 *)name, (u32)strlen(name)};
+    const struct kv_argument message = {text->data, (u32)text->size};
+    (void)pubsub_deliver(&clients->sentinel_pubsub, &channel, &message, false);
+    if (clients->options.mode == REDIS_MODE_ALL &&
+        (clients->sentinel.in_use ||
+         subscribers_count(&clients->pubsub.subscribers, TOPIC_CHANNEL, &channel) > 0))
+        (void)pubsub_deliver(&clients->pubsub, &channel, &message, false);
+    buffer_deinit(text);
+}
+
+static void publish_master(struct clients *clients, const char *channel)
+{
+    struct buffer text;
+    buffer_init(&text);
+    buffer_append_format(&text, "master %s", clients->options.sentinel_name);
+    append_address(&text, clients->sentinel.address);
+    publish(clients, channel, &text);
+}
+
+/* node-redis reacts to +slave, and not to +switch-master. */
+static void publish_switch(struct clients *clients, const char *from, const char *to)
+{
+    struct buffer text;
+    buffer_init(&text);
+    buffer_append_string(&text, clients->options.sentinel_name);
+    append_address(&text, from);
+    append_address(&text, to);
+    publish(clients, "+switch-master", &text);
+
+    buffer_init(&text);
+    buffer_append_format(&text, "slave %s", from);
+    append_address(&text, from);
+    buffer_append_format(&text, " @ %s", clients->options.sentinel_name);
+    append_address(&text, to);
+    publish(clients, "+slave", &text);
+}
+
+void sentinel_refresh(struct clients *clients)
+{
+    struct sentinel *sentinel = &clients->sentinel;
+    dispatch_take_members(clients);
+    const struct member *leader =
+        configuration_member(&clients->configuration, reachable_leader(clients));
+    bool had_master = sentinel->master != SERVER_NONE;
+    if (leader == NULL || leader->client_address[0] == '\0') {
+        if (sentinel->down_since_ns != 0)
+            return;
+        sentinel->down_since_ns = clients->now_ns;
+        if (had_master)
+            publish_master(clients, "+sdown");
+        return;
+    }
+    if (had_master && strcmp(sentinel->address, leader->client_address) != 0)
+        publish_switch(clients, sentinel->address, leader->client_address);
+    else if (had_master && sentinel->down_since_ns != 0)
+        publish_master(clients, "-sdown");
+    sentinel->master = leader->id;
+    sentinel->down_since_ns = 0;
+    memcpy(sentinel->address, leader->client_address, ADDRESS_SIZE);
+}
+
+bool sentinel_is_cut_off(const struct clients *clients)
+{
+    if (clients->sentinel.down_since_ns == 0)
+        return false;
+    if (clients->stopping || clients->options.liveness == NULL)
+        return true;
+    struct server_status status;
+    status_take_stalled(clients->options.liveness, clients->now_ns, &status);
+    return clients->now_ns - clients->sentinel.down_since_ns >
+           CUT_OFF_ELECTION_TIMEOUTS * status.raft_election_timeout_ms * NS_PER_MS;
+}
+
+void sentinel_work(struct clients *clients)
+{
+    struct sentinel *sentinel = &clients->sentinel;
+    if (sentinel->down_since_ns == 0 && sentinel->master == reachable_leader(clients))
+        return;
+    sentinel_refresh(clients);
+    if (sentinel_timeout_ms(clients) < 0 || clients->now_ns < sentinel->next_check_ns)
+        return;
+    sentinel->next_check_ns = clients->now_ns + CHECK_INTERVAL_MS * NS_PER_MS;
+    if (sentinel_is_cut_off(clients))
+        shedding_close_connections(clients);
+}
+
+int sentinel_timeout_ms(const struct clients *clients)
+{
+    bool checks = clients->sentinel.in_use && clients->sentinel.down_since_ns != 0;
+    return checks && !clients->stopping ? CHECK_INTERVAL_MS : -1;
+}

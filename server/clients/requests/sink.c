@@ -1,0 +1,177 @@
+/* sink.c - receives the server thread's replies and wakes the client port. See port.h.
+ *
+ * The sink runs in the server thread. It takes two locks, one after the other, never one in the
+ * other: the connection's, to put the answer in its place; and the lists', to remember whom to
+ * send to or whom to hand to the port. */
+#include "common/memory.h"
+#include "common/value.h"
+#include "server/clients/access/redact.h"
+#include "server/clients/clients.h"
+#include "server/clients/commands/commands.h"
+
+static struct clients *clients_of(struct command_sink *sink)
+{
+    return CONTAINER_OF(sink, struct clients, sink);
+}
+
+void clients_wake(void *context)
+{
+    const struct clients *clients = context;
+    poller_wake(&clients->poller);
+}
+
+static void clients_notice(struct clients *clients, struct connection *connection, u32 notice)
+{
+    if (notice == NOTICE_NONE)
+        return;
+    bool wake = false;
+    mutex_lock(&clients->shared.lock);
+    if (notice & NOTICE_DIRTY) {
+        connection->dirty_next = clients->shared.dirty_first;
+        clients->shared.dirty_first = connection;
+    }
+    if (notice & NOTICE_PORT) {
+        wake = clients->shared.port_first == NULL;
+        connection->port_next = clients->shared.port_first;
+        clients->shared.port_first = connection;
+    }
+    mutex_unlock(&clients->shared.lock);
+    if (wake)
+        clients_wake(clients);
+}
+
+static void sink_answer(struct command_sink *sink, struct command *command, const u8 *answer,
+                        size_t size)
+{
+    struct clients *clients = clients_of(sink);
+    struct connection *connection = command->owner;
+    clients_note_answer(clients, command, size > 0 && answer[0] == '-');
+    u8 *redacted = NULL;
+    if (command->class == COMMAND_BACKUP && command_backup_order(command).last.index == 0 &&
+        !command_backup_order(command).archives) {
+        redacted = memcpy(memory_alloc(size), answer, size);
+        redact_log_reply(redacted, size);
+        answer = redacted;
+    }
+    if (command->is_applied)
+        connection_hold_reply(connection, command->slot, command->wait_index);
+    u32 notice = connection_answer_place(connection, command, answer, size);
+    memory_free(redacted);
+    clients_notice(clients, connection, notice);
+    connection_release(connection, 1);
+    command_destroy(command);
+}
+
+/* Mostly a client's commands stand together, as they were read: so they take its lock once. */
+static void sink_answer_all(struct command_sink *sink, struct command_list *commands,
+                            const u8 *answers)
+{
+    struct clients *clients = clients_of(sink);
+    struct connection *first = NULL;
+    struct connection *last = NULL;
+    clients_note_answers(clients, commands, answers);
+    while (commands->first != NULL) {
+        struct connection *connection = commands->first->owner;
+        u32 count;
+        u32 notice = connection_answer_places(connection, commands->first, &answers, &count);
+        clients_notice(clients, connection, notice & ~(u32)NOTICE_DIRTY);
+        if (notice & NOTICE_DIRTY) {
+            connection->dirty_next = first;
+            first = connection;
+            last = last != NULL ? last : connection;
+        }
+        for (u32 i = 0; i < count; i++)
+            command_destroy(command_list_take(commands));
+        connection_release(connection, count);
+    }
+    if (first == NULL)
+        return;
+    mutex_lock(&clients->shared.lock);
+    last->dirty_next = clients->shared.dirty_first;
+    clients->shared.dirty_first = first;
+    mutex_unlock(&clients->shared.lock);
+}
+
+/* The slot of the command's first key; commands without keys count as slot 0. */
+static u32 slot_of_command(const struct command *command)
+{
+    enum kv_command kind = KV_NONE;
+    struct kv_argument words[KV_STREAMS_POSITION_MAX + 1]; /* includes the first key */
+    int count = kv_command_decode(command->body.data, command->body.size, &kind, words,
+                                  ARRAY_LENGTH(words));
+    for (int i = 0; i < count; i++)
+        if (kv_command_is_key(kv_command_info(kind), words, kv_command_count(command->body.data),
+                              (u32)i))
+            return cluster_slot(words[i].data, words[i].size);
+    return 0;
+}
+
+static void sink_redirect(struct command_sink *sink, struct command *command, server_id leader)
+{
+    struct clients *clients = clients_of(sink);
+    const struct member *member = configuration_member(&clients->shared.newest, leader);
+    if (member == NULL || member->client_address[0] == '\0') {
+        command_fail(command, COMMAND_NO_LEADER);
+        return;
+    }
+    struct buffer value;
+    buffer_init(&value);
+    value_error(&value, "MOVED %u %s", slot_of_command(command), member->client_address);
+    sink_answer(sink, command, value.data, value.size);
+    buffer_deinit(&value);
+}
+
+/* The list has the newest first; but the client that has waited longest should hear first. */
+static struct connection *oldest_first(struct connection *dirty)
+{
+    struct connection *first = NULL;
+    while (dirty != NULL) {
+        struct connection *connection = dirty;
+        dirty = connection->dirty_next;
+        connection->dirty_next = first;
+        first = connection;
+    }
+    return first;
+}
+
+void clients_flush(struct clients *clients)
+{
+    mutex_lock(&clients->shared.lock);
+    struct connection *first = clients->shared.dirty_first;
+    clients->shared.dirty_first = NULL;
+    mutex_unlock(&clients->shared.lock);
+    first = oldest_first(first);
+    u64 sent_bytes = 0;
+    while (first != NULL) {
+        struct connection *connection = first;
+        first = connection->dirty_next;
+        u32 notice = connection_flush(connection, &sent_bytes);
+        clients_notice(clients, connection, notice);
+        connection_release(connection, 1);
+    }
+    atomic_fetch_add_explicit(&clients->bounds.output_bytes, sent_bytes, memory_order_relaxed);
+    if (flow_wants_wake(&clients->flow))
+        clients_wake(clients);
+}
+
+static void sink_flush(struct command_sink *sink)
+{
+    clients_flush(clients_of(sink));
+}
+
+static void sink_tell_status(struct command_sink *sink, struct command *command,
+                             const struct server_status *status)
+{
+    struct connection *connection = command->owner;
+    clients_note_answer(clients_of(sink), command, false);
+    clients_notice(clients_of(sink), connection,
+                   connection_answer_status(connection, command->slot, status));
+    connection_release(connection, 1);
+    command_destroy(command);
+}
+
+const struct command_sink_ops clients_sink_ops = {.answer = sink_answer,
+                                                  .answer_all = sink_answer_all,
+                                                  .redirect = sink_redirect,
+                                                  .flush = sink_flush,
+                                                  .tell_status = sink_tell_status};

@@ -1,0 +1,354 @@
+/* submit.c - see submit.h. */
+#include "server/clients/requests/submit.h"
+
+#include "common/clock.h"
+#include "common/memory.h"
+#include "common/value.h"
+#include "server/clients/connection/transaction.h"
+#include "server/clients/push/audience.h"
+#include "server/clients/requests/blocked.h"
+#include "server/clients/requests/budgets.h"
+#include "server/kv/types/kv_group_arguments.h"
+
+enum {
+    READS_SIZE = 64 * 1024,   /* a chunk that the bodies of small reads share */
+    WRITES_SIZE = 256 * 1024, /* the same for writes, which the leader's log keeps as records */
+    POST_BYTES = 1024 * 1024, /* a larger batch is posted before the round ends */
+    POST_COUNT = 4096
+};
+
+void dispatch_take_members(struct clients *clients)
+{
+    mutex_lock(&clients->shared.lock);
+    if (clients->shared.members_changed)
+        clients->configuration = clients->shared.newest;
+    clients->shared.members_changed = false;
+    mutex_unlock(&clients->shared.lock);
+}
+
+bool dispatch_check_level(struct clients *clients, const char *name, u32 level,
+                          struct buffer *reply)
+{
+    const struct configuration *known = &clients->configuration;
+    if (known->feature < level)
+        dispatch_take_members(clients);
+    if (known->feature >= level || known->index == 0) /* 0: nothing was read from the log yet */
+        return true;
+    value_error(reply,
+                KV_LEVEL_ERROR ": '%s' needs feature level %u and the cluster is at level %u; "
+                               "upgrade every server to this release, then run raftctl upgrade",
+                name, level, known->feature);
+    return false;
+}
+
+/* Until the upgrade is complete, absolute expiry times are converted to TTLs. */
+static bool needs_extended_header(struct clients *clients, const struct kv_call *call)
+{
+    if (!kv_call_needs_origin(call))
+        return false;
+    if (clients->configuration.feature < FEATURE_QUOTAS)
+        dispatch_take_members(clients);
+    return clients->configuration.feature >= FEATURE_QUOTAS || call->level >= FEATURE_QUOTAS;
+}
+
+/* One command carries the budget of a whole transaction. */
+static bool needs_budget(const struct clients *clients, const struct transaction *transaction,
+                         const struct kv_call *call)
+{
+    if (clients->configuration.feature < FEATURE_REFUSALS ||
+        (transaction != NULL && transaction->has_budget))
+        return false;
+    return !kv_call_has(call, KV_BOUNDED) ||
+           (transaction != NULL && transaction->words + call->count > KV_UNBUDGETED_ARGUMENTS_MAX);
+}
+
+/* A blocking pop reads its keys only to decide when to write. */
+static bool may_cache_reply(const struct connection *connection)
+{
+    return connection->tracked != NULL &&
+           (connection->blocked == NULL || !connection->blocked->steps.info->writes) &&
+           (connection->transaction == NULL || !connection->transaction->spoilt);
+}
+
+void dispatch_prepare(struct clients *clients, const struct connection *connection, u8 database,
+                      const struct kv_command_info *info, const struct kv_argument *arguments,
+                      u32 count, struct prepared *prepared)
+{
+    const struct kv_user *user = connection->user;
+    struct kv_origin *origin = &prepared->origin;
+    if (may_cache_reply(connection))
+        tracking_note_keys(connection, info, arguments, count);
+    prepared->logged_read = false;
+    *origin =
+        (struct kv_origin){.user = access_name(&clients->access, user, info, arguments, count)};
+    const struct kv_call call = kv_call_of(info, arguments, count);
+    bool is_budgeted = needs_budget(clients, connection->transaction, &call);
+    if (database == 0 && !is_budgeted && !needs_extended_header(clients, &call)) {
+        u64 wall_ms = kv_command_needs_time(info, count) ? clock_wall_ns() / NS_PER_MS : 0;
+        kv_command_time(info, arguments, count, wall_ms, &prepared->timed);
+        return;
+    }
+    prepared->timed = (struct kv_timed){.info = info, .arguments = arguments, .count = count};
+    origin->extended = true;
+    origin->database = database;
+    origin->wall_us = clock_wall_ns() / NS_PER_US;
+    bool is_script = kv_call_has(&call, KV_SCRIPTING);
+    if (is_script || is_budgeted)
+        origin->script = budgets_of(clients, is_script);
+    if (is_script && info->writes && clients->configuration.feature >= FEATURE_VOLUME)
+        origin->audience =
+            audience_of_script(&clients->census, arguments, count, &prepared->audience);
+    if (is_script && user != NULL && !access_is_rescuer(&clients->access, user)) {
+        origin->user = user->name;
+        origin->any_session = kv_rules_make_administrator(&user->rules);
+    }
+}
+
+struct span submit_write_body(struct clients *clients, u32 size, u8 **to)
+{
+    struct span record =
+        chunk_take(&clients->batch.writes, RECORD_HEADER_SIZE + size, WRITES_SIZE, to);
+    record_room_clear(*to);
+    *to += RECORD_HEADER_SIZE;
+    return (struct span){record.block, *to, size};
+}
+
+struct span submit_probe_body(struct clients *clients)
+{
+    u8 *to = NULL;
+    struct span body = chunk_take(&clients->batch.reads, 1, READS_SIZE, &to);
+    *to = KV_USERS_PROBE;
+    return body;
+}
+
+struct span dispatch_encode(struct clients *clients, const struct prepared *prepared)
+{
+    const struct kv_timed *timed = &prepared->timed;
+    u32 size = (u32)kv_origin_encoded_size(&prepared->origin, timed->arguments, timed->count);
+    u8 *to;
+    struct span body =
+        prepared->logged_read || kv_command_is_logged(timed->info, timed->arguments, timed->count)
+            ? submit_write_body(clients, size, &to)
+            : chunk_take(&clients->batch.reads, size, READS_SIZE, &to);
+    kv_origin_encode(&clients->options.limits, &prepared->origin, timed->info->command,
+                     timed->arguments, timed->count, to);
+    return body;
+}
+
+void dispatch_row_ends(struct clients *clients)
+{
+    struct row *row = &clients->batch.row;
+    if (row->first != NULL)
+        connection_give_places(row->connection, row->first, NULL, 0);
+    *row = (struct row){0};
+}
+
+void submit(struct clients *clients, struct connection *connection,
+            const struct submission *submission)
+{
+    enum command_class class = submission->class;
+    /* Other commands may be passed on to another thread, so they cannot share a block. */
+    bool in_block = class == COMMAND_WRITE || class == COMMAND_READ;
+    struct command *command =
+        in_block ? command_add(&clients->batch.block, class, submission->body, &clients->sink)
+                 : command_create(class, submission->body, &clients->sink);
+    command->record_room = class == COMMAND_WRITE;
+    command->logged_read = submission->logged_read;
+    command->by_own_log = submission->by_own_log;
+    command->number = submission->number;
+    command->arrived_ns = clients->now_ns;
+    command->may_redirect = connection->redirect && !submission->by_own_log &&
+                            !continuation_is_internal(submission->then);
+    if (in_block) {
+        enum reply_kind kind = class == COMMAND_READ ? REPLY_DATA : submission->reply_kind;
+        command->is_windowed = true;
+        command->reply_kind = (u8)kind;
+        command->answer_size = connection_expected_reply(connection, lane_of(class), kind);
+        flow_note_sent(&clients->flow, command);
+    }
+    if (!in_block || connection->quiet_this || submission->then != NULL ||
+        connection->tracked != NULL) {
+        dispatch_row_ends(clients);
+        connection_give_places(connection, command, submission->then, submission->argument);
+        if (connection->tracked != NULL)
+            tracking_submit(connection, command);
+        if (submission->to_config_writer) {
+            clients->options.config_rewrite(clients->options.rewrite_context, command);
+            return;
+        }
+    } else if (clients->batch.row.first == NULL) {
+        clients->batch.row.first = command;
+    }
+    command_list_put(&clients->batch.commands, command);
+    if (clients->batch.commands.bytes > POST_BYTES || clients->batch.commands.count >= POST_COUNT)
+        dispatch_post(clients);
+}
+
+void submit_store_command(struct clients *clients, struct connection *connection, u8 database,
+                          enum kv_command kind, const struct kv_argument *arguments, u32 count,
+                          const struct continuation *then)
+{
+    const struct kv_command_info *info = kv_command_info(kind);
+    const struct kv_call call = kv_call_of(info, arguments, count);
+    struct prepared prepared;
+    dispatch_prepare(clients, connection, database, info, arguments, count, &prepared);
+    submit(clients, connection,
+           &(struct submission){.class = info->writes ? COMMAND_WRITE : COMMAND_READ,
+                                .body = dispatch_encode(clients, &prepared),
+                                .reply_kind = reply_kind_of(&call),
+                                .then = then});
+}
+
+static struct command *revive_read(struct clients *clients, struct connection *connection,
+                                   u64 number, const struct place *place)
+{
+    struct span body = {0};
+    if (place->size > 0) {
+        u8 *to = NULL;
+        body = chunk_take(&clients->batch.reads, (u32)place->size, READS_SIZE, &to);
+        memcpy(to, place->bytes, place->size);
+    }
+    struct command *read = command_add(&clients->batch.block, COMMAND_READ, body, &clients->sink);
+    read->owner = connection;
+    read->slot = number;
+    read->after_write = place->after_write;
+    read->arrived_ns = clients->now_ns;
+    read->is_windowed = true;
+    read->answer_size = place->expected;
+    connection->active_ns = clients->now_ns;
+    connection->queued_ns = 0;
+    connection_retry_deferred(connection, number);
+    flow_note_sent(&clients->flow, read);
+    flow_note_retry(&clients->flow, connection);
+    return read;
+}
+
+void submit_deferred(struct clients *clients, struct connection *connection)
+{
+    u64 room = connection_room_for_deferred(connection);
+    bool refuses = dispatch_refuses(clients, connection);
+    u64 number = 0;
+    struct place place;
+    dispatch_row_ends(clients);
+    while (room > 0 && connection_peek_deferred(connection, &number, &place) &&
+           (refuses || flow_admits(&clients->flow, connection, LANE_READS, place.expected))) {
+        struct command *read = revive_read(clients, connection, number, &place);
+        if (refuses) {
+            command_answer(read, clients->reply.data, clients->reply.size);
+            continue;
+        }
+        command_list_put(&clients->batch.commands, read);
+        room -= u64_min(room, place.expected);
+    }
+    if (refuses)
+        clients_flush(clients);
+}
+
+void dispatch_resume(struct clients *clients, struct connection *connection)
+{
+    static const struct server_status no_status;
+    u64 number;
+    struct place place;
+    while (connection_take_completed(connection, &number, &place)) {
+        bool has_status = place.class == COMMAND_STATUS && place.bytes != NULL;
+        struct completion completion = {
+            .clients = clients,
+            .connection = connection,
+            .argument = place.argument,
+            .status = has_status ? (const void *)place.bytes : &no_status,
+            .value = place.bytes,
+            .size = place.size,
+            /* The protocol changes only while no command of the connection is in flight. */
+            .reply = {&clients->reply, connection->protocol}};
+        buffer_clear(&clients->reply);
+        dispatch_take_members(clients);
+        place.then->resume(&completion);
+        connection_settle(connection, number, clients->reply.data, clients->reply.size);
+        memory_free(place.bytes);
+    }
+}
+
+void stall_look(struct clients *clients)
+{
+    /* Once clients_stop has returned the server may go, and its liveness with it. */
+    u64 since_ns = clients->stopping ? 0 : liveness_stalled_ns(clients->options.liveness);
+    clients->stalled = since_ns != 0;
+    clients->stall_is_long = clients->stalled && u64_max(clients->now_ns, since_ns) - since_ns >=
+                                                     clients->tunables.leader_wait_ns;
+}
+
+/* The status as it is known here, in place of the server's answer. */
+static void answer_known_status(struct clients *clients, struct command *command)
+{
+    struct server_status status;
+    status_take_stalled(clients->options.liveness, clients->now_ns, &status);
+    command_tell_status(command, &status);
+}
+
+static bool holds_commands(const struct clients *clients)
+{
+    return clients->stalled && !clients->stall_is_long && !clients->stopping &&
+           !drain_refuses(clients);
+}
+
+/* The server took none of these. */
+static void settle_unposted(struct clients *clients, struct command_list *list)
+{
+    struct command_list *held = &clients->batch.held;
+    enum command_failure why = clients->stopping  ? COMMAND_STOPPING
+                               : clients->stalled ? COMMAND_STALLED
+                                                  : COMMAND_BUSY;
+    for (struct command *command; (command = command_list_take(list)) != NULL;) {
+        if (why == COMMAND_STALLED && command->class == COMMAND_STATUS)
+            answer_known_status(clients, command);
+        else if (holds_commands(clients))
+            command_list_put(held, command);
+        else
+            command_fail(command, why);
+    }
+    clients_flush(clients);
+}
+
+static void post(struct clients *clients, struct command_list *commands)
+{
+    if (commands->count == 0)
+        return;
+    if (!clients->stopping && !clients->stalled) {
+        struct mail *mail = mail_create(MAIL_COMMANDS);
+        command_list_move(&mail->as.commands, commands);
+        if (mail_try_post(clients->slot, mail))
+            return;
+        command_list_move(commands, &mail->as.commands);
+        mail_destroy(mail);
+        stall_look(clients);
+    }
+    settle_unposted(clients, commands);
+}
+
+/* Posts the held commands in batches of the usual size. Their timeouts start now. */
+static void release_held(struct clients *clients)
+{
+    struct command_list held = {0};
+    command_list_move(&held, &clients->batch.held);
+    while (held.count > 0) {
+        struct command_list part = {0};
+        while (held.count > 0 && part.count < POST_COUNT && part.bytes <= POST_BYTES) {
+            struct command *command = command_list_take(&held);
+            command->arrived_ns = clients->now_ns;
+            command_list_put(&part, command);
+        }
+        post(clients, &part);
+    }
+}
+
+void dispatch_post(struct clients *clients)
+{
+    struct batch *batch = &clients->batch;
+    if (batch->commands.count == 0 && batch->held.count == 0)
+        return;
+    dispatch_row_ends(clients);
+    command_block_close(&batch->block);
+    if (!holds_commands(clients))
+        release_held(clients);
+    post(clients, &batch->commands);
+}

@@ -1,0 +1,95 @@
+/* submit.h - encodes commands, posts them to the server thread, and resumes their continuations.
+ *
+ * The commands of one round share a block (command.h), and their bodies share chunks, so a round
+ * costs few allocations and one mail.
+ *
+ * Thread: the port's. */
+#ifndef MAILRAFT_CLIENTS_SUBMIT_H
+#define MAILRAFT_CLIENTS_SUBMIT_H
+
+#include "server/clients/requests/state.h"
+#include "server/kv/kv_origin.h"
+
+/* A store command that is ready to be encoded. It borrows its arguments, and must not be copied. */
+struct prepared {
+    struct kv_origin origin;
+    struct kv_timed timed;
+    struct kv_audience audience; /* storage for origin.audience */
+    bool logged_read;            /* false, unless the caller sets it after dispatch_prepare */
+};
+
+/* Adds the database, user, clock and limits that a valid command needs. If the connection tracks,
+ * the next `submit` registers the keys. */
+void dispatch_prepare(struct clients *clients, const struct connection *connection, u8 database,
+                      const struct kv_command_info *info, const struct kv_argument *arguments,
+                      u32 count, struct prepared *prepared);
+struct span dispatch_encode(struct clients *clients, const struct prepared *prepared);
+/* The body of a write, to be filled in at `*to`. Room for a record header precedes it. */
+struct span submit_write_body(struct clients *clients, u32 size, u8 **to);
+/* The body of a read that returns the version of the leader's user table. */
+struct span submit_probe_body(struct clients *clients);
+
+struct submission {
+    enum command_class class;
+    u32 argument;                    /* for the continuation */
+    const struct continuation *then; /* NULL: the client gets the reply as it is */
+    struct span body;                /* consumed */
+    u16 number;                      /* in command_times.h; 0: not timed */
+    enum reply_kind reply_kind;      /* of a write */
+    bool logged_read;                /* a read with the class of a write (ordering.h) */
+    bool by_own_log;                 /* a write that completes when this server has applied it */
+    bool to_config_writer;           /* goes to options.config_rewrite, not to the server thread */
+};
+
+/* Adds a command to the batch, and reserves the connection's next reply slot for it. A read or
+ * write without a continuation must belong to the current row. */
+void submit(struct clients *clients, struct connection *connection,
+            const struct submission *submission);
+/* Encodes and submits a store command whose reply goes to `then`. */
+void submit_store_command(struct clients *clients, struct connection *connection, u8 database,
+                          enum kv_command kind, const struct kv_argument *arguments, u32 count,
+                          const struct continuation *then);
+
+/* Submits the connection's deferred reads again, as far as there is room (connection.h). */
+void submit_deferred(struct clients *clients, struct connection *connection);
+
+/* Whether an earlier command of the pipeline got -CLUSTERDOWN (connection.h). If so, clients->reply
+ * holds the error. A command with an effect asks after it has waited for its turn. */
+static inline bool dispatch_refuses_pipeline(struct clients *clients,
+                                             const struct connection *connection)
+{
+    const char *refusal = connection->refusal;
+    if (refusal == NULL)
+        return false;
+    buffer_clear(&clients->reply);
+    reply_error(&(struct reply){&clients->reply, connection->protocol}, "%s", refusal);
+    return true;
+}
+
+/* The same, or the port is draining, or the server has stalled for longer than leader-wait. */
+static inline bool dispatch_refuses(struct clients *clients, const struct connection *connection)
+{
+    if (!drain_refuses(clients) && !clients->stall_is_long)
+        return dispatch_refuses_pipeline(clients, connection);
+    enum command_failure why = drain_refuses(clients) ? COMMAND_STOPPING : COMMAND_STALLED;
+    buffer_clear(&clients->reply);
+    failure_value(&(struct failure){.why = why}, &clients->reply);
+    return true;
+}
+
+/* Gives the newest commands their slots. Call it before anything else happens to their
+ * connection. */
+void dispatch_row_ends(struct clients *clients);
+/* Posts the batch. If the server cannot take it, its commands fail, or wait for a stall to end. */
+void dispatch_post(struct clients *clients);
+/* Runs the connection's continuations whose commands have completed. */
+void dispatch_resume(struct clients *clients, struct connection *connection);
+
+/* Brings clients->configuration up to date. */
+void dispatch_take_members(struct clients *clients);
+/* Whether the cluster has reached this feature level, as far as this server knows. If not, appends
+ * an error to `reply`. Apply checks again, and has the last word. */
+bool dispatch_check_level(struct clients *clients, const char *name, u32 level,
+                          struct buffer *reply);
+
+#endif
