@@ -76,6 +76,7 @@ struct clients_options {
     u64 stall_ns_max;         /* a connection: without progress, while something is waited for */
     bool redirect;            /* answer -MOVED instead of forwarding, for all clients */
     bool admin_only;          /* the state machine is not the key-value store */
+    bool is_audited;          /* for tests: invariants are asserted after every change */
     bool is_protected;        /* without a password, clients of this machine alone are let in */
     const struct kv_users *written_users; /* written_users.h; borrowed; NULL: none */
     const char *acl_file;                 /* the path for ACL LOAD; borrowed; NULL or "": none */

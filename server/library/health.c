@@ -6,7 +6,7 @@
 
 #include "common/clock.h"
 #include "common/memory_limit.h"
-#include "server/clients/statistics/figures.h"
+#include "server/clients/figures.h"
 #include "server/library/inside.h"
 #include "server/library/metrics.h"
 #include "server/library/misuse.h"

@@ -5,7 +5,7 @@
 #define MAILRAFT_LIBRARY_METRICS_H
 
 #include "common/bytes.h"
-#include "server/clients/statistics/figures.h"
+#include "server/clients/figures.h"
 #include "server/peers/peers.h"
 #include "server/status/health.h"
 

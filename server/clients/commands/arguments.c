@@ -1,6 +1,7 @@
 /* arguments.c - argument parsing, standard errors and submission, for all command handlers. */
 #include "common/redis_hints.h"
 #include "server/clients/commands/commands.h"
+#include "server/clients/requests/suspension.h"
 
 enum { UNKNOWN_ARGUMENTS_MAX = 128 };
 
@@ -29,12 +30,13 @@ bool argument_text(const struct kv_argument *argument, char *text, size_t size)
 
 void call_submit(struct call *call, struct submission submission)
 {
-    if (submission.class != COMMAND_STATUS && dispatch_refuses(call->clients, call->connection)) {
+    if (submission.class != COMMAND_STATUS && call_is_refused(call)) {
         span_release(&submission.body);
         return;
     }
     submission.number = call->number;
-    call->connection->login.changes_users = submission.by_own_log;
+    if (submission.by_own_log) /* the next command must see a change of users */
+        suspension_begin(call->connection);
     call->submitted = true;
     submit(call->clients, call->connection, &submission);
 }

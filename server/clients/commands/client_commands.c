@@ -32,6 +32,15 @@ static bool is_printable(const struct kv_argument *argument)
     return argument->size <= NAME_MAX_BYTES;
 }
 
+void client_note_labels(struct connection *connection)
+{
+    const char *labels[] = {connection->replies.name, connection->library_name,
+                            connection->library_version};
+    connection->holdings.labels = 0;
+    for (size_t i = 0; i < ARRAY_LENGTH(labels); i++)
+        connection->holdings.labels += labels[i] != NULL ? (u32)strlen(labels[i]) + 1 : 0;
+}
+
 bool connection_set_name(struct call *call, const struct kv_argument *name)
 {
     if (!is_printable(name)) {
@@ -39,7 +48,8 @@ bool connection_set_name(struct call *call, const struct kv_argument *name)
                     "ERR Client names cannot contain spaces, newlines or special characters.");
         return false;
     }
-    connection_put_name(call->connection, copy_argument(name));
+    replies_set_name(&call->connection->replies, copy_argument(name));
+    client_note_labels(call->connection);
     return true;
 }
 
@@ -61,6 +71,7 @@ static void set_info(struct call *call)
     } else {
         memory_free(*to);
         *to = copy_argument(value);
+        client_note_labels(call->connection);
         reply_simple(&call->reply, "OK");
     }
 }
@@ -80,37 +91,35 @@ void client_write_line(struct clients *clients, struct connection *connection, s
     connection_address(connection, false, local, sizeof(local));
     u64 age_s = (clients->now_ns - connection->created_ns) / NS_PER_S;
     u64 idle_s = (clients->now_ns - connection->active_ns) / NS_PER_S;
-    size_t input = connection->input.size - connection->input_start;
+    size_t input = connection_unparsed(connection);
     int queued = connection->transaction == NULL ? -1 : (int)connection->transaction->count;
-    mutex_lock(&connection->lock);
-    u64 output = connection->output.size;
-    u64 waiting = connection->end - connection->first;
-    mutex_unlock(&connection->lock);
-    u64 memory = connection_memory(connection);
+    const struct replies_measures measures = replies_measure(&connection->replies);
+    u64 output = measures.output_bytes;
     const struct tracked_client *tracked = connection->tracked;
     char flags[8] = "";
-    (void)snprintf(flags, sizeof(flags), "%s%s%s%s%s%s%s", connection->is_monitor ? "O" : "",
-                   connection_listens(connection) ? "P" : "",
-                   blocked_is_waiting(connection) ? "b" : "", tracked != NULL ? "t" : "",
-                   tracked != NULL && tracked->is_target_lost ? "R" : "",
-                   tracking_is_broadcast(connection) ? "B" : "", connection->no_evict ? "e" : "");
+    (void)snprintf(
+        flags, sizeof(flags), "%s%s%s%s%s%s%s", connection->is_monitor ? "O" : "",
+        connection_listens(connection) ? "P" : "", blocked_is_waiting(connection) ? "b" : "",
+        tracked != NULL ? "t" : "", tracked != NULL && tracked->is_target_lost ? "R" : "",
+        tracking_is_broadcast(connection) ? "B" : "", connection->modes.no_evict ? "e" : "");
     buffer_append_format(
         to,
         "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%u psub=%u "
         "ssub=%u multi=%d qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%llu "
         "omem=%llu tot-mem=%llu events=%s cmd=%s user=%.*s redir=%lld resp=%u lib-name=%s "
         "lib-ver=%s",
-        (unsigned long long)connection->id, address, local, connection->fd,
-        text_or_empty(connection->name), (unsigned long long)age_s, (unsigned long long)idle_s,
-        flags[0] != '\0' ? flags : "N", connection->database,
+        (unsigned long long)connection->id, address, local, connection->replies.fd,
+        text_or_empty(connection->replies.name), (unsigned long long)age_s,
+        (unsigned long long)idle_s, flags[0] != '\0' ? flags : "N", connection->database,
         connection->listens.count[TOPIC_CHANNEL], connection->listens.count[TOPIC_PATTERN],
         connection->listens.count[TOPIC_SHARD], queued, input,
-        connection->input.capacity - connection->input.size, (unsigned long long)waiting,
-        (unsigned long long)output, (unsigned long long)memory, output > 0 ? "rw" : "r",
+        connection->input.bytes.capacity - connection->input.bytes.size,
+        (unsigned long long)measures.slots, (unsigned long long)output,
+        (unsigned long long)measures.memory, output > 0 ? "rw" : "r",
         connection->last_command == NULL ? "NULL" : connection->last_command,
         connection->user == NULL ? 6 : (int)connection->user->name.size,
         connection->user == NULL ? "(none)" : (const char *)connection->user->name.data,
-        (long long)client_redirection(connection), connection->protocol,
+        (long long)client_redirection(connection), connection->replies.protocol,
         text_or_empty(connection->library_name), text_or_empty(connection->library_version));
     buffer_append_string(to, "\n");
 }
@@ -251,13 +260,13 @@ static void kill_all(struct call *call, const struct kill_filter *filter, enum f
     struct connection *next;
     for (struct connection *at = call->clients->connections; at != NULL; at = next) {
         next = at->next;
-        if (!is_to_kill(call, at, filter))
+        if (at->is_killed || !is_to_kill(call, at, filter))
             continue;
         killed++;
         if (at == call->connection)
             call->closes = true;
         else
-            port_close(call->clients, at);
+            clients_kill(call->clients, at);
     }
     fan_out_finish(call, client_id_server(filter->id),
                    (struct fan_out_result){.form = form, .count = killed});
@@ -341,7 +350,7 @@ static void unblock(struct call *call)
         while (found != NULL && found->id != (u64)id)
             found = found->next;
         bool unblocked =
-            found != NULL && blocked_unblock(&call->clients->waiters, found, with_error);
+            found != NULL && blocked_unblock(&call->clients->feeds.waiters, found, with_error);
         fan_out_finish(call, client_id_server((u64)id),
                        (struct fan_out_result){.form = FAN_OUT_COUNT, .count = unblocked});
     }
@@ -374,13 +383,13 @@ static void reply_mode(struct call *call)
     struct connection *connection = call->connection;
     const struct kv_argument *mode = &call->arguments[2];
     if (kv_word_is(mode, "on")) {
-        connection->quiet = false;
-        connection->quiet_this = false; /* this answer is heard, whatever was said before */
+        connection->modes.quiet = false;
+        connection->modes.quiet_this = false; /* this answer is heard, whatever was said before */
         reply_simple(&call->reply, "OK");
     } else if (kv_word_is(mode, "off")) {
-        connection->quiet = true;
+        connection->modes.quiet = true;
     } else if (kv_word_is(mode, "skip")) {
-        connection->quiet_next = !connection->quiet;
+        connection->modes.quiet_next = !connection->modes.quiet;
     } else {
         reply_error(&call->reply, "ERR syntax error");
     }
@@ -397,10 +406,10 @@ static void set_flag(struct call *call, bool *flag)
 
 static void get_name(struct call *call)
 {
-    if (call->connection->name == NULL)
+    if (call->connection->replies.name == NULL)
         reply_null(&call->reply);
     else
-        reply_string(&call->reply, call->connection->name);
+        reply_string(&call->reply, call->connection->replies.name);
 }
 
 static void set_name(struct call *call)
@@ -416,12 +425,12 @@ static void get_id(struct call *call)
 
 static void no_evict(struct call *call)
 {
-    set_flag(call, &call->connection->no_evict);
+    set_flag(call, &call->connection->modes.no_evict);
 }
 
 static void no_touch(struct call *call)
 {
-    set_flag(call, &call->connection->no_touch);
+    set_flag(call, &call->connection->modes.no_touch);
 }
 
 void command_run_client(struct call *call)

@@ -5,7 +5,11 @@
 #ifndef MAILRAFT_CLIENTS_COMMANDS_H
 #define MAILRAFT_CLIENTS_COMMANDS_H
 
-#include "server/clients/requests/submit.h"
+#include "server/clients/requests/call.h"
+#include "server/clients/requests/locations.h"
+#include "server/clients/requests/permissions.h"
+#include "server/clients/requests/sentinel.h"
+#include "server/clients/requests/timing.h"
 
 /* The version of Redis whose commands and texts are followed, for tools that look at it. */
 #define REDIS_VERSION "7.0.15"
@@ -15,19 +19,7 @@ static inline const char *reported_version(const struct clients *clients)
     return clients->options.version == REDIS_VERSION_7_4 ? "7.4.0" : REDIS_VERSION;
 }
 
-enum { CLUSTER_SLOTS = 16384, NODE_NAME_SIZE = 41 };
-
-struct call {
-    struct clients *clients;
-    struct connection *connection;
-    const struct kv_argument *arguments; /* the command's name first */
-    u32 count;
-    struct reply reply;
-    u16 number;     /* of the command or subcommand, in command_times.h */
-    bool rejected;  /* the command was refused for its form */
-    bool submitted; /* the reply comes from the server */
-    bool closes;    /* the connection closes after the reply */
-};
+enum { NODE_NAME_SIZE = 41 };
 
 /* Submits a command for the call, or replies with an error if dispatch_refuses it.
  * A request for the status is never refused. */
@@ -38,41 +30,6 @@ static inline void call_request_status(struct call *call, const struct continuat
 {
     call_submit(call,
                 (struct submission){.class = COMMAND_STATUS, .then = then, .argument = argument});
-}
-
-enum local_flag {
-    LOCAL_NO_AUTH = 1,    /* allowed before authentication */
-    LOCAL_SUBSCRIBED = 2, /* allowed on a subscribed RESP2 connection */
-    LOCAL_INSTANT = 4,    /* not timed; inside MULTI it runs at once and its reply is queued */
-    LOCAL_UNQUEUED = 8,   /* inside MULTI it runs as usual */
-    /* A command with an ACL category needs a confirmed login (login.h), and so a quorum. Except: */
-    LOCAL_NO_DATA = 16, /* it exposes no data */
-    LOCAL_APPLIED_DATA =
-        32,              /* it exposes only applied state, and that state has no access control */
-    LOCAL_OWN_DATA = 64, /* it asks no other server, and this one has caught up and found none */
-
-    LOCAL_IN_MULTI = 128, /* as LOCAL_INSTANT inside MULTI, but timed outside */
-    LOCAL_ADMIN = 256,    /* an admin port has it; it must not reach the state machine */
-    LOCAL_SENTINEL = 512  /* the Sentinel port has it */
-};
-
-/* A command that the port handles itself: a row of kv/table/port.def. */
-struct local_command {
-    const char *name; /* lower case */
-    int arity;        /* as in Redis: with the name; negative: at least that many */
-    enum connection_take take;
-    struct port_access access;
-    u32 flags; /* enum local_flag */
-    void (*run)(struct call *call);
-    const char *group; /* for COMMAND DOCS */
-    const char *syntax;
-    const char *summary; /* NULL: hidden from COMMAND */
-};
-
-/* `command` may be NULL. */
-static inline bool command_has(const struct local_command *command, enum local_flag flag)
-{
-    return command != NULL && (command->flags & flag) != 0;
 }
 
 /* ---- the table ---- */
@@ -144,9 +101,6 @@ bool quota_config_set(struct call *call);
 /* ---- slow_commands.c ---- */
 void command_run_slowlog(struct call *call);
 void command_run_latency(struct call *call);
-/* The port has carried out the command itself. `began_ns`: when; 0: it looked at nothing but its
- * words. */
-void call_note(struct call *call, u64 began_ns);
 /* As INFO commandstats shows them. */
 void command_times_write(struct command_times *times, struct buffer *to);
 /* As INFO latencystats does. */
@@ -179,15 +133,12 @@ void command_run_http(struct call *call);
 /* user_commands.c */
 void command_run_auth(struct call *call);
 void command_run_acl(struct call *call);
-/* Whether the client may give this command, which is one of the machine's, or the port's, or none
- * (both NULL). If not, the reply says why. */
-bool command_is_allowed(struct clients *clients, const struct connection *connection,
-                        const struct kv_command_info *info, const struct local_command *local,
-                        const struct kv_argument *arguments, u32 count, struct reply *reply);
 /* Adds the command to ACL LOG if the user's rules deny it. */
 void command_log_denial(struct clients *clients, struct connection *connection,
                         const struct kv_command_info *info, const struct local_command *local,
                         const struct kv_argument *arguments, u32 count);
+/* The body of a RAFT.USER with these arguments. */
+struct span users_encode(struct clients *clients, const struct kv_argument *arguments, u32 count);
 /* Whether the cluster can enforce the rules of a RAFT.USER. If not, the reply says why. */
 bool users_check_rules(struct clients *clients, const struct kv_argument *arguments, u32 count,
                        struct buffer *reply);
@@ -235,6 +186,8 @@ enum { WHO_SIZE = SOCKET_NAME_SIZE + KV_USER_NAME_MAX + 16 };
 const char *call_who(const struct call *call, char who[WHO_SIZE]);
 /* Logs who has asked for which change of users, without passwords. `name`: of the command. */
 void users_log_change(const struct call *call, const char *name);
+/* Charges the connection for its name and its library's. */
+void client_note_labels(struct connection *connection);
 bool connection_set_name(struct call *call, const struct kv_argument *name);
 
 /* ---- MULTI: transaction_commands.c ---- */
@@ -254,6 +207,10 @@ void command_refuse_arity(struct call *call, const char *name);
 
 /* ---- INFO ---- */
 void command_run_info(struct call *call);
+/* Each round: updates the rate of commands. */
+void info_note_rate(struct clients *clients);
+/* Each round: measures the statistics if another thread waits for them (figures.c). */
+void figures_work(struct clients *clients);
 
 /* ---- SENTINEL and ROLE ---- */
 /* What INFO and HELLO call this server. */
@@ -274,9 +231,5 @@ void command_run_role(struct call *call);
 bool cluster_member_is_down(const struct clients *clients, const struct server_status *status,
                             server_id id);
 void command_run_cluster(struct call *call);
-/* The hash slot of a key: CRC16 (XMODEM) of its {tag}, or of the whole key. */
-u32 cluster_slot(const u8 *key, size_t size);
-/* "host:port" cut at its last colon. `host` has room for ADDRESS_SIZE. */
-void address_split(const char *address, char *host, u32 *port);
 
 #endif

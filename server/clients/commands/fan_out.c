@@ -33,7 +33,8 @@ static struct buffer begin_message(const struct clients *clients, enum message_t
 /* Consumes the message. */
 static void send_message(struct clients *clients, struct buffer *message)
 {
-    pubsub_send_counts(&clients->pubsub, &(struct kv_argument){message->data, (u32)message->size});
+    pubsub_send_counts(&clients->feeds.pubsub,
+                       &(struct kv_argument){message->data, (u32)message->size});
     buffer_deinit(message);
 }
 
@@ -138,8 +139,8 @@ static struct command *reserve_slot(struct call *call)
     command->number = call->number;
     command->arrived_ns = clients->now_ns;
     dispatch_row_ends(clients);
-    connection_give_places(call->connection, command, NULL, 0);
-    call->connection->awaits_peers = true;
+    connection_give_slots(call->connection, command, NULL, 0);
+    suspension_begin(call->connection);
     call->submitted = true;
     return command;
 }
@@ -194,8 +195,9 @@ static void take_result(struct clients *clients, server_id from, u64 number,
 static bool must_wait(const struct clients *clients, const struct fan_out_request *request)
 {
     const struct connection *connection = request->command->owner;
-    if (connection->closed || clients->now_ns - request->command->arrived_ns >=
-                                  DEADLINE_ELECTION_TIMEOUTS * clients->tunables.election_ns)
+    if (connection->replies.closed ||
+        clients->now_ns - request->command->arrived_ns >=
+            DEADLINE_ELECTION_TIMEOUTS * clients->tunables.election_ns)
         return false;
     for (u32 i = 0; i < request->awaited_count; i++)
         if (is_reachable(clients, request->awaited[i]))
@@ -207,11 +209,11 @@ static bool must_wait(const struct clients *clients, const struct fan_out_reques
 static void complete(struct clients *clients, struct fan_out_request *request)
 {
     const struct connection *connection = request->command->owner;
-    for (u32 i = 0; i < request->awaited_count && !connection->closed; i++)
+    for (u32 i = 0; i < request->awaited_count && !connection->replies.closed; i++)
         note_silence(clients, request->awaited[i]);
     struct buffer value;
     buffer_init(&value);
-    write_reply(&request->result, &(struct reply){&value, connection->protocol});
+    write_reply(&request->result, &(struct reply){&value, connection->replies.protocol});
     command_answer(request->command, value.data, value.size);
     clients_flush(clients);
     buffer_deinit(&value);
@@ -232,7 +234,7 @@ void fan_out_work(struct clients *clients)
     }
 }
 
-int fan_out_timeout_ms(const struct clients *clients)
+int fan_out_timeout_ms(struct clients *clients)
 {
     const struct fan_out *fan_out = &clients->fan_out;
     return fan_out->requests != NULL || fan_out->silent_count > 0 ? CHECK_INTERVAL_MS : -1;
@@ -294,7 +296,7 @@ static void take_message(void *context, const struct kv_argument *message)
     struct clients *clients = context;
     const u8 *header = message->data;
     if (message->size < HEADER_SIZE || header[0] < TYPE_REQUEST) {
-        clients->fan_out.take_counts(&clients->census, message);
+        clients->fan_out.take_counts(&clients->feeds.census, message);
         return;
     }
     server_id to = load_u32(header + 5);
@@ -311,7 +313,7 @@ void fan_out_init(struct clients *clients, void (*run)(struct call *call))
 {
     /* A late result for a request from before a restart must match no new one. */
     clients->fan_out = (struct fan_out){
-        .run = run, .take_counts = clients->pubsub.take_counts, .last_number = seed_draw()};
-    clients->pubsub.take_counts = take_message;
-    clients->pubsub.counts_context = clients;
+        .run = run, .take_counts = clients->feeds.pubsub.take_counts, .last_number = seed_draw()};
+    clients->feeds.pubsub.take_counts = take_message;
+    clients->feeds.pubsub.counts_context = clients;
 }

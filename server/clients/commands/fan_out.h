@@ -39,6 +39,6 @@ void fan_out_finish(struct call *call, server_id only, struct fan_out_result own
 /* Replies to the calls that need not wait any longer. Call it in each round. */
 void fan_out_work(struct clients *clients);
 /* Time until fan_out_work is due without an event; -1: never. */
-int fan_out_timeout_ms(const struct clients *clients);
+int fan_out_timeout_ms(struct clients *clients);
 
 #endif

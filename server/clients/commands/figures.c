@@ -1,7 +1,7 @@
 /* figures.c - see figures.h. */
-#include "server/clients/statistics/figures.h"
+#include "server/clients/figures.h"
 
-#include "server/clients/requests/state.h"
+#include "server/clients/commands/commands.h"
 
 #define COUNTED(member, key, metric, help) \
     MEASURED(COUNTER, key, STATS, metric, counters->member, help)
@@ -24,7 +24,8 @@ static u64 disconnected(const struct clients_counters *counters)
 static u64 lost_messages(struct clients *clients)
 {
     struct publications *publications = clients->options.publications;
-    return clients->pubsub.lost + (publications != NULL ? publications_dropped(publications) : 0);
+    return clients->feeds.pubsub.lost +
+           (publications != NULL ? publications_dropped(publications) : 0);
 }
 
 struct clients_figures figures_measure(struct clients *clients, u32 parts)

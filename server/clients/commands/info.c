@@ -12,7 +12,7 @@
 #include "common/memory_limit.h"
 #include "server/clients/commands/commands.h"
 #include "server/clients/commands/status_text.h"
-#include "server/clients/statistics/figures.h"
+#include "server/clients/figures.h"
 #include "server/include/mailraft.h"
 
 typedef void section_function(struct clients *clients, const struct server_status *status,
@@ -187,7 +187,7 @@ static void write_server(struct clients *clients, const struct server_status *st
                          "uptime_in_seconds:%llu\r\n"
                          "uptime_in_days:%llu\r\n"
                          "server_id:%u\r\n",
-                         clients->options.self, clients->port,
+                         clients->options.self, clients->tcp_port,
                          (unsigned long long)(clock_wall_ns() / NS_PER_US),
                          (unsigned long long)uptime_s, (unsigned long long)(uptime_s / 86400),
                          clients->options.self);
@@ -208,10 +208,9 @@ static void write_memory(struct clients *clients, const struct server_status *st
     u64 input = 0;
     u64 output = 0;
     for (struct connection *at = clients->connections; at != NULL; at = at->next) {
-        mutex_lock(&at->lock);
-        input += at->input_memory;
-        output += at->output.memory + at->stored_bytes;
-        mutex_unlock(&at->lock);
+        const struct replies_measures measures = replies_measure(&at->replies);
+        input += measures.input_memory - sizeof(*at);
+        output += measures.reply_memory;
     }
     u64 peak = u64_max(memory_resident_peak_bytes(), resident);
     u64 dataset =
@@ -232,7 +231,7 @@ static void write_memory(struct clients *clients, const struct server_status *st
     /* Redis derives these from used_memory_rss and used_memory, which are the same number here. */
     buffer_append_string(to, "mem_fragmentation_ratio:1.00\r\nmem_fragmentation_bytes:0\r\n");
     buffer_append_string(to, "mem_allocator:libc\r\n");
-    put_number(to, "mem_clients_normal", clients->bounds.memory);
+    put_number(to, "mem_clients_normal", clients->account.memory);
     const struct kv_view *store = clients->options.store;
     if (store != NULL) {
         put_bytes(to, "used_memory_scripts", store->script_bytes);
@@ -384,7 +383,7 @@ static void write_errors(struct clients *clients, const struct server_status *st
                          struct buffer *to)
 {
     (void)status;
-    error_counts_write(&clients->bounds.errors, to);
+    error_counts_write(&clients->account.errors, to);
 }
 
 static void write_cluster(struct clients *clients, const struct server_status *status,

@@ -131,7 +131,7 @@ void command_run_http(struct call *call)
     REPORT_LIMITED(call->clients->report, &call->clients->lines.strangers, REPORT_WARN, "clients",
                    "client %llu sent HTTP, possibly a cross-protocol attack: connection closed",
                    (unsigned long long)call->connection->id);
-    port_close(call->clients, call->connection);
+    clients_kill(call->clients, call->connection);
 }
 
 /* ---- who the client is, and how it wants its answers ---- */
@@ -162,7 +162,7 @@ static void write_hello(struct completion *completion)
 /* HELLO [2|3 [AUTH user password] [SETNAME name]]. Nothing is changed unless all of it is good. */
 void command_run_hello(struct call *call)
 {
-    i64 version = call->connection->protocol;
+    i64 version = call->connection->replies.protocol;
     if (call->count > 1 && !argument_integer(&call->arguments[1], &version)) {
         reply_error(&call->reply, "ERR Protocol version is not an integer or out of range");
         return;
@@ -198,7 +198,7 @@ void command_run_hello(struct call *call)
     }
     if (name != NULL && !connection_set_name(call, name))
         return;
-    connection_set_protocol(call->connection, (u8)version);
+    replies_set_protocol(&call->connection->replies, (u8)version);
     /* The protocol has changed already, so the reply must not be an error. */
     static const struct continuation then = {.resume = write_hello, .status_is_optional = true};
     call_request_status(call, &then, 0);
@@ -207,27 +207,27 @@ void command_run_hello(struct call *call)
 void command_run_reset(struct call *call)
 {
     struct connection *connection = call->connection;
-    struct buffer watched;
-    (void)connection_take_watched(connection, &watched);
-    buffer_deinit(&watched);
-    connection_put_name(connection, NULL);
+    struct watched watched = replies_take_watched(&connection->replies);
+    buffer_deinit(&watched.keys);
+    replies_set_name(&connection->replies, NULL);
+    client_note_labels(connection);
     login_end_transaction(call->clients, connection, false);
     login_begin(connection, call->clients->access.first, NULL);
-    connection->redirect = call->clients->options.redirect;
+    connection->modes.redirect = call->clients->options.redirect;
     transaction_destroy(connection->transaction);
     connection->transaction = NULL;
-    connection->quiet = false;
-    connection->no_evict = false;
-    connection->no_touch = false;
+    connection->modes.quiet = false;
+    connection->modes.no_evict = false;
+    connection->modes.no_touch = false;
     connection->database = 0;
-    port_end_streams(call->clients, connection);
-    connection_set_protocol(connection, 2);
+    feeds_forget(&call->clients->feeds, connection);
+    replies_set_protocol(&connection->replies, 2);
     reply_simple(&call->reply, "RESET");
 }
 
 void command_run_monitor(struct call *call)
 {
-    monitors_add(&call->clients->monitors, call->connection);
+    monitors_add(&call->clients->feeds.monitors, call->connection);
     reply_simple(&call->reply, "OK");
 }
 
@@ -238,7 +238,7 @@ void command_run_redirect(struct call *call)
         reply_error(&call->reply, "ERR syntax error: RAFT.REDIRECT on|off");
         return;
     }
-    call->connection->redirect = on;
+    call->connection->modes.redirect = on;
     reply_simple(&call->reply, "OK");
 }
 
@@ -408,7 +408,7 @@ static u32 get_redis_parameters(const struct clients *clients, const char *patte
     }
     if (kv_glob_match_word(&wanted, memory_parameter)) {
         reply_string(to, memory_parameter);
-        reply_format(to, "%llu", (unsigned long long)clients->bounds.memory_max);
+        reply_format(to, "%llu", (unsigned long long)clients->account.memory_max);
         count++;
     }
     if (kv_glob_match_word(&wanted, "maxclients")) {
@@ -522,11 +522,11 @@ static void config_reset_statistics(struct call *call)
 {
     u64 now_ns = call->clients->now_ns;
     call->clients->counters = (struct clients_counters){.rate_from_ns = now_ns};
-    atomic_store_explicit(&call->clients->bounds.output_bytes, 0, memory_order_relaxed);
-    call->clients->pubsub.lost = 0;
-    call->clients->watches.compacted = 0;
+    atomic_store_explicit(&call->clients->account.output_bytes, 0, memory_order_relaxed);
+    call->clients->feeds.pubsub.lost = 0;
+    call->clients->feeds.watches.compacted = 0;
     command_times_reset(&call->clients->times);
-    error_counts_reset(&call->clients->bounds.errors);
+    error_counts_reset(&call->clients->account.errors);
     const struct kv_view *store = call->clients->options.store;
     if (store != NULL) {
         call->clients->counters.hits_before = store->hits;

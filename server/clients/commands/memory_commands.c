@@ -9,15 +9,16 @@
 #include "server/clients/commands/commands.h"
 
 /* Replaces the value that GET has returned by its size in memory. */
-static void measure_value(struct connection *connection, u32 key_size, struct filtered_reply *reply)
+static void measure_value(struct watched *watched, u32 key_size, struct filtered_reply *filtered)
 {
-    (void)connection;
+    (void)watched;
+    struct slot_reply *reply = &filtered->reply;
     struct value value;
     if (value_read(reply->value, reply->size, &value) != reply->size || value.kind != VALUE_BYTES)
         return;
-    reply->size = (size_t)snprintf(reply->storage, sizeof(reply->storage), ":%" PRIu64 "\r\n",
+    reply->size = (size_t)snprintf(filtered->storage, sizeof(filtered->storage), ":%" PRIu64 "\r\n",
                                    kv_memory_usage(key_size, (u32)value.size));
-    reply->value = (const u8 *)reply->storage;
+    reply->value = (const u8 *)filtered->storage;
 }
 
 /* MEMORY USAGE key [SAMPLES count]: there is nothing to take samples of. */

@@ -6,14 +6,15 @@
  * a key has changed finds it changed, at any server. */
 #include "common/memory.h"
 #include "common/value.h"
+#include "server/clients/commands/commands.h"
 #include "server/clients/push/audience.h"
-#include "server/clients/requests/prerequisite.h"
 #include "server/clients/requests/publishing.h"
+#include "server/clients/requests/suspension.h"
 #include "server/kv/acl/kv_access.h"
 
 static struct subscribers *own_subscribers(const struct call *call)
 {
-    return &port_pubsub(call->clients, call->connection)->subscribers;
+    return &feeds_pubsub(&call->clients->feeds, call->connection)->subscribers;
 }
 
 static u32 topics_of(const struct connection *connection, enum topic_kind kind)
@@ -28,13 +29,13 @@ static u32 topics_of(const struct connection *connection, enum topic_kind kind)
 static void confirm(struct call *call, enum topic_kind kind, const char *what,
                     const struct kv_argument *name)
 {
-    struct reply reply = push_begin(&call->clients->push, call->reply.protocol, 3, what);
+    struct reply reply = push_begin(&call->clients->feeds.push, call->reply.protocol, 3, what);
     if (name != NULL)
         reply_bulk(&reply, name->data, name->size);
     else
         reply_null(&reply);
     reply_integer(&reply, topics_of(call->connection, kind));
-    push_send(&call->clients->push, call->connection);
+    push_send(&call->clients->feeds.push, call->connection);
 }
 
 /* Sentinel's events, such as +switch-master, are local, and matter most without a leader. */
@@ -55,14 +56,14 @@ static void subscribe(struct call *call, enum topic_kind kind, const char *what)
             return;
         publishing_receive(call->clients, true); /* these messages precede the subscription */
     }
-    port_pubsub(call->clients, call->connection)->has_subscribers = true;
-    keyspace_work(&call->clients->keyspace);
+    feeds_pubsub(&call->clients->feeds, call->connection)->has_subscribers = true;
+    keyspace_work(&call->clients->feeds.keyspace);
     for (u32 i = 1; i < call->count; i++) {
         (void)subscribers_add(own_subscribers(call), &call->connection->listens, kind,
                               &call->arguments[i]);
         confirm(call, kind, what, &call->arguments[i]);
     }
-    census_send_changes(&call->clients->census); /* before the client can act on the reply */
+    census_send_changes(&call->clients->feeds.census); /* before the client can act on the reply */
 }
 
 void command_run_subscribe(struct call *call)
@@ -130,7 +131,7 @@ static void publish_through_log(struct call *call, bool sharded)
     const struct kv_command_info *info =
         kv_command_info(sharded ? KV_RAFT_SPUBLISH : KV_RAFT_PUBLISH);
     u8 digits[VALUE_NUMBER_SIZE];
-    u32 receivers = audience_count(&clients->census, &call->arguments[1], sharded);
+    u32 receivers = audience_count(&clients->feeds.census, &call->arguments[1], sharded);
     const struct kv_argument arguments[] = {
         call->arguments[1], call->arguments[2], {digits, value_format_number(receivers, digits)}};
     if (!dispatch_check_level(clients, "publish-path log", info->level, call->reply.to) ||
@@ -148,7 +149,7 @@ static void publish(struct call *call, bool sharded)
     const struct pubsub_message message = {call->arguments[1], call->arguments[2], sharded};
     if (call->clients->options.publish_path == PUBLISH_LOG) {
         publish_through_log(call, sharded);
-    } else if (!publishing_begin(call->clients, call->connection, &message)) {
+    } else if (!publishing_begin(call, &message)) {
         call_note(call, 0);
         call->submitted = true;
     }
@@ -229,8 +230,9 @@ static void list_channels(struct call *call)
                               .steps_left = TOPIC_STEPS_MAX};
     enum topic_kind kind =
         kv_word_is(&call->arguments[1], "channels") ? TOPIC_CHANNEL : TOPIC_SHARD;
-    subscribers_each_channel(&call->clients->pubsub.subscribers, kind, list_channel, &listing);
-    census_each_remote_only(&call->clients->census, kind, list_channel, &listing);
+    subscribers_each_channel(&call->clients->feeds.pubsub.subscribers, kind, list_channel,
+                             &listing);
+    census_each_remote_only(&call->clients->feeds.census, kind, list_channel, &listing);
     if (listing.steps_left == 0) {
         reply_error(&call->reply, "ERR the pattern is too complex to match");
     } else {
@@ -248,7 +250,7 @@ static void count_subscribers(struct call *call)
         const struct kv_argument *name = &call->arguments[i];
         reply_bulk(&call->reply, name->data, name->size);
         reply_integer(&call->reply, (i64)subscribers_count(own_subscribers(call), kind, name) +
-                                        census_count(&call->clients->census, kind, name));
+                                        census_count(&call->clients->feeds.census, kind, name));
     }
 }
 
@@ -261,7 +263,7 @@ static void count_name(void *context, const struct kv_argument *name)
 static void count_patterns(struct call *call)
 {
     i64 count = subscribers_topics(own_subscribers(call), TOPIC_PATTERN);
-    census_each_remote_only(&call->clients->census, TOPIC_PATTERN, count_name, &count);
+    census_each_remote_only(&call->clients->feeds.census, TOPIC_PATTERN, count_name, &count);
     reply_integer(&call->reply, count);
 }
 

@@ -3,7 +3,8 @@
  * Behind a load balancer, each command of a backup script may reach another server. So the request
  * goes through the log, and LASTSAVE returns the request's date, which is the same on every server,
  * once the replying server has its snapshot. */
-#include "server/clients/requests/prerequisite.h"
+#include "server/clients/commands/commands.h"
+#include "server/clients/requests/suspension.h"
 
 /* Returns false after replying with an error. */
 static bool prepare_request(struct call *call, const char *name, struct prepared *request)
@@ -26,10 +27,11 @@ void command_run_bgsave(struct call *call)
                                               .by_own_log = true});
 }
 
-static void replace_index(struct connection *connection, u32 argument, struct filtered_reply *reply)
+static void replace_index(struct watched *watched, u32 argument, struct filtered_reply *filtered)
 {
     static const u8 ok[] = "+OK\r\n";
-    (void)connection;
+    struct slot_reply *reply = &filtered->reply;
+    (void)watched;
     (void)argument;
     if (reply->size > 0 && reply->value[0] == ':') {
         reply->value = ok;

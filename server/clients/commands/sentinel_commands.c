@@ -69,7 +69,8 @@ static void put_master(const struct clients *clients, struct reply *reply)
 
 /* Without a leader, each query gets the reply that makes its callers try the next sentinel: s_down
  * for redis-py, null for ioredis, and an error for node-redis. */
-static void write_master(struct clients *clients, u32 query, struct reply *reply)
+static void write_master(struct clients *clients, u32 query, struct reply *reply,
+                         struct command_outcome *outcome)
 {
     static const struct kv_argument hello = {(const u8 *)SENTINEL_HELLO,
                                              sizeof(SENTINEL_HELLO) - 1};
@@ -81,7 +82,7 @@ static void write_master(struct clients *clients, u32 query, struct reply *reply
         if (sentinel->master != SERVER_NONE)
             put_master(clients, reply);
     } else if (query == QUERY_MASTER && down) {
-        failure_value(&(struct failure){.why = COMMAND_NO_LEADER}, reply->to);
+        *outcome = slot_reply_of_failure(reply->to, COMMAND_NO_LEADER).outcome;
     } else if (query == QUERY_MASTER) {
         put_master(clients, reply);
     } else if (down) {
@@ -95,13 +96,14 @@ static void write_master(struct clients *clients, u32 query, struct reply *reply
         reply_format(reply, "%u", port);
     }
     if (!clients->stopping)
-        pubsub_send_to_peers(&clients->pubsub, &hello, &(const struct kv_argument){hello.data, 0},
-                             false);
+        pubsub_send_to_peers(&clients->feeds.pubsub, &hello,
+                             &(const struct kv_argument){hello.data, 0}, false);
 }
 
 static void resume_master(struct completion *completion)
 {
-    write_master(completion->clients, completion->argument, &completion->reply);
+    write_master(completion->clients, completion->argument, &completion->reply,
+                 &completion->outcome);
 }
 
 /* Assumes that all servers have the same distance between their client and Sentinel ports. */
@@ -114,7 +116,7 @@ static void sentinel_address(const struct clients *clients, const struct member 
     u32 port = 0;
     address_split(address, host, &port);
     (void)snprintf(to, ADDRESS_SIZE, "%.*s:%u", colon != NULL ? (int)(colon - address) : 0, address,
-                   (u16)(port + clients->sentinel_port - clients->port));
+                   (u16)(port + clients->sentinel_port - clients->tcp_port));
 }
 
 static void write_members(struct completion *completion)
@@ -177,8 +179,8 @@ static void submit_query(struct call *call, enum query query)
     if (query == QUERY_REPLICAS || query == QUERY_SENTINELS)
         call_request_status(call, &members, query);
     else if (clients->stalled || clients->drain.active || sentinel_is_cut_off(clients) ||
-             call->connection->refusal != NULL)
-        write_master(clients, query, &call->reply);
+             replies_refuse_pipeline(&call->connection->replies, NULL))
+        write_master(clients, query, &call->reply, &call->outcome);
     else
         call_submit(call, (struct submission){.class = COMMAND_READ,
                                               .body = submit_probe_body(clients),

@@ -94,7 +94,7 @@ static const char *check_mode(const struct call *call, const struct tracking_req
     if (count + request->prefix_count > PREFIXES_MAX ||
         bytes + request->prefix_bytes > PREFIX_BYTES_MAX)
         return "ERR a connection can track at most 1024 prefixes, of 64KiB in total";
-    if (call->clients->tracking.table.history == NULL)
+    if (call->clients->feeds.tracking.table.history == NULL)
         return "ERR client tracking needs the change history, which is disabled on this server "
                "(watch-history-bytes)";
     return NULL;
@@ -146,7 +146,7 @@ static void enable(struct call *call, const struct tracking_request *request)
                               : request->opt_in  ? TRACKING_OPT_IN
                               : request->opt_out ? TRACKING_OPT_OUT
                                                  : TRACKING_DEFAULT;
-    tracking_enable(&call->clients->tracking, call->connection, mode, request->no_loop,
+    tracking_enable(&call->clients->feeds.tracking, call->connection, mode, request->no_loop,
                     request->target);
     for (u32 i = 0; i < request->prefix_count; i++)
         tracking_add_prefix(call->connection, request->prefixes[i]);

@@ -22,19 +22,20 @@ enum { WATCHED_MAX = 1024 * 1024 /* bytes: each transaction carries them into th
 /* ---- WATCH ---- */
 
 /* A filter, because a pipelined EXEC may run as soon as the read has completed. */
-static void add_watched(struct connection *connection, u32 argument, struct filtered_reply *reply)
+static void add_watched(struct watched *watched, u32 argument, struct filtered_reply *filtered)
 {
     (void)argument;
+    struct slot_reply *reply = &filtered->reply;
     struct value value;
     if (value_read(reply->value, reply->size, &value) != reply->size || value.kind != VALUE_BYTES) {
-        connection->watch_failed = true;
+        watched->has_failed = true;
         return;
     }
     const char *text = "+OK\r\n";
-    kv_watched_add(&connection->watched, value.data, value.size);
-    if (connection->watched.size > WATCHED_MAX) {
-        buffer_deinit(&connection->watched);
-        connection->watch_failed = true;
+    kv_watched_add(&watched->keys, value.data, value.size);
+    if (watched->keys.size > WATCHED_MAX) {
+        buffer_deinit(&watched->keys);
+        watched->has_failed = true;
         text = "-ERR watched keys exceed 1MiB in total: see UNWATCH\r\n";
     }
     reply->value = (const u8 *)text;
@@ -115,7 +116,7 @@ static bool queue_nested(struct call *call, const struct kv_command_info *info, 
                              call->count - 1, reply);
     u8 digits[VALUE_NUMBER_SIZE];
     bool sharded = info->command == KV_RAFT_SPUBLISH;
-    u32 receivers = audience_count(&call->clients->census, &call->arguments[1], sharded);
+    u32 receivers = audience_count(&call->clients->feeds.census, &call->arguments[1], sharded);
     const struct kv_argument arguments[] = {
         call->arguments[1], call->arguments[2], {digits, value_format_number(receivers, digits)}};
     return queue_machine(call->clients, call->connection, info, arguments, 3, reply);
@@ -152,7 +153,7 @@ void command_queue(struct clients *clients, struct connection *connection,
                    const struct kv_argument *arguments, u32 count)
 {
     struct transaction *transaction = connection->transaction;
-    struct reply reply = {&clients->reply, connection->protocol};
+    struct reply reply = {&clients->reply, connection->replies.protocol};
     const struct kv_command_info *info = kv_command_find(arguments[0].data, arguments[0].size);
     const struct local_command *local = info != NULL ? NULL : command_table_find(&arguments[0]);
     size_t size_before = transaction->commands.size;
@@ -182,24 +183,26 @@ void command_queue(struct clients *clients, struct connection *connection,
 
 /* ---- its begin and its end ---- */
 
+static void unwatch(struct connection *connection)
+{
+    struct watched watched = replies_take_watched(&connection->replies);
+    buffer_deinit(&watched.keys);
+}
+
 /* Ends the transaction, and with it what was watched. */
 static void drop(const struct call *call)
 {
     struct connection *connection = call->connection;
-    struct buffer watched;
-    if (!connection->selects)
+    if (!call->submitted)
         login_end_transaction(call->clients, connection, false);
-    (void)connection_take_watched(connection, &watched);
-    buffer_deinit(&watched);
+    unwatch(connection);
     transaction_destroy(connection->transaction);
     connection->transaction = NULL;
 }
 
 void command_run_unwatch(struct call *call)
 {
-    struct buffer watched;
-    (void)connection_take_watched(call->connection, &watched);
-    buffer_deinit(&watched);
+    unwatch(call->connection);
     reply_simple(&call->reply, "OK");
 }
 
@@ -225,27 +228,24 @@ void command_run_discard(struct call *call)
 }
 
 /* A queued SELECT or AUTH lasts only if the transaction is executed. */
-static void select_if_executed(struct connection *connection, u32 database,
-                               struct filtered_reply *reply)
+static void select_if_executed(struct completion *completion)
 {
-    connection->was_executed = reply->size > 1 && reply->value[0] == '*' && reply->value[1] != '-';
-    if (connection->was_executed)
-        connection->next_database = (u8)database;
+    const struct slot_reply *result = &completion->result;
+    bool was_executed = result->value[0] == '*' && result->value[1] != '-';
+    if (was_executed)
+        completion->connection->database = (u8)completion->argument;
+    login_end_transaction(completion->clients, completion->connection, was_executed);
+    completion_relay(completion);
 }
 
 static void submit_transaction(struct call *call, const struct buffer *watched)
 {
-    static const struct continuation select = {.filter = select_if_executed};
+    static const struct continuation select = {.resume = select_if_executed, .relays = true};
     struct connection *connection = call->connection;
     struct transaction *transaction = connection->transaction;
-    connection->selects =
-        transaction->database != connection->database || connection->saved_login != NULL;
-    if (connection->selects) {
-        mutex_lock(&connection->lock);
-        connection->next_database = connection->database;
-        connection->was_executed = false;
-        mutex_unlock(&connection->lock);
-    }
+    bool selects = transaction->database != connection->database || connection->login.saved != NULL;
+    if (selects)
+        suspension_begin(connection);
     kv_transaction_set_clock(&transaction->commands, clock_wall_ns() / NS_PER_US);
     u8 *to;
     struct span body = submit_write_body(
@@ -254,7 +254,7 @@ static void submit_transaction(struct call *call, const struct buffer *watched)
     call_submit(call, (struct submission){.class = COMMAND_WRITE,
                                           .body = body,
                                           .reply_kind = REPLY_DATA,
-                                          .then = connection->selects ? &select : NULL,
+                                          .then = selects ? &select : NULL,
                                           .argument = transaction->database});
 }
 
@@ -262,7 +262,6 @@ void command_run_exec(struct call *call)
 {
     struct transaction *transaction = call->connection->transaction;
     const struct kv_user *user = call->connection->user;
-    struct buffer watched;
     if (user != NULL && !kv_rules_allow(&user->rules, "exec", 0, NULL, 0)) {
         reply_error(&call->reply,
                     "EXECABORT Transaction discarded because of: NOPERM this user has "
@@ -276,18 +275,19 @@ void command_run_exec(struct call *call)
         reply_error(&call->reply, "ERR EXEC without MULTI");
         return;
     }
-    bool known = connection_take_watched(call->connection, &watched);
-    if (transaction->spoilt || !known) {
+    struct watched watched = replies_take_watched(&call->connection->replies);
+    if (transaction->spoilt || watched.has_failed) {
         reply_error(&call->reply, "EXECABORT Transaction discarded because of previous errors.");
-    } else if (kv_transaction_size(&watched, &transaction->commands) > size_limit(call->clients)) {
+    } else if (kv_transaction_size(&watched.keys, &transaction->commands) >
+               size_limit(call->clients)) {
         reply_error(
             &call->reply,
             "ERR the transaction and its watched keys exceed %llu bytes (client-input-bytes)" RAISE,
             (unsigned long long)size_limit(call->clients));
     } else {
-        submit_transaction(call, &watched);
+        submit_transaction(call, &watched.keys);
     }
-    buffer_deinit(&watched);
+    buffer_deinit(&watched.keys);
     drop(call);
 }
 

@@ -17,7 +17,7 @@
 #include "server/clients/connection/transaction.h"
 #include "server/clients/requests/login.h"
 
-enum { GENERATED_BITS = 256, GENERATED_BITS_MAX = 4096, SEED_AGAIN_MS = 1000 };
+enum { GENERATED_BITS = 256, GENERATED_BITS_MAX = 4096 };
 
 static const struct kv_argument default_name = {(const u8 *)"default", 7};
 
@@ -36,22 +36,6 @@ static void log_denial(struct clients *clients, struct connection *connection,
 }
 
 /* ---- who a client is ---- */
-
-bool users_keep_out(struct clients *clients, int fd)
-{
-    static const char text[] = "-DENIED This server is in protected mode: no password is set, so "
-                               "it accepts loopback connections only. Set requirepass in its "
-                               "cluster.conf or, on a trusted network only, protected-mode no.\r\n";
-    if (!clients->access.is_open || hosts_is_local(fd) ||
-        !atomic_load_explicit(&clients->users.is_protected, memory_order_relaxed))
-        return false;
-    (void)sockets_send(fd, text, sizeof(text) - 1);
-    sockets_close(fd);
-    REPORT_LIMITED(
-        clients->report, &clients->lines.denials, REPORT_WARN, "clients",
-        "remote client refused: no password is set (requirepass) and protected-mode is on");
-    return true;
-}
 
 bool call_authenticate(struct call *call, const struct kv_argument *user,
                        const struct kv_argument *password)
@@ -73,6 +57,7 @@ bool call_authenticate(struct call *call, const struct kv_argument *user,
                     "ERR a connection cannot change its user while it subscribes or watches");
         return false;
     }
+    connection->login.was_rejected = admitted == NULL;
     if (admitted != NULL)
         return true;
     char address[SOCKET_NAME_SIZE];
@@ -113,64 +98,15 @@ void command_run_auth(struct call *call)
 
 /* ---- what it may do ---- */
 
-/* `arguments` include the command's name. */
-static struct access_verdict check(struct clients *clients, const struct kv_user *user,
-                                   const struct kv_command_info *info,
-                                   const struct local_command *local,
-                                   const struct kv_argument *arguments, u32 count)
-{
-    if (command_has(local, LOCAL_NO_AUTH))
-        return (struct access_verdict){.answer = ACCESS_GRANTED};
-    if (info == NULL)
-        return access_to_port(user, local->name, &local->access, arguments + 1, count - 1);
-    if (kv_command_uses_session(info, arguments + 1, count - 1)) {
-        dispatch_take_members(clients);
-        clients->access.knows_owners = clients->configuration.feature >= FEATURE_OWNERS;
-    }
-    return access_to_machine(&clients->access, user, info, arguments + 1, count - 1);
-}
-
-bool command_is_allowed(struct clients *clients, const struct connection *connection,
-                        const struct kv_command_info *info, const struct local_command *local,
-                        const struct kv_argument *arguments, u32 count, struct reply *reply)
-{
-    if (connection->user == NULL && !command_has(local, LOCAL_NO_AUTH)) {
-        reply_error(reply, "NOAUTH Authentication required.");
-        return false;
-    }
-    if (connection->user == NULL || (info == NULL && local == NULL))
-        return true;
-    if (local != NULL && local->run == command_run_exec)
-        return true; /* it checks for itself, because a refusal discards the transaction */
-    const struct access_verdict verdict =
-        check(clients, connection->user, info, local, arguments, count);
-    switch (verdict.answer) {
-    case ACCESS_GRANTED:
-        return true;
-    case ACCESS_NO_COMMAND:
-        reply_error(reply, "NOPERM this user has no permissions to run the '%.*s' command",
-                    (int)verdict.denied.size, (const char *)verdict.denied.data);
-        break;
-    case ACCESS_NO_KEY:
-        reply_error(reply, "NOPERM this user has no permissions to access one of the keys used as "
-                           "arguments");
-        break;
-    case ACCESS_NO_CHANNEL:
-        reply_error(reply, "NOPERM this user has no permissions to access one of the channels used "
-                           "as arguments");
-        break;
-    }
-    return false;
-}
-
 void command_log_denial(struct clients *clients, struct connection *connection,
                         const struct kv_command_info *info, const struct local_command *local,
                         const struct kv_argument *arguments, u32 count)
 {
     const struct kv_user *user = connection->user;
-    if (user == NULL || connection->closed)
+    if (user == NULL || connection->replies.closed)
         return;
-    const struct access_verdict verdict = check(clients, user, info, local, arguments, count);
+    const struct access_verdict verdict =
+        permission_check(clients, user, info, local, arguments, count);
     if (verdict.answer != ACCESS_GRANTED)
         log_denial(clients, connection,
                    (struct acl_denial){.reason = denial_reasons[verdict.answer],
@@ -178,91 +114,9 @@ void command_log_denial(struct clients *clients, struct connection *connection,
                                        .user = user->name});
 }
 
-/* ---- other users than before ---- */
-
-/* What was allowed under the old table, and goes on by itself, ends when the new one may not allow
- * it. */
-static void follow(struct clients *clients, struct connection *connection)
-{
-    const struct kv_user *before = connection->user;
-    if (before == NULL || before == access_guest(&clients->access))
-        return;
-    const struct login *login = &connection->login;
-    const struct kv_user *now = access_follow(&clients->access, before, &login->password);
-    connection->user = now;
-    if (now != NULL && !login->is_confirmed &&
-        access_admit(&clients->access, &now->name, &login->password) != now)
-        connection->user = NULL;
-    if (connection->user != NULL && kv_user_keeps_rights(before, now))
-        return;
-    if (connection->transaction != NULL)
-        connection->transaction->spoilt = true;
-    if (now == NULL || connection_is_streaming(connection) || tracking_is_broadcast(connection))
-        port_close(clients, connection);
-    else if (connection->user == NULL)
-        bounds_note(clients, connection); /* starts the timeout for AUTH */
-}
-
-/* Whether the log's "default" takes the password of cluster.conf is said, and not obeyed. */
-static void compare_password(struct clients *clients)
-{
-    const struct password *given = &clients->options.password;
-    const struct kv_user *user = kv_users_find(clients->access.users, &default_name);
-    bool fits = !given->is_set || user->needs_no_password; /* then he needs the file's (access.c) */
-    fits |= access_find_password(user, &given->digest) != NULL;
-    fits |= given->has_trimmed && access_find_password(user, &given->trimmed) != NULL;
-    bool is_said = clients->users.password_differs;
-    clients->users.password_differs = !fits;
-    if (!fits && !is_said)
-        REPORT(clients->report, REPORT_WARN, "clients",
-               "requirepass in the configuration is not the password of user default: the "
-               "replicated ACL takes precedence (ACL SETUSER)");
-}
-
-/* The same for its `user` lines: logged whenever more of them differ than before. */
-static void compare_written(struct clients *clients)
-{
-    const struct kv_users *written = clients->options.written_users;
-    const struct kv_user *example = NULL;
-    u32 count = 0;
-    for (u32 i = 0; written != NULL && i < written->count; i++) {
-        const struct kv_user *user = kv_users_at(written, i);
-        if (!written_user_matches(user, kv_users_find(clients->access.users, &user->name))) {
-            example = user;
-            count++;
-        }
-    }
-    if (example != NULL && count > clients->users.differing)
-        REPORT(clients->report, REPORT_WARN, "clients",
-               "the configuration differs from the cluster in user %.*s and %u more: user lines "
-               "apply only at bootstrap; use ACL SETUSER, or ACL LOAD for an aclfile",
-               (int)example->name.size, (const char *)example->name.data, count - 1);
-    clients->users.differing = count;
-}
-
-void users_take(struct clients *clients)
-{
-    struct kv_users_board *board = clients->options.users;
-    if (board == NULL || atomic_load(&board->changes) == clients->access.changes)
-        return;
-    struct kv_users *before = access_take(&clients->access, board);
-    if (before == NULL)
-        return;
-    struct connection *next;
-    for (struct connection *at = clients->connections; at != NULL; at = next) {
-        next = at->next;
-        follow(clients, at);
-    }
-    kv_users_release(before);
-    REPORT(clients->report, REPORT_INFO, "clients", "ACL table applied index=%llu users=%u",
-           (unsigned long long)clients->access.users->revision, clients->access.users->count);
-    compare_password(clients);
-    compare_written(clients);
-}
-
 /* ---- changes ---- */
 
-static struct span encode(struct clients *clients, const struct kv_argument *arguments, u32 count)
+struct span users_encode(struct clients *clients, const struct kv_argument *arguments, u32 count)
 {
     u8 *to;
     struct span body = submit_write_body(clients, (u32)kv_command_size(arguments, count), &to);
@@ -388,7 +242,7 @@ static void submit_change(struct call *call, const struct kv_argument *words, u3
 {
     users_log_change(call, "ACL");
     call_submit(call, (struct submission){.class = COMMAND_WRITE,
-                                          .body = encode(call->clients, words, count),
+                                          .body = users_encode(call->clients, words, count),
                                           .by_own_log = true});
 }
 
@@ -436,57 +290,6 @@ static void delete_users(struct call *call)
                          call->count - 1, call->reply.to))
         submit_change(call, words, call->count - 1);
     memory_free(words);
-}
-
-/* ---- requirepass becomes the cluster's ---- */
-
-static void seed_answered(struct command_sink *sink, struct command *command, const u8 *value,
-                          size_t size)
-{
-    (void)sink;
-    (void)value;
-    (void)size;
-    command_destroy(command); /* what has come of it is seen in the log */
-}
-
-static void seed_flush(struct command_sink *sink)
-{
-    (void)sink;
-}
-
-static const struct command_sink_ops seed_ops = {.answer = seed_answered, .flush = seed_flush};
-/* Of all servers: it has nothing of its own, and is never written. */
-static struct command_sink seed_sink = {.ops = &seed_ops};
-
-int users_timeout_ms(const struct clients *clients)
-{
-    bool seeds = clients->options.password.is_set && !clients->access.is_of_log &&
-                 clients->options.users != NULL && !clients->drain.active && !clients->stopping;
-    return seeds ? SEED_AGAIN_MS / 4 : -1;
-}
-
-void users_seed(struct clients *clients)
-{
-    if (users_timeout_ms(clients) < 0 || clients->stalled ||
-        clients->now_ns < clients->users.seed_ns)
-        return;
-    clients->users.seed_ns = clients->now_ns + SEED_AGAIN_MS * NS_PER_MS;
-    dispatch_take_members(clients);
-    if (clients->configuration.feature < FEATURE_USERS)
-        return;
-    const struct kv_user *user = kv_users_find(clients->access.users, &default_name);
-    char texts[2][KV_PASSWORD_TEXT_SIZE + 2] = {"#", "#"};
-    struct kv_argument words[4] = {{(const u8 *)"seed", 4}, default_name};
-    u32 count = 2;
-    for (u32 i = 0; i < user->password_count && i < ARRAY_LENGTH(texts); i++) {
-        kv_password_format(&user->passwords[i], texts[i] + 1);
-        words[count++] = (struct kv_argument){(const u8 *)texts[i], 1 + KV_PASSWORD_TEXT_SIZE};
-    }
-    struct command *command =
-        command_create(COMMAND_WRITE, encode(clients, words, count), &seed_sink);
-    command->record_room = true;
-    command->arrived_ns = clients->now_ns;
-    command_list_put(&clients->batch.commands, command);
 }
 
 /* ---- ACL ---- */
@@ -677,7 +480,8 @@ static void dry_run(struct call *call)
                                    count)) {
         reply_error(&call->reply, "ERR wrong number of arguments for '%s' command", row->name);
     } else {
-        const struct access_verdict verdict = check(call->clients, user, info, local, words, count);
+        const struct access_verdict verdict =
+            permission_check(call->clients, user, info, local, words, count);
         put_verdict(&call->reply, &verdict);
     }
 }

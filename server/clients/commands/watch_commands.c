@@ -6,21 +6,23 @@
 
 static void take_state(struct completion *completion)
 {
-    watch_take_state(&completion->clients->watches, completion->connection, completion->value,
-                     completion->size);
+    watch_take_state(&completion->clients->feeds.watches, completion->connection,
+                     completion->result.value, completion->result.size);
 }
 
 void watch_read_state(struct clients *clients, struct connection *connection, u8 database,
                       const struct kv_argument *arguments)
 {
     static const struct continuation then = {.resume = take_state};
-    submit_store_command(clients, connection, database, KV_STATE, arguments, 2, &then);
+    struct submission read = submission_of(clients, connection, database, KV_STATE, arguments, 2);
+    read.then = &then;
+    submit(clients, connection, &read);
 }
 
 /* Returns an error message, or NULL. */
 static const char *parse_watch(const struct call *call, struct watch_request *request)
 {
-    struct kv_history *history = call->clients->watches.history;
+    struct kv_history *history = call->clients->feeds.watches.history;
     if (history == NULL)
         return "ERR watch history is disabled on this server (watch-history-bytes)";
     if (call->connection->watch != NULL)
@@ -48,7 +50,7 @@ void command_run_raft_watch(struct call *call)
         reply_error(&call->reply, "%s", error);
         return;
     }
-    if (!watch_begin(&clients->watches, call->connection, &request, port_watch_clock(clients),
+    if (!watch_begin(&clients->feeds.watches, call->connection, &request, port_watch_clock(clients),
                      &call->reply))
         return;
     dispatch_take_members(clients);
@@ -59,14 +61,14 @@ void command_run_raft_watch(struct call *call)
 
 void command_run_raft_unwatch(struct call *call)
 {
-    watch_forget(&call->clients->watches, call->connection);
+    watch_forget(&call->clients->feeds.watches, call->connection);
     reply_simple(&call->reply, "OK");
 }
 
 /* RAFT.EVENTS [kind ...] selects these kinds, or all. RAFT.EVENTS off selects none. */
 void command_run_raft_events(struct call *call)
 {
-    struct raft_events *events = &call->clients->events;
+    struct raft_events *events = &call->clients->feeds.events;
     bool off = call->count == 2 && kv_word_is(&call->arguments[1], "off");
     u32 kinds = call->count == 1 ? UINT32_MAX : 0;
     raft_events_work(events); /* earlier events go to the earlier selection */

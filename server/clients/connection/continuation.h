@@ -6,10 +6,32 @@
 #define MAILRAFT_CLIENTS_CONTINUATION_H
 
 #include "server/clients/resp/reply.h"
+#include "server/mail/failure.h"
 
 struct clients;
 struct connection;
 struct server_status;
+
+/* A reply, and whether it is a failure. Its text never tells: a script can return any error. */
+struct slot_reply {
+    const u8 *value;
+    size_t size;
+    struct command_outcome outcome;
+};
+
+static inline struct slot_reply slot_reply_of(const struct buffer *bytes,
+                                              struct command_outcome outcome)
+{
+    return (struct slot_reply){bytes->data, bytes->size, outcome};
+}
+
+/* Replaces the contents of `text` by the failure's error. */
+static inline struct slot_reply slot_reply_of_failure(struct buffer *text, enum command_failure why)
+{
+    buffer_clear(text);
+    failure_value(&(struct failure){.why = why}, text);
+    return slot_reply_of(text, outcome_of_failure(why));
+}
 
 /* A command that the server has completed, or that was given up because the server has stalled. */
 struct completion {
@@ -17,25 +39,38 @@ struct completion {
     struct connection *connection;
     u32 argument;                       /* as submitted */
     const struct server_status *status; /* of a COMMAND_STATUS */
-    const u8 *value;                    /* of any other command; it may be an error */
-    size_t size;                        /* 0: given up */
+    struct slot_reply result;           /* of any other command: one whole value */
     struct reply reply;                 /* for the client; may stay empty */
+    struct command_outcome outcome;     /* of that reply */
 };
+
+/* Makes the server's result the client's reply. */
+static inline void completion_relay(struct completion *completion)
+{
+    const struct slot_reply *result = &completion->result;
+    reply_convert(completion->reply.to, completion->reply.protocol, result->value, result->size);
+    completion->outcome = result->outcome;
+}
 
 /* A reply on its way to the client. */
 struct filtered_reply {
-    const u8 *value;
-    size_t size;
+    struct slot_reply reply;
     char storage[32]; /* for a replacement */
+};
+
+/* What a connection's WATCH commands have returned (kv/kv_transaction.h). */
+struct watched {
+    struct buffer keys;
+    bool has_failed; /* one has not, so the next transaction aborts */
 };
 
 /* Exactly one of the two functions is set. */
 struct continuation {
     /* Consumes the server's reply and writes the client's. Thread: the port's. */
     void (*resume)(struct completion *completion);
-    /* May replace the reply or an error, and updates the connection before its next command can
+    /* May replace the reply or an error, and updates `watched` before the next command can
      * run. Thread: any, with the connection's lock held. */
-    void (*filter)(struct connection *connection, u32 argument, struct filtered_reply *reply);
+    void (*filter)(struct watched *watched, u32 argument, struct filtered_reply *filtered);
     /* If a COMMAND_STATUS fails, resume with an empty status instead of sending the error. */
     bool status_is_optional;
     /* `resume` passes the reply on, errors included. */

@@ -12,8 +12,6 @@
 #ifndef MAILRAFT_CLIENTS_ORDERING_H
 #define MAILRAFT_CLIENTS_ORDERING_H
 
-#include <string.h>
-
 #include "server/mail/command.h"
 
 /* Commands submitted to the server and not yet answered. */
@@ -60,18 +58,20 @@ static inline void ordering_complete(struct ordering *ordering, enum command_cla
     ordering->writes -= class == COMMAND_WRITE;
 }
 
-/* A write that timed out may still be in the leader's queue or log. Once a marked read has
- * succeeded, that write has either taken effect or never will. A logged read proves nothing, since
- * it may precede that write. */
-static inline void ordering_note_reply(struct ordering *ordering, enum command_class class,
-                                       bool logged_read, const u8 *reply, size_t size)
+/* A write that timed out may still be in the leader's queue or log. */
+static inline void ordering_note_failure(struct ordering *ordering, enum command_class class,
+                                         enum command_failure why)
 {
-    static const char timeout[] = "-TIMEOUT";
-    if (class == COMMAND_READ && !logged_read && size > 0 && reply[0] != '-')
+    ordering->in_doubt |= class == COMMAND_WRITE && !failure_is_definite(why);
+}
+
+/* Once a marked read has succeeded, such a write has either taken effect or never will. A logged
+ * read proves nothing, since it may precede that write. */
+static inline void ordering_note_success(struct ordering *ordering, enum command_class class,
+                                         bool logged_read)
+{
+    if (class == COMMAND_READ && !logged_read)
         ordering->in_doubt = false;
-    if (class == COMMAND_WRITE && size >= sizeof(timeout) &&
-        memcmp(reply, timeout, sizeof(timeout) - 1) == 0)
-        ordering->in_doubt = true;
 }
 
 #endif

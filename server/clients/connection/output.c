@@ -4,14 +4,21 @@
 #include "common/memory.h"
 #include "common/sockets.h"
 
-enum { PIECES_SENT_MAX = 64 };
+enum { PIECES_SENT_MAX = 64, AFTER_SHARED_BYTES = 128 };
 
 struct output_piece {
     struct output_piece *next;
-    size_t size; /* bytes in use */
-    size_t capacity;
+    struct shared_bytes *shared; /* holds the bytes in place of `data`; NULL: none */
+    u32 size;                    /* bytes in use */
+    u32 capacity;
+    u32 pushed; /* its part of output.pushed */
     u8 data[];
 };
+
+static u8 *bytes_of(struct output_piece *piece)
+{
+    return piece->shared != NULL ? piece->shared->data : piece->data;
+}
 
 void output_init(struct output *output)
 {
@@ -25,6 +32,8 @@ static void drop_first(struct output *output)
     if (output->first == NULL)
         output->last = NULL;
     output->memory -= sizeof(*piece) + piece->capacity;
+    output->shared -= piece->shared != NULL ? piece->size : 0;
+    shared_bytes_release(piece->shared);
     memory_free(piece);
 }
 
@@ -35,14 +44,11 @@ void output_deinit(struct output *output)
     output_init(output);
 }
 
-static struct output_piece *add_piece(struct output *output, size_t size)
+static struct output_piece *add_piece(struct output *output, size_t capacity)
 {
-    size_t capacity = u64_min(u64_max(output->memory, OUTPUT_PIECE_MIN), OUTPUT_PIECE_MAX);
-    capacity = u64_max(capacity, size + sizeof(struct output_piece)) - sizeof(struct output_piece);
+    ASSERT(capacity <= UINT32_MAX);
     struct output_piece *piece = memory_alloc(sizeof(*piece) + capacity);
-    piece->next = NULL;
-    piece->size = 0;
-    piece->capacity = capacity;
+    *piece = (struct output_piece){.capacity = (u32)capacity};
     if (output->last == NULL)
         output->first = piece;
     else
@@ -52,35 +58,87 @@ static struct output_piece *add_piece(struct output *output, size_t size)
     return piece;
 }
 
-void output_append(struct output *output, const void *data, size_t size)
+/* Between shared blocks there may be only a few bytes, so pieces start small again after each. */
+static size_t next_capacity(const struct output *output, size_t size)
 {
-    const u8 *from = data;
+    const struct output_piece *last = output->last;
+    size_t bytes = u64_min(u64_max(output->memory, OUTPUT_PIECE_MIN), OUTPUT_PIECE_MAX);
+    if (last != NULL)
+        bytes = u64_min(bytes, u64_max(2 * (sizeof(*last) + last->capacity), AFTER_SHARED_BYTES));
+    return u64_max(bytes - sizeof(*last), size);
+}
+
+static void append(struct output *output, const u8 *from, size_t size, bool is_push)
+{
     output->size += size;
+    output->pushed += is_push ? size : 0;
     while (size > 0) {
         struct output_piece *piece = output->last;
-        if (piece == NULL || piece->size == piece->capacity)
-            piece = add_piece(output, size);
-        size_t part = u64_min(size, piece->capacity - piece->size);
+        if (piece == NULL || piece->size >= piece->capacity)
+            piece = add_piece(output, next_capacity(output, size));
+        u32 part = (u32)u64_min(size, piece->capacity - piece->size);
         memcpy(piece->data + piece->size, from, part);
         piece->size += part;
+        piece->pushed += is_push ? part : 0;
         from += part;
         size -= part;
     }
 }
 
+void output_append(struct output *output, const void *data, size_t size)
+{
+    append(output, data, size, false);
+}
+
+void output_push(struct output *output, const void *head, size_t size, struct shared_bytes *tail)
+{
+    append(output, head, size, true);
+    if (tail == NULL)
+        return;
+    struct output_piece *piece = add_piece(output, 0);
+    piece->shared = shared_bytes_hold(tail);
+    piece->size = piece->pushed = (u32)tail->size;
+    output->size += tail->size;
+    output->pushed += tail->size;
+    output->shared += tail->size;
+}
+
+void output_audit(const struct output *output)
+{
+    struct output sum = {0};
+    for (const struct output_piece *piece = output->first; piece != NULL; piece = piece->next) {
+        sum.size += piece->size;
+        sum.pushed += piece->pushed;
+        sum.shared += piece->shared != NULL ? piece->size : 0;
+        sum.memory += sizeof(*piece) + piece->capacity;
+    }
+    ASSERT(sum.size - output->sent == output->size && sum.pushed == output->pushed);
+    ASSERT(sum.shared == output->shared && sum.memory == output->memory);
+    ASSERT(output->pushed <= output->size);
+}
+
 const u8 *output_peek(const struct output *output, size_t *size)
 {
     *size = output->first->size - output->sent;
-    return output->first->data + output->sent;
+    return bytes_of(output->first) + output->sent;
 }
 
-void output_drop(struct output *output, size_t sent)
+/* Within a piece, the pushes count as sent first. */
+void output_drop(struct output *output, size_t size)
 {
-    output->size -= sent;
-    output->sent += sent;
-    while (output->first != NULL && output->sent >= output->first->size) {
-        output->sent -= output->first->size;
-        drop_first(output);
+    output->size -= size;
+    while (size > 0) {
+        struct output_piece *piece = output->first;
+        size_t part = u64_min(size, piece->size - output->sent);
+        u32 pushed = (u32)u64_min(part, piece->pushed);
+        piece->pushed -= pushed;
+        output->pushed -= pushed;
+        output->sent += part;
+        size -= part;
+        if (output->sent == piece->size) {
+            output->sent = 0;
+            drop_first(output);
+        }
     }
 }
 
@@ -92,7 +150,7 @@ ssize_t output_send(struct output *output, int fd)
     ASSERT(output->size > 0);
     for (struct output_piece *piece = output->first; piece != NULL && count < PIECES_SENT_MAX;
          piece = piece->next) {
-        pieces[count++] = (struct iovec){piece->data + skipped, piece->size - skipped};
+        pieces[count++] = (struct iovec){bytes_of(piece) + skipped, piece->size - skipped};
         skipped = 0;
     }
     ssize_t sent = sockets_send_pieces(fd, pieces, count);

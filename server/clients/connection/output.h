@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include "common/bytes.h"
+#include "server/clients/connection/account.h"
 
 enum {
     OUTPUT_PIECE_MIN = 512,
@@ -24,12 +25,18 @@ struct output {
     struct output_piece *last;
     size_t sent; /* bytes of the first piece that are sent already */
     u64 size;    /* bytes not yet sent */
-    u64 memory;  /* bytes allocated */
+    u64 pushed;  /* of those, bytes of push messages; less by at most one piece */
+    u64 shared;  /* bytes of the shared blocks that it refers to */
+    u64 memory;  /* bytes allocated, without those */
 };
 
 void output_init(struct output *output);
 void output_deinit(struct output *output);
 void output_append(struct output *output, const void *data, size_t size);
+/* Appends a push message: a copy of `head`, and a reference to `tail`, which may be NULL. */
+void output_push(struct output *output, const void *head, size_t size, struct shared_bytes *tail);
+/* Asserts that the counts are those of the pieces. */
+void output_audit(const struct output *output);
 
 /* Sends as much as one system call takes, without blocking, and drops it. Returns the bytes sent,
  * or -1 with errno. Only when there are any. */

@@ -6,11 +6,12 @@
  * Windows. Commands that go through the log share one window (flow_window.h), and other reads
  * another, so that a slow disk does not delay reads. A turn is an equal part of the window.
  *
- * Memory. While client memory is short (connection_memory_is_short), a connection needs the
- * *grant* to receive a command or a reply that is larger than its share. One connection has the
- * grant, until that command is complete or its client stops moving bytes. So many large commands
- * complete one after another, and do not fill the memory with parts of each. A long argument gets
- * all its memory early, and then needs no grant, so slow uploads still overlap.
+ * Memory. While client memory is short (account.h), a connection needs a *grant* to receive a
+ * command or a reply that is larger than its share. It has the grant until that command is complete
+ * or its client stops moving bytes. So many large commands complete one after another, and do not
+ * fill the memory with parts of each. Each size class has one grant, so a command waits only for
+ * others of about its size. A long argument gets all its memory early, and then needs no grant, so
+ * slow uploads still overlap.
  *
  * Reading ahead. Many clients send a whole pipeline before they read. If unread replies hold up a
  * connection, its input is therefore still buffered, up to a ceiling below the eviction limit.
@@ -42,6 +43,7 @@ struct flow_lane {
 };
 
 struct flow_grant {
+    struct flow_queue queue;
     struct connection *holder; /* NULL: none */
     u64 commands;              /* the holder's count when it got the grant */
     u64 end;                   /* 1 + the slot of the command that used it; 0: not known yet */
@@ -51,18 +53,17 @@ struct flow_grant {
 };
 
 struct flow {
-    struct connection_bounds *bounds;
+    struct account *account;
     u64 now_ns;
     struct flow_lane lanes[LANE_COUNT];
-    struct flow_queue for_grant;
     struct flow_queue for_read_ahead;
-    struct flow_grant grant;
-    u32 released; /* from those two queues in this round */
+    struct flow_grant grants[SIZE_CLASSES];
+    u32 released; /* from the queues for memory in this round */
     _Atomic bool wants_wake;
     _Atomic u64 period_ns; /* of the windows; any thread may set it */
 };
 
-void flow_init(struct flow *flow, struct connection_bounds *bounds, u64 window_bytes_max);
+void flow_init(struct flow *flow, struct account *account, u64 window_bytes_max);
 /* The connection is being closed. */
 void flow_forget(struct flow *flow, struct connection *connection);
 

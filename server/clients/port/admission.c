@@ -10,7 +10,7 @@ enum {
 
 void admission_follow_limit(struct clients *clients)
 {
-    struct admission *admission = &clients->admission;
+    struct admission *admission = &clients->port->admission;
     u32 configured = clients->tunables.connections_max;
     if (configured == admission->configured)
         return;
@@ -21,11 +21,11 @@ void admission_follow_limit(struct clients *clients)
     u64 kept = descriptors == wanted + DESCRIPTORS_KEPT
                    ? DESCRIPTORS_KEPT
                    : u64_min(DESCRIPTORS_KEPT, descriptors - descriptors / 2);
-    admission->limit = (u32)u64_min(wanted, descriptors - kept);
+    clients->connection_limit = (u32)u64_min(wanted, descriptors - kept);
     admission->reserve_max = (u32)(ADMISSION_RESERVE_MAX * kept / DESCRIPTORS_KEPT);
-    if (admission->limit < wanted)
+    if (clients->connection_limit < wanted)
         REPORT(clients->report, REPORT_WARN, "clients",
-               "the limit on open files allows %u clients instead of %u", admission->limit,
+               "the limit on open files allows %u clients instead of %u", clients->connection_limit,
                (u32)wanted);
 }
 
@@ -33,29 +33,31 @@ void admission_follow_limit(struct clients *clients)
 
 static bool is_full(const struct clients *clients)
 {
-    return clients->connection_count - clients->admission.reserve_count >= clients->admission.limit;
+    return clients->connection_count - clients->port->admission.reserve_count >=
+           clients->connection_limit;
 }
 
 void admission_refuse(struct clients *clients, struct connection *connection)
 {
     clients->counters.rejected++;
-    connection_answer_local(connection, (const u8 *)ADMISSION_ERROR, strlen(ADMISSION_ERROR));
-    connection_close_when_done(connection);
+    connection_reply(connection, (const u8 *)ADMISSION_ERROR, strlen(ADMISSION_ERROR));
+    replies_close_when_done(&connection->replies);
 }
 
 /* A client that has sent commands would take an error for the reply to its next one. */
 static void dismiss(struct clients *clients, struct connection *connection)
 {
-    if (connection->commands == 0 && !connection->closing && connection->tls == NULL) {
+    if (connection->commands == 0 && !connection->replies.closing &&
+        connection->replies.tls == NULL) {
         admission_refuse(clients, connection);
-        (void)connection_flush_port(connection);
+        (void)connection_send(connection);
     }
     port_close(clients, connection);
 }
 
 bool admission_make_room(struct clients *clients)
 {
-    const struct admission *admission = &clients->admission;
+    const struct admission *admission = &clients->port->admission;
     if (!is_full(clients) || admission->reserve_count < admission->reserve_max)
         return true;
     for (u32 i = 0; i < admission->reserve_count; i++) {
@@ -69,7 +71,7 @@ bool admission_make_room(struct clients *clients)
 
 void admission_enter(struct clients *clients, struct connection *connection)
 {
-    struct admission *admission = &clients->admission;
+    struct admission *admission = &clients->port->admission;
     connection->is_reserved = is_full(clients);
     if (!connection->is_reserved)
         return;
@@ -92,7 +94,7 @@ void admission_forget(struct admission *admission, struct connection *connection
 bool admission_promote(struct clients *clients, struct connection *connection)
 {
     if (!is_full(clients))
-        admission_forget(&clients->admission, connection);
+        admission_forget(&clients->port->admission, connection);
     return !connection->is_reserved;
 }
 
@@ -103,26 +105,27 @@ static bool has_been_idle(const struct clients *clients, struct connection *conn
 {
     if (connection->blocked != NULL || connection_is_streaming(connection) ||
         !connection_is_quiet(connection)) {
-        connection->idle_ns = 0;
+        connection->idle.since_ns = 0;
         return false;
     }
     struct connection_progress progress = connection_progress(connection);
-    if (connection->idle_ns == 0 || connection->idle_bytes != progress.received + progress.sent) {
-        connection->idle_ns = clients->now_ns;
-        connection->idle_bytes = progress.received + progress.sent;
+    if (connection->idle.since_ns == 0 ||
+        connection->idle.bytes != progress.received + progress.sent) {
+        connection->idle.since_ns = clients->now_ns;
+        connection->idle.bytes = progress.received + progress.sent;
     }
-    return clients->now_ns - connection->idle_ns >= seconds * NS_PER_S;
+    return clients->now_ns - connection->idle.since_ns >= seconds * NS_PER_S;
 }
 
 static bool has_checks(const struct clients *clients)
 {
-    return clients->admission.reserve_count > 0 ||
+    return clients->port->admission.reserve_count > 0 ||
            (clients->tunables.idle_timeout_s > 0 && clients->connections != NULL);
 }
 
 void admission_work(struct clients *clients)
 {
-    struct admission *admission = &clients->admission;
+    struct admission *admission = &clients->port->admission;
     if (!has_checks(clients) || clients->now_ns < admission->next_check_ns)
         return;
     admission->next_check_ns = clients->now_ns + CHECK_INTERVAL_MS * NS_PER_MS;
@@ -139,7 +142,7 @@ void admission_work(struct clients *clients)
     }
 }
 
-int admission_timeout_ms(const struct clients *clients)
+int admission_timeout_ms(struct clients *clients)
 {
     return has_checks(clients) ? CHECK_INTERVAL_MS : -1;
 }

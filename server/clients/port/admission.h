@@ -11,7 +11,7 @@
 #ifndef MAILRAFT_CLIENTS_ADMISSION_H
 #define MAILRAFT_CLIENTS_ADMISSION_H
 
-#include "server/clients/requests/state.h"
+#include "server/clients/port/port.h"
 
 #define ADMISSION_ERROR "-ERR max number of clients reached\r\n"
 
@@ -32,6 +32,6 @@ void admission_refuse(struct clients *clients, struct connection *connection);
 /* Called in each round: closes idle connections. */
 void admission_work(struct clients *clients);
 /* Time until admission_work is due without an event; -1: never. */
-int admission_timeout_ms(const struct clients *clients);
+int admission_timeout_ms(struct clients *clients);
 
 #endif

@@ -24,7 +24,7 @@
 #include "common/quantity.h"
 #include "common/tcp.h"
 #include "common/tls.h"
-#include "server/clients/commands/commands.h"
+#include "server/clients/port/port.h"
 
 enum {
     PROGRESS_BYTES_MIN = 64 * 1024,
@@ -39,38 +39,38 @@ enum {
 
 void bounds_forget(struct clients *clients, struct connection *connection)
 {
-    if (connection->patience == PATIENCE_NONE)
+    if (connection->patience.kind == PATIENCE_NONE)
         return;
-    if (connection->patient_previous != NULL)
-        connection->patient_previous->patient_next = connection->patient_next;
+    if (connection->patience.previous != NULL)
+        connection->patience.previous->patience.next = connection->patience.next;
     else
-        clients->eviction.patient_first = connection->patient_next;
-    if (connection->patient_next != NULL)
-        connection->patient_next->patient_previous = connection->patient_previous;
+        clients->port->eviction.patient_first = connection->patience.next;
+    if (connection->patience.next != NULL)
+        connection->patience.next->patience.previous = connection->patience.previous;
     else
-        clients->eviction.patient_last = connection->patient_previous;
-    connection->patience = PATIENCE_NONE;
+        clients->port->eviction.patient_last = connection->patience.previous;
+    connection->patience.kind = PATIENCE_NONE;
 }
 
 static void begin_patience(struct clients *clients, struct connection *connection,
                            enum connection_patience patience)
 {
-    connection->patience = (u8)patience;
-    connection->patience_ends_ns = clients->now_ns + clients->options.stall_ns_max;
-    connection->seen = connection_progress(connection);
-    connection->patient_next = NULL;
-    connection->patient_previous = clients->eviction.patient_last;
-    if (clients->eviction.patient_last != NULL)
-        clients->eviction.patient_last->patient_next = connection;
+    connection->patience.kind = patience;
+    connection->patience.ends_ns = clients->now_ns + clients->options.stall_ns_max;
+    connection->patience.seen = connection_progress(connection);
+    connection->patience.next = NULL;
+    connection->patience.previous = clients->port->eviction.patient_last;
+    if (clients->port->eviction.patient_last != NULL)
+        clients->port->eviction.patient_last->patience.next = connection;
     else
-        clients->eviction.patient_first = connection;
-    clients->eviction.patient_last = connection;
+        clients->port->eviction.patient_first = connection;
+    clients->port->eviction.patient_last = connection;
 }
 
 static bool is_stranger(const struct clients *clients, const struct connection *connection)
 {
     return (clients->access.guarded && connection->user == NULL) ||
-           (connection->guard == GUARD_TLS && !tls_is_up(connection->tls));
+           (connection->input.guard == GUARD_TLS && !tls_is_up(connection->replies.tls));
 }
 
 static enum connection_patience patience_for(const struct clients *clients,
@@ -80,9 +80,9 @@ static enum connection_patience patience_for(const struct clients *clients,
         connection->interest & EPOLLOUT ? PATIENCE_HOST : PATIENCE_NONE;
     if (is_stranger(clients, connection))
         return PATIENCE_NAME;
-    if (connection->input.size == connection->input_start || connection->end_of_input)
+    if (connection_unparsed(connection) == 0 || connection->input.has_ended)
         return other;
-    switch ((enum connection_wait)connection->wait) {
+    switch ((enum connection_wait)connection->replies.wait) {
     case WAIT_NOTHING:
         return PATIENCE_HALF;
     case WAIT_OUTPUT:
@@ -91,7 +91,7 @@ static enum connection_patience patience_for(const struct clients *clients,
     case WAIT_OVER:
     case WAIT_READS:
     case WAIT_ALL:
-    case WAIT_PLACES:
+    case WAIT_SLOTS:
     case WAIT_BLOCKED:
         break; /* for us */
     }
@@ -100,18 +100,11 @@ static enum connection_patience patience_for(const struct clients *clients,
 
 void bounds_note(struct clients *clients, struct connection *connection)
 {
-    if (connection->closed) /* of which less is left than what follows looks at */
-        return;
-    bool nothing = connection->input.size == connection->input_start &&
-                   connection->patience == PATIENCE_NONE && connection->input_noted == 0 &&
-                   connection->transaction == NULL && connection->listens.memory == 0 &&
-                   connection->blocked == NULL && connection->tracked == NULL &&
-                   (connection->interest & EPOLLOUT) == 0 && !is_stranger(clients, connection);
-    if (nothing)
+    if (connection->replies.closed) /* of which less is left than what follows looks at */
         return;
     connection_note_input(connection);
     enum connection_patience patience = patience_for(clients, connection);
-    if (patience == connection->patience)
+    if (patience == connection->patience.kind)
         return;
     bounds_forget(clients, connection);
     if (patience != PATIENCE_NONE)
@@ -120,11 +113,11 @@ void bounds_note(struct clients *clients, struct connection *connection)
 
 static bool gets_on(const struct clients *clients, struct connection *connection)
 {
-    if (connection->patience == PATIENCE_HOST)
-        return !sockets_host_is_gone(connection->fd, clients->options.stall_ns_max);
-    if (connection->patience == PATIENCE_NAME)
+    if (connection->patience.kind == PATIENCE_HOST)
+        return !sockets_host_is_gone(connection->replies.fd, clients->options.stall_ns_max);
+    if (connection->patience.kind == PATIENCE_NAME)
         return false;
-    struct connection_progress before = connection->seen;
+    struct connection_progress before = connection->patience.seen;
     struct connection_progress now = connection_progress(connection);
     return now.commands != before.commands ||
            now.received - before.received >= PROGRESS_BYTES_MIN ||
@@ -136,7 +129,7 @@ static void end_impatiently(struct clients *clients, struct connection *connecti
     const char *why = "";
     char address[SOCKET_NAME_SIZE];
     char patience[QUANTITY_TEXT_SIZE];
-    switch ((enum connection_patience)connection->patience) {
+    switch (connection->patience.kind) {
     case PATIENCE_NONE:
         UNREACHABLE();
     case PATIENCE_HALF:
@@ -157,7 +150,7 @@ static void end_impatiently(struct clients *clients, struct connection *connecti
         break;
     }
     connection_address(connection, true, address, sizeof(address));
-    REPORT_LIMITED(clients->report, &clients->eviction.stall_lines, REPORT_WARN, "clients",
+    REPORT_LIMITED(clients->report, &clients->port->eviction.stall_lines, REPORT_WARN, "clients",
                    "client %llu at %s disconnected: for %s (client-stall-timeout) %s",
                    (unsigned long long)connection->id, address,
                    quantity_format_duration(clients->options.stall_ns_max, patience), why);
@@ -167,9 +160,9 @@ static void end_impatiently(struct clients *clients, struct connection *connecti
 static void look_at_patience(struct clients *clients)
 {
     struct connection *connection;
-    while ((connection = clients->eviction.patient_first) != NULL &&
-           connection->patience_ends_ns <= clients->now_ns) {
-        enum connection_patience patience = (enum connection_patience)connection->patience;
+    while ((connection = clients->port->eviction.patient_first) != NULL &&
+           connection->patience.ends_ns <= clients->now_ns) {
+        enum connection_patience patience = connection->patience.kind;
         if (!gets_on(clients, connection)) {
             end_impatiently(clients, connection);
             continue;
@@ -181,23 +174,28 @@ static void look_at_patience(struct clients *clients)
 
 /* ---- memory ---- */
 
-static u64 exempt_bytes(const struct clients *clients, struct connection *connection)
+static u64 exempt_bytes(const struct clients *clients, const struct connection *connection,
+                        const struct replies_measures *measures)
 {
     bool is_reading = (connection->interest & EPOLLOUT) == 0 ||
                       clients->now_ns - connection->drained_ns < READING_NS;
-    return is_reading ? connection_popped(connection) : 0;
+    return is_reading ? measures->popped_memory : 0;
 }
 
 /* What the end of this one would be worth. */
 static u64 weight(const struct clients *clients, struct connection *connection)
 {
-    u64 bytes = connection_evictable(connection);
-    bytes -= u64_min(bytes, exempt_bytes(clients, connection));
+    const struct replies_measures measures = replies_measure(&connection->replies);
+    u64 bytes = measures.memory - measures.flying_memory;
+    bytes -= u64_min(bytes, exempt_bytes(clients, connection, &measures));
     if (bytes < EVICTABLE_MIN)
         return 0;
-    if (connection->wait == WAIT_TURN) /* the delay is not the client's */
+    if (connection->replies.wait == WAIT_TURN) /* the delay is not the client's */
         return bytes;
-    return bytes * (1 + (clients->now_ns - connection->active_ns) / NS_PER_S);
+    u64 active_ns = connection->active_ns;
+    if (connection_is_streaming(connection)) /* it makes progress by reading alone */
+        active_ns = u64_max(active_ns, connection->drained_ns);
+    return bytes * (1 + (clients->now_ns - active_ns) / NS_PER_S);
 }
 
 static struct connection *find_heaviest(const struct clients *clients)
@@ -208,8 +206,8 @@ static struct connection *find_heaviest(const struct clients *clients)
         u64 its = weight(clients, at);
         if (its == 0)
             continue;
-        bool spared = at->no_evict && heaviest != NULL && !heaviest->no_evict;
-        bool instead = heaviest != NULL && heaviest->no_evict && !at->no_evict;
+        bool spared = at->modes.no_evict && heaviest != NULL && !heaviest->modes.no_evict;
+        bool instead = heaviest != NULL && heaviest->modes.no_evict && !at->modes.no_evict;
         if (instead || (!spared && its > most)) {
             heaviest = at;
             most = its;
@@ -224,36 +222,37 @@ static void evict(struct clients *clients, struct connection *connection)
     char all[QUANTITY_TEXT_SIZE];
     clients->counters.evicted++;
     connection_address(connection, true, address, sizeof(address));
-    REPORT_LIMITED(clients->report, &clients->eviction.memory_lines, REPORT_WARN, "clients",
+    REPORT_LIMITED(clients->report, &clients->port->eviction.memory_lines, REPORT_WARN, "clients",
                    "client %llu at %s evicted: total client memory exceeds %s "
                    "(clients-memory-bytes); it holds %llu bytes, no command accepted for %llu s",
                    (unsigned long long)connection->id, address,
-                   quantity_format_bytes(clients->bounds.memory_max, all),
+                   quantity_format_bytes(clients->account.memory_max, all),
                    (unsigned long long)connection_memory(connection),
                    (unsigned long long)((clients->now_ns - connection->active_ns) / NS_PER_S));
     port_close(clients, connection);
     connection_drop_input(connection); /* now, for the account says whether more have to go */
-    connection_note_input(connection);
 }
 
 static void look_at_memory(struct clients *clients)
 {
-    u64 max = clients->bounds.memory_max;
-    u64 wanted = clients->eviction.continues ? max - max / 8 : max;
-    clients->eviction.continues = false;
-    u64 before = atomic_load(&clients->bounds.memory);
+    u64 max = clients->account.memory_max;
+    u64 wanted = clients->port->eviction.continues ? max - max / 8 : max;
+    clients->port->eviction.continues = false;
+    u64 before = atomic_load(&clients->account.memory);
     if (before <= wanted)
         return;
     u64 exempt = 0;
-    for (struct connection *at = clients->connections; at != NULL; at = at->next)
-        exempt += exempt_bytes(clients, at);
+    for (struct connection *at = clients->connections; at != NULL; at = at->next) {
+        const struct replies_measures measures = replies_measure(&at->replies);
+        exempt += exempt_bytes(clients, at, &measures);
+    }
     /* Replies that arrive from now on may be exempt too, and are left to the next round. */
-    for (u32 i = 0; u64_min(before, atomic_load(&clients->bounds.memory)) > wanted + exempt; i++) {
+    for (u32 i = 0; u64_min(before, atomic_load(&clients->account.memory)) > wanted + exempt; i++) {
         struct connection *connection = find_heaviest(clients);
         if (connection == NULL)
             return;
         if (i == EVICTIONS_MAX) {
-            clients->eviction.continues = true;
+            clients->port->eviction.continues = true;
             return;
         }
         wanted = max - max / 8;
@@ -264,20 +263,21 @@ static void look_at_memory(struct clients *clients)
 /* Whether a burst is over whose memory the heap may still have. */
 static bool trim_is_due(const struct clients *clients)
 {
-    u64 memory = atomic_load(&clients->bounds.memory);
-    return clients->eviction.memory_peak >= MEMORY_TRIM_MIN &&
-           memory < clients->eviction.memory_peak / 4;
+    u64 memory = atomic_load(&clients->account.memory);
+    return clients->port->eviction.memory_peak >= MEMORY_TRIM_MIN &&
+           memory < clients->port->eviction.memory_peak / 4;
 }
 
 /* Trimming makes who allocates wait, so it waits itself until nobody has asked for anything for a
  * while. */
 static void look_at_rest(struct clients *clients)
 {
-    u64 memory = atomic_load_explicit(&clients->bounds.memory, memory_order_relaxed);
-    clients->eviction.memory_peak = u64_max(clients->eviction.memory_peak, memory);
-    if (!trim_is_due(clients) || clients->now_ns - clients->eviction.heard_ns < MEMORY_TRIM_REST_NS)
+    u64 memory = atomic_load_explicit(&clients->account.memory, memory_order_relaxed);
+    clients->port->eviction.memory_peak = u64_max(clients->port->eviction.memory_peak, memory);
+    if (!trim_is_due(clients) ||
+        clients->now_ns - clients->port->eviction.heard_ns < MEMORY_TRIM_REST_NS)
         return;
-    clients->eviction.memory_peak = memory;
+    clients->port->eviction.memory_peak = memory;
     memory_trim();
 }
 
@@ -288,15 +288,15 @@ void bounds_work(struct clients *clients)
     look_at_rest(clients);
 }
 
-int bounds_timeout_ms(const struct clients *clients)
+int bounds_timeout_ms(struct clients *clients)
 {
-    if (clients->eviction.continues)
+    if (clients->port->eviction.continues)
         return 0;
     u64 ends_ns = UINT64_MAX;
-    if (clients->eviction.patient_first != NULL)
-        ends_ns = clients->eviction.patient_first->patience_ends_ns;
+    if (clients->port->eviction.patient_first != NULL)
+        ends_ns = clients->port->eviction.patient_first->patience.ends_ns;
     if (trim_is_due(clients))
-        ends_ns = u64_min(ends_ns, u64_max(clients->eviction.heard_ns + MEMORY_TRIM_REST_NS,
+        ends_ns = u64_min(ends_ns, u64_max(clients->port->eviction.heard_ns + MEMORY_TRIM_REST_NS,
                                            clients->now_ns + NS_PER_MS));
     if (ends_ns == UINT64_MAX)
         return -1;
@@ -315,7 +315,7 @@ void bounds_refuse_host(struct clients *clients, int fd)
     REPORT_LIMITED(clients->report, &clients->lines.denials, REPORT_WARN, "clients",
                    "a client was refused: its address has %u connections already "
                    "(max-clients-per-address)",
-                   clients->hosts.connections_max);
+                   clients->port->hosts.connections_max);
 }
 
 /* ---- hosts that are gone ---- */
@@ -328,6 +328,6 @@ void bounds_tune(const struct clients *clients, int fd)
 
 void bounds_note_failure(struct clients *clients, struct connection *connection)
 {
-    if (sockets_has_timed_out(connection->fd))
+    if (sockets_has_timed_out(connection->replies.fd))
         clients->counters.vanished++;
 }

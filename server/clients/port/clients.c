@@ -43,7 +43,7 @@ void clients_follow_members(struct clients *clients, const struct configuration 
 
 void clients_bound_memory(struct clients *clients, u64 bytes_max)
 {
-    atomic_store_explicit(&clients->bounds.memory_max, bytes_max, memory_order_relaxed);
+    atomic_store_explicit(&clients->account.memory_max, bytes_max, memory_order_relaxed);
     clients_wake(clients);
 }
 
@@ -74,13 +74,13 @@ void clients_tune(struct clients *clients, const struct clients_options *options
 
 void clients_count(const struct clients *clients, u32 *connections, u32 *connections_max)
 {
-    *connections = clients->bounds.connections;
-    *connections_max = clients->admission.limit;
+    *connections = clients->account.connections;
+    *connections_max = clients->connection_limit;
 }
 
 u64 clients_memory(const struct clients *clients)
 {
-    return clients->bounds.memory;
+    return clients->account.memory;
 }
 
 bool clients_password_differs(const struct clients *clients)
@@ -96,7 +96,7 @@ void clients_bound_slow_log(struct clients *clients, const struct slow_log_bound
 void clients_set_tls(struct clients *clients, enum tls_mode mode)
 {
     tls_set_role(clients->options.tls, TLS_ROLE_CLIENTS, mode != TLS_OFF);
-    atomic_store(&clients->tls_mode, clients->options.tls != NULL ? mode : TLS_OFF);
+    atomic_store(&clients->port->tls_mode, clients->options.tls != NULL ? mode : TLS_OFF);
 }
 
 /* ---- opening ---- */
@@ -104,24 +104,24 @@ void clients_set_tls(struct clients *clients, enum tls_mode mode)
 static enum error_code open_listener(struct clients *clients, struct error *error)
 {
     const char *address = clients->options.listen_address;
-    if (sockets_listen(&clients->listeners, address, error) != ERROR_NONE)
+    if (sockets_listen(&clients->port->listeners, address, error) != ERROR_NONE)
         return error_add(error, "client port");
-    clients->port = sockets_listening_port(&clients->listeners);
+    clients->tcp_port = sockets_listening_port(&clients->port->listeners);
     const struct sentinel_port *wanted = &clients->options.sentinel_port;
     if (wanted->number == 0)
         return ERROR_NONE;
-    u32 port = wanted->number + (wanted->is_offset ? clients->port : 0U);
+    u32 port = wanted->number + (wanted->is_offset ? clients->tcp_port : 0U);
     if (port > UINT16_MAX)
         return error_set(
             error, ERROR_CONFIG,
             "sentinel-port +%u with client port %u exceeds 65535: use a smaller offset",
-            wanted->number, clients->port);
+            wanted->number, clients->tcp_port);
     clients->sentinel_port = (u16)port;
     char sentinel[ADDRESS_SIZE + 16];
     const char *colon = strrchr(address, ':');
     (void)snprintf(sentinel, sizeof(sentinel), "%.*s:%u",
                    colon != NULL ? (int)(colon - address) : 0, address, port);
-    if (sockets_listen(&clients->sentinel_listeners, sentinel, error) != ERROR_NONE)
+    if (sockets_listen(&clients->port->sentinel_listeners, sentinel, error) != ERROR_NONE)
         return error_add(error, "sentinel-port");
     REPORT(clients->report, REPORT_INFO, "clients", "listening for Sentinel clients at %s",
            sentinel);
@@ -131,12 +131,12 @@ static enum error_code open_listener(struct clients *clients, struct error *erro
 static enum error_code open_epoll(struct clients *clients, struct error *error)
 {
     struct poller *poller = &clients->poller;
-    if (!poller_open(poller) || (clients->spare_fd = poller_spare(poller)) < 0 ||
-        !poller_add(poller, clients->listeners.set, EPOLLIN, clients) ||
-        (clients->sentinel_listeners.set >= 0 &&
-         !poller_add(poller, clients->sentinel_listeners.set, EPOLLIN, clients)))
+    if (!poller_open(poller) || (clients->port->spare_fd = poller_spare(poller)) < 0 ||
+        !poller_add(poller, clients->port->listeners.set, EPOLLIN, clients) ||
+        (clients->port->sentinel_listeners.set >= 0 &&
+         !poller_add(poller, clients->port->sentinel_listeners.set, EPOLLIN, clients)))
         return error_set_errno(error, ERROR_SYSTEM, errno, "client port: epoll");
-    clients->listening = true;
+    clients->port->listening = true;
     return ERROR_NONE;
 }
 
@@ -147,7 +147,7 @@ static u32 replicated_notify(const struct clients *clients)
 
 static void select_keyspace(struct clients *clients, u64 revision)
 {
-    struct keyspace *keyspace = &clients->keyspace;
+    struct keyspace *keyspace = &clients->feeds.keyspace;
     u32 notify = replicated_notify(clients);
     if (keyspace->history != NULL)
         keyspace_select(keyspace, notify != 0 ? notify % KV_NOTIFY_IS_SET : keyspace->configured,
@@ -157,44 +157,47 @@ static void select_keyspace(struct clients *clients, u64 revision)
 static void init_push(struct clients *clients)
 {
     const struct clients_options *options = &clients->options;
-    clients->push = (struct push){.report = clients->report};
-    clients->pubsub = (struct pubsub){.push = &clients->push,
-                                      .may_deliver = login_has_caught_up,
-                                      .clients = clients,
-                                      .send = options->publish,
-                                      .is_congested = options->is_congested,
-                                      .send_context = options->publish_context,
-                                      .incoming = options->publications};
-    subscribers_init(&clients->pubsub.subscribers);
-    clients->sentinel_pubsub = (struct pubsub){
-        .push = &clients->push, .may_deliver = login_has_caught_up, .clients = clients};
-    subscribers_init(&clients->sentinel_pubsub.subscribers);
-    census_init(&clients->census, &clients->pubsub, options->self, options->mode);
+    clients->feeds.push = (struct push){.account = &clients->account, .report = clients->report};
+    clients->feeds.pubsub = (struct pubsub){.push = &clients->feeds.push,
+                                            .may_deliver = login_has_caught_up,
+                                            .clients = clients,
+                                            .send = options->publish,
+                                            .is_congested = options->is_congested,
+                                            .send_context = options->publish_context,
+                                            .incoming = options->publications};
+    subscribers_init(&clients->feeds.pubsub.subscribers);
+    clients->feeds.sentinel_pubsub = (struct pubsub){
+        .push = &clients->feeds.push, .may_deliver = login_has_caught_up, .clients = clients};
+    subscribers_init(&clients->feeds.sentinel_pubsub.subscribers);
+    census_init(&clients->feeds.census, &clients->feeds.pubsub, options->self, options->mode);
     fan_out_init(clients, client_run_for_peer);
-    clients->keyspace = (struct keyspace){.history = options->history, .pubsub = &clients->pubsub};
-    clients->keyspace.configured = options->keyspace_classes;
+    clients->feeds.keyspace =
+        (struct keyspace){.history = options->history, .pubsub = &clients->feeds.pubsub};
+    clients->feeds.keyspace.configured = options->keyspace_classes;
     select_keyspace(clients, options->keyspace_from);
-    clients->watches = (struct watches){.history = options->history,
-                                        .push = &clients->push,
-                                        .read_state = watch_read_state,
-                                        .clients = clients};
-    tracking_init(&clients->tracking, options->history, &clients->push);
-    raft_events_init(&clients->events, &clients->push, options->self);
-    waiters_init(&clients->waiters);
+    clients->feeds.watches = (struct watches){.history = options->history,
+                                              .push = &clients->feeds.push,
+                                              .read_state = watch_read_state,
+                                              .clients = clients};
+    tracking_init(&clients->feeds.tracking, options->history, &clients->feeds.push);
+    raft_events_init(&clients->feeds.events, &clients->feeds.push, options->self);
+    waiters_init(&clients->feeds.waiters);
 }
 
 static struct clients *make_clients(const struct clients_options *options, struct mail_slot *slot,
                                     struct report *report)
 {
     struct clients *clients = memory_alloc_zero(1, sizeof(*clients));
+    clients->port = memory_alloc_zero(1, sizeof(*clients->port));
     clients->sink.ops = &clients_sink_ops;
     clients->options = *options;
     copy_members(&clients->configuration, options->configuration, &options->announced);
     clients->shared.newest = clients->configuration;
     clients->options.configuration = &clients->configuration;
-    clients->bounds.output_max = options->output_bytes_max;
-    clients->bounds.memory_max = options->memory_bytes_max;
-    flow_init(&clients->flow, &clients->bounds, options->window_bytes_max);
+    clients->account.output_max = options->output_bytes_max;
+    clients->account.memory_max = options->memory_bytes_max;
+    clients->account.is_audited = options->is_audited;
+    flow_init(&clients->flow, &clients->account, options->window_bytes_max);
     clients->limits.arguments_max = options->arguments_max;
     clients->limits.bytes_max = u64_min(options->input_bytes_max, UINT32_MAX);
     access_init(&clients->access, &options->password, &options->rescue);
@@ -204,11 +207,12 @@ static struct clients *make_clients(const struct clients_options *options, struc
     clients->started_ns = clock_monotonic_ns();
     clients->shedding.failing_since_ns = clients->started_ns;
     if (options->publish != NULL) /* there can be other servers */
-        clients->last_id = client_id_first(options->self, clock_wall_ns() / NS_PER_MS);
+        clients->port->last_id = client_id_first(options->self, clock_wall_ns() / NS_PER_MS);
     clients_set_tls(clients, options->tls_mode);
     store_tunables(clients, options);
-    clients->sentinel_listeners.set = -1;
-    clients->poller.set = clients->poller.wake = clients->listeners.set = clients->spare_fd = -1;
+    clients->port->sentinel_listeners.set = -1;
+    clients->poller.set = clients->poller.wake = clients->port->listeners.set =
+        clients->port->spare_fd = -1;
     mutex_init(&clients->shared.lock);
     condition_init(&clients->shared.changed);
     buffer_init(&clients->reply);
@@ -217,8 +221,8 @@ static struct clients *make_clients(const struct clients_options *options, struc
     command_table_name(&clients->times);
     acl_log_init(&clients->acl_log);
     slow_log_init(&clients->slow_log, &options->slow_log);
-    hosts_init(&clients->hosts, options->host_connections_max);
-    clients->scratch = memory_alloc(SCRATCH_SIZE);
+    hosts_init(&clients->port->hosts, options->host_connections_max);
+    clients->port->scratch = memory_alloc(SCRATCH_SIZE);
     return clients;
 }
 
@@ -253,7 +257,7 @@ static void follow_notify(void *context, u64 revision)
 
 void clients_tell_keyspace(struct clients *clients, u32 classes)
 {
-    struct keyspace *keyspace = &clients->keyspace;
+    struct keyspace *keyspace = &clients->feeds.keyspace;
     if (keyspace->history == NULL)
         return;
     keyspace->configured = classes;
@@ -263,14 +267,14 @@ void clients_tell_keyspace(struct clients *clients, u32 classes)
 void clients_tell_event(struct clients *clients, const struct mailraft_event *event)
 {
     bool wake = sentinel_note_event(&clients->sentinel, event);
-    if (raft_events_put(&clients->events, event) || wake)
+    if (raft_events_put(&clients->feeds.events, event) || wake)
         clients_wake(clients);
 }
 
 static void note_publication(void *context)
 {
     struct clients *clients = context;
-    atomic_store_explicit(&clients->pubsub.has_incoming, true, memory_order_release);
+    atomic_store_explicit(&clients->feeds.pubsub.has_incoming, true, memory_order_release);
     clients_wake(clients);
 }
 
@@ -278,7 +282,7 @@ static void note_key_ready(void *context, u8 database, const struct kv_argument 
                            enum kv_type type, bool filled)
 {
     struct clients *clients = context;
-    if (waiters_signal(&clients->waiters, database, key, type, filled))
+    if (waiters_signal(&clients->feeds.waiters, database, key, type, filled))
         clients_wake(clients);
 }
 
@@ -286,13 +290,13 @@ static void publish_applied(void *context, const struct kv_argument *channel,
                             const struct kv_argument *message, bool sharded)
 {
     struct clients *clients = context;
-    pubsub_queue(&clients->pubsub, channel, message, sharded);
+    pubsub_queue(&clients->feeds.pubsub, channel, message, sharded);
 }
 
 static void note_skipped_entries(void *context)
 {
     struct clients *clients = context;
-    publications_put(clients->pubsub.incoming, publication_create_gap(clock_monotonic_ns()));
+    publications_put(clients->feeds.pubsub.incoming, publication_create_gap(clock_monotonic_ns()));
 }
 
 static void log_script(void *context, u32 level, const struct kv_argument *message)
@@ -314,36 +318,28 @@ static void log_script_denial(void *context, const struct kv_argument *user, con
 static void free_clients(struct clients *clients)
 {
     port_close_listeners(clients);
-    sockets_close(clients->spare_fd);
+    sockets_close(clients->port->spare_fd);
     poller_close(&clients->poller);
-    if (clients->parser != NULL) {
-        resp_parser_deinit(clients->parser);
-        memory_free(clients->parser);
+    if (clients->port->parser != NULL) {
+        resp_parser_deinit(clients->port->parser);
+        memory_free(clients->port->parser);
     }
     chunk_deinit(&clients->batch.reads);
     chunk_deinit(&clients->batch.writes);
     access_deinit(&clients->access);
     buffer_deinit(&clients->reply);
-    buffer_deinit(&clients->push.message);
-    buffer_deinit(&clients->watches.changes);
-    subscribers_deinit(&clients->pubsub.subscribers);
-    subscribers_deinit(&clients->sentinel_pubsub.subscribers);
-    buffer_deinit(&clients->pubsub.batch);
     publishing_deinit(clients);
-    census_deinit(&clients->census);
-    waiters_deinit(&clients->waiters);
-    tracking_deinit(&clients->tracking);
-    monitors_deinit(&clients->monitors);
-    error_counts_deinit(&clients->bounds.errors);
-    keyspace_deinit(&clients->keyspace);
-    hosts_deinit(&clients->hosts);
+    feeds_deinit(&clients->feeds);
+    ASSERT(clients->account.memory == 0);
+    error_counts_deinit(&clients->account.errors);
+    hosts_deinit(&clients->port->hosts);
     acl_log_deinit(&clients->acl_log);
     slow_log_deinit(&clients->slow_log);
     command_times_deinit(&clients->times);
-    raft_events_deinit(&clients->events);
-    memory_free(clients->scratch);
+    memory_free(clients->port->scratch);
     condition_deinit(&clients->shared.changed);
     mutex_deinit(&clients->shared.lock);
+    memory_free(clients->port);
     memory_free(clients);
 }
 
@@ -356,7 +352,7 @@ enum error_code clients_create(const struct clients_options *options, struct mai
     if (code == ERROR_NONE)
         code = open_epoll(clients, error);
     if (code == ERROR_NONE)
-        code = thread_start(&clients->thread, "clients", port_run, clients, error);
+        code = thread_start(&clients->port->thread, "clients", port_run, clients, error);
     if (code != ERROR_NONE) {
         free_clients(clients);
         return code;
@@ -378,7 +374,7 @@ enum error_code clients_create(const struct clients_options *options, struct mai
         options->store->replayed_index = options->keyspace_from;
     }
     REPORT(report, REPORT_INFO, "clients", "listening for clients at %s (%s)",
-           options->listen_address, clients->listeners.names);
+           options->listen_address, clients->port->listeners.names);
     *result = clients;
     return ERROR_NONE;
 }
@@ -390,7 +386,7 @@ void clients_protect(struct clients *clients, bool is_protected)
 
 u16 clients_port(const struct clients *clients)
 {
-    return clients->port;
+    return clients->tcp_port;
 }
 
 /* ---- the end ---- */
@@ -435,7 +431,7 @@ void clients_destroy(struct clients *clients)
     clients->shared.end_asked = true;
     mutex_unlock(&clients->shared.lock);
     clients_wake(clients);
-    thread_join(&clients->thread);
+    thread_join(&clients->port->thread);
     ASSERT(clients->connection_count == 0);
     free_clients(clients);
 }

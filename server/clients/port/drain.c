@@ -20,7 +20,9 @@
  *
  * Thread: the port's. */
 #include "common/clock.h"
-#include "server/clients/requests/state.h"
+#include "server/clients/port/port.h"
+
+enum { DRAIN_LOOK_MS = 10 };
 
 #define DRAIN_QUIET_NS (100 * NS_PER_MS)
 
@@ -31,42 +33,43 @@ static void begin(struct clients *clients, u64 grace_ns)
         continue;
     port_close_listeners(clients);
     clients->drain.active = true;
-    watch_send_progress(&clients->watches, clients->now_ns);
+    watch_send_progress(&clients->feeds.watches, clients->now_ns);
     clients->drain.grace_ends_ns = clients->now_ns + grace_ns;
     clients->drain.idle_ns = u64_max(DRAIN_QUIET_NS, grace_ns / 10);
     for (struct connection *at = clients->connections; at != NULL; at = at->next)
-        connection_begin_leaving(at);
+        replies_begin_leaving(&at->replies);
 }
 
 static bool has_more_to_say(struct connection *connection)
 {
-    return connection_is_in_transaction(connection) ||
-           connection->input.size > connection->input_start || sockets_has_input(connection->fd);
+    return connection_is_in_transaction(connection) || connection_unparsed(connection) > 0 ||
+           sockets_has_input(connection->replies.fd);
 }
 
 void drain_note_answer(struct clients *clients, struct connection *connection)
 {
-    if (drain_refuses(clients) || !connection_has_last_answer(connection) ||
+    const struct replies_measures measures = replies_measure(&connection->replies);
+    if (drain_refuses(clients) || measures.slots > 0 || measures.output_bytes == 0 ||
         has_more_to_say(connection))
         return;
     /* The kernel holds the end of the answer back until the socket is closed. */
-    if (sockets_cork(connection->fd))
-        connection_close_when_done(connection);
+    if (sockets_cork(connection->replies.fd))
+        replies_close_when_done(&connection->replies);
 }
 
 static bool may_end(const struct clients *clients, struct connection *connection)
 {
     if (!connection_is_quiet(connection) ||
         (!drain_refuses(clients) && connection_is_in_transaction(connection))) {
-        connection->quiet_ns = 0;
+        connection->idle.quiet_ns = 0;
         return false;
     }
-    if (connection->quiet_ns == 0)
-        connection->quiet_ns = clock_monotonic_ns();
-    u64 since_ns = u64_max(connection->quiet_ns, connection->heard_ns);
+    if (connection->idle.quiet_ns == 0)
+        connection->idle.quiet_ns = clock_monotonic_ns();
+    u64 since_ns = u64_max(connection->idle.quiet_ns, connection->input.heard_ns);
     /* This thread may have been paused since it last polled the socket. */
     return clients->now_ns >= since_ns + clients->drain.idle_ns &&
-           !sockets_has_input(connection->fd);
+           !sockets_has_input(connection->replies.fd);
 }
 
 static void end_the_quiet(struct clients *clients)
@@ -76,7 +79,8 @@ static void end_the_quiet(struct clients *clients)
         next = at->next;
         if (!may_end(clients, at))
             continue;
-        connection_close_when_done(at); /* so that what it may have sent just now resets nothing */
+        replies_close_when_done(
+            &at->replies); /* so that what it may have sent just now resets nothing */
         port_close(clients, at);
     }
 }
@@ -98,4 +102,9 @@ void drain_work(struct clients *clients)
     clients->shared.drained = true;
     condition_broadcast(&clients->shared.changed);
     mutex_unlock(&clients->shared.lock);
+}
+
+int drain_timeout_ms(struct clients *clients)
+{
+    return clients->drain.active ? DRAIN_LOOK_MS : -1;
 }

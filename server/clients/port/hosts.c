@@ -89,16 +89,13 @@ void hosts_leave(struct hosts *hosts, struct host *host)
     memory_free(host);
 }
 
-bool hosts_is_local(int fd)
+bool hosts_is_local(const struct sockaddr_storage *peer)
 {
-    struct sockaddr_storage peer;
-    if (!sockets_address(fd, true, &peer))
-        return false;
-    const struct sockaddr_in *v4 = (const void *)&peer;
-    const struct sockaddr_in6 *v6 = (const void *)&peer;
-    if (peer.ss_family == AF_INET)
+    const struct sockaddr_in *v4 = (const void *)peer;
+    const struct sockaddr_in6 *v6 = (const void *)peer;
+    if (peer->ss_family == AF_INET)
         return ntohl(v4->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET;
-    if (peer.ss_family != AF_INET6)
+    if (peer->ss_family != AF_INET6)
         return false;
     return IN6_IS_ADDR_LOOPBACK(&v6->sin6_addr) ||
            (IN6_IS_ADDR_V4MAPPED(&v6->sin6_addr) && v6->sin6_addr.s6_addr[12] == IN_LOOPBACKNET);

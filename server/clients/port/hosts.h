@@ -28,7 +28,8 @@ bool hosts_enter(struct hosts *hosts, int fd, struct host **host);
 /* NULL is a no-op. */
 void hosts_leave(struct hosts *hosts, struct host *host);
 
-/* Whether the other end of the connection is on this machine, by a loopback address. */
-bool hosts_is_local(int fd);
+struct sockaddr_storage;
+/* Whether it is a loopback address. */
+bool hosts_is_local(const struct sockaddr_storage *peer);
 
 #endif

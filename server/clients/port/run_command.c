@@ -1,151 +1,39 @@
-/* run_command.c - what becomes of a parsed command: answered here, or sent to the server. */
+/* run_command.c - looks a parsed command up, checks it, and passes it to its handler or the server.
+ */
 #include "common/clock.h"
 #include "server/clients/commands/argument_limit.h"
 #include "server/clients/connection/transaction.h"
 #include "server/clients/port/admission.h"
 #include "server/clients/requests/blocking.h"
+#include "server/clients/requests/checks.h"
 #include "server/clients/requests/key_listing.h"
 #include "server/clients/requests/login.h"
-#include "server/clients/requests/prerequisite.h"
 #include "server/kv/types/kv_group_arguments.h"
 
-enum { CAPACITY_KEPT = 64 * 1024 };
-
-/* ---- to the server ---- */
-
-static struct allowance begin_row(struct clients *clients, struct connection *connection,
-                                  enum connection_take take)
-{
-    dispatch_row_ends(clients);
-    struct allowance allowance = connection_may_take(connection, take);
-    clients->batch.row = (struct row){.connection = connection,
-                                      .take = take,
-                                      .left = allowance.count,
-                                      .logged_data_left = allowance.logged_data};
-    return allowance;
-}
-
-/* Whether the next command may be taken; if not, the connection knows what for it waits. */
-static bool may_take(struct clients *clients, struct connection *connection,
-                     enum connection_take take)
-{
-    struct row *row = &clients->batch.row;
-    if ((row->left == 0 || row->take != take) && begin_row(clients, connection, take).count == 0)
-        return false;
-    row->left--;
-    return true;
-}
-
-/* Once clients_stop has returned the server may be gone, and its liveness with it. */
-static bool server_logs_reads(const struct clients *clients)
-{
-    const struct liveness *liveness = clients->options.liveness;
-    return !clients->stopping && liveness != NULL &&
-           atomic_load_explicit(&liveness->logs_reads, memory_order_relaxed);
-}
-
-/* As may_take, for a read that can be logged. If it follows a write in flight, it joins a row of
- * writes and `*is_logged` is set. */
-static bool may_take_read(struct clients *clients, struct connection *connection, bool *is_logged)
-{
-    struct row *row = &clients->batch.row;
-    if (!server_logs_reads(clients))
-        return may_take(clients, connection, TAKE_READ);
-    bool continues =
-        row->take == TAKE_READ || (row->take == TAKE_WRITE && row->logged_data_left > 0);
-    if (row->left == 0 || !continues) {
-        struct allowance allowance = begin_row(clients, connection, TAKE_READ);
-        if (allowance.count == 0)
-            return false;
-        if (allowance.logged > 0) {
-            row->take = TAKE_WRITE;
-            row->left = allowance.logged;
-        }
-    }
-    *is_logged = row->take == TAKE_WRITE;
-    row->logged_data_left -= *is_logged;
-    row->left--;
-    return true;
-}
-
-/* As may_take, for a write. */
-static bool may_take_write(struct clients *clients, struct connection *connection,
-                           enum reply_kind kind)
-{
-    struct row *row = &clients->batch.row;
-    if (kind != REPLY_SHORT && row->logged_data_left == 0)
-        row->left = 0;
-    if (!may_take(clients, connection, TAKE_WRITE))
-        return false;
-    row->logged_data_left -= kind != REPLY_SHORT;
-    return true;
-}
-
-/* Whether flow control admits a command that its connection may take. */
-static bool has_turn(struct clients *clients, struct connection *connection, enum lane lane,
-                     enum reply_kind kind)
-{
-    if (flow_admits(&clients->flow, connection, lane,
-                    connection_expected_reply(connection, lane, kind)))
-        return true;
-    connection_set_wait(connection, WAIT_TURN);
-    return false;
-}
-
-/* Both of the above, for a valid store command. One that blocks needs a turn only to begin. */
-static bool may_submit(struct clients *clients, struct connection *connection, bool blocks,
-                       struct submission *submission)
-{
-    bool may = blocks ? may_take(clients, connection, TAKE_ALONE)
-               : submission->class == COMMAND_WRITE
-                   ? may_take_write(clients, connection, submission->reply_kind)
-               : submission->then == NULL
-                   ? may_take_read(clients, connection, &submission->logged_read)
-                   : may_take(clients, connection, TAKE_READ);
-    if (submission->logged_read)
-        submission->class = COMMAND_WRITE;
-    return may && has_turn(clients, connection, lane_of(submission->class), submission->reply_kind);
-}
-
-/* ---- one command ---- */
-
-/* Behind the answers to all commands before. */
 static void answer(struct clients *clients, struct connection *connection)
 {
-    struct buffer *reply = &clients->reply;
-    dispatch_row_ends(clients);
-    connection_answer_local(connection, reply->data, reply->size);
-    if (reply->capacity > CAPACITY_KEPT) {
-        buffer_deinit(reply);
-        buffer_init(reply);
-    }
+    dispatch_reply(clients, connection, (struct command_outcome){0});
 }
 
 /* If the rejected command is a WATCH, the next EXEC aborts: it may already be in the pipeline. */
 static void fail_watch(struct connection *connection, const struct kv_command_info *rejected)
 {
-    if (rejected == NULL || rejected->command != KV_WATCH)
-        return;
-    mutex_lock(&connection->lock);
-    connection->watch_failed = true;
-    mutex_unlock(&connection->lock);
+    if (rejected != NULL && rejected->command == KV_WATCH)
+        replies_fail_watch(&connection->replies);
 }
 
 static enum dispatched dispatch_listing(struct clients *clients, struct connection *connection,
                                         const struct kv_argument *pattern)
 {
-    if (!may_take(clients, connection, TAKE_ALONE))
+    if (!checks_may_take(clients, connection, TAKE_ALONE))
         return DISPATCH_WAIT;
     connection->last_command = "keys";
-    if (connection->listing.stage == LISTING_NONE)
-        connection->active_ns = clients->now_ns;
-    if (!key_listing_advance(clients, connection, pattern)) {
-        (void)may_take(clients, connection, TAKE_ALONE); /* waits for that read */
+    struct command_outcome outcome = {0};
+    if (!key_listing_advance(clients, connection, pattern, &outcome))
         return DISPATCH_WAIT;
-    }
     command_times_note(&clients->times, KV_KEYS, clients->now_ns - connection->active_ns,
                        clients->reply.data[0] == '-');
-    answer(clients, connection);
+    dispatch_reply(clients, connection, outcome);
     return DISPATCH_DONE;
 }
 
@@ -156,28 +44,35 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     buffer_clear(&clients->reply);
     const struct kv_call described = kv_call_of(info, arguments, count);
     bool good = kv_command_check(&clients->options.limits, info, arguments, count, &clients->reply);
-    good = good && dispatch_check_level(clients, info->name, described.level, &clients->reply) &&
-           !dispatch_refuses(clients, connection);
+    good = good && dispatch_check_level(clients, info->name, described.level, &clients->reply);
+    enum command_failure why = COMMAND_STOPPING;
+    bool is_refused = good && dispatch_refuses(clients, connection, &why);
+    good = good && !is_refused;
     if (good && info->command == KV_RAFT_USER)
         good = users_check_rules(clients, arguments, count, &clients->reply);
     if (good && info->command == KV_KEYS && key_listing_is_needed(clients, connection))
         return dispatch_listing(clients, connection, &arguments[0]);
     struct blocking_form form;
     bool blocks = good && blocking_form_parse(info, arguments, count, &form);
+    if (blocks && connection->input.is_reset) /* nothing is popped for a client that has left */
+        return DISPATCH_END;
     struct submission submission = {
         .class = kv_command_is_logged(info, arguments, count) ? COMMAND_WRITE : COMMAND_READ,
         .then = info->command == KV_WATCH ? &remember_watched : NULL,
         .reply_kind = good ? reply_kind_of(&described) : REPLY_SHORT,
         .number = (u16)info->command};
-    if (good ? !may_submit(clients, connection, blocks, &submission)
-             : !may_take(clients, connection, TAKE_LOCAL))
+    if (good ? !checks_may_submit(clients, connection, blocks, &submission)
+             : !checks_may_take(clients, connection, TAKE_LOCAL))
         return DISPATCH_WAIT;
     connection->last_command = info->name;
-    if (!good || dispatch_refuses_pipeline(clients, connection)) {
+    is_refused |= good && replies_refuse_pipeline(&connection->replies, &why);
+    if (!good || is_refused) {
         command_times_note_rejected(&clients->times, (u16)info->command);
         if (count != 0) /* as in Redis, a WATCH without keys changes nothing */
             fail_watch(connection, info);
-        answer(clients, connection);
+        dispatch_reply(clients, connection,
+                       is_refused ? slot_reply_of_failure(&clients->reply, why).outcome
+                                  : (struct command_outcome){0});
         return DISPATCH_DONE;
     }
     if (info->command == KV_RAFT_USER) {
@@ -220,26 +115,28 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
 {
     bool is_logged = clients->options.publish_path == PUBLISH_LOG &&
                      (command->run == command_run_publish || command->run == command_run_spublish);
-    if (!may_take(clients, connection, is_logged ? TAKE_WRITE : take_of(command, arguments, count)))
+    if (!checks_may_take(clients, connection,
+                         is_logged ? TAKE_WRITE : take_of(command, arguments, count)))
         return DISPATCH_WAIT;
-    if (is_logged && !dispatch_refuses(clients, connection) &&
-        !has_turn(clients, connection, LANE_LOG, REPLY_SHORT))
+    if (is_logged && !dispatch_refuses(clients, connection, NULL) &&
+        !checks_has_turn(clients, connection, LANE_LOG, REPLY_SHORT))
         return DISPATCH_WAIT;
     /* Administrative commands bypass flow control. */
     bool is_exec = command->run == command_run_exec;
-    if ((is_exec || command->run == command_run_memory) && !dispatch_refuses(clients, connection) &&
-        !has_turn(clients, connection, is_exec ? LANE_LOG : LANE_READS, REPLY_DATA))
+    if ((is_exec || command->run == command_run_memory) &&
+        !dispatch_refuses(clients, connection, NULL) &&
+        !checks_has_turn(clients, connection, is_exec ? LANE_LOG : LANE_READS, REPLY_DATA))
         return DISPATCH_WAIT;
     connection->last_command = command->name;
     if (command->access.keys == PORT_KEYS_CHANNEL)
-        connection->has_published = true;
+        connection->delivery.has_published = true;
     buffer_clear(&clients->reply);
     struct call call = {
         .clients = clients,
         .connection = connection,
         .arguments = arguments,
         .count = count,
-        .reply = {&clients->reply, connection->protocol},
+        .reply = {&clients->reply, connection->replies.protocol},
         .number = command_table_number(command),
     };
     u64 began_ns = command_has(command, LOCAL_INSTANT) ? 0 : clock_monotonic_ns();
@@ -247,28 +144,25 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
         command_refuse_arity(&call, command->name);
     else if (argument_limit_check(&call))
         command->run(&call);
-    if (connection->closed)
+    port_close_killed(clients);
+    if (connection->replies.closed)
         return DISPATCH_END;
-    if (connection->prerequisite == PREREQUISITE_PENDING) {
-        (void)may_take(clients, connection, TAKE_ALONE); /* waits for it */
+    if (suspension_is_in_flight(connection))
         return DISPATCH_WAIT;
-    }
     if (!call.submitted) {
         call_note(&call, began_ns);
-        answer(clients, connection);
+        dispatch_reply(clients, connection, call.outcome);
     }
-    if (call.closes)
-        connection_close_when_done(connection);
     return call.closes ? DISPATCH_END : DISPATCH_DONE;
 }
 
 static enum dispatched dispatch_unknown(struct clients *clients, struct connection *connection,
                                         const struct kv_argument *arguments, u32 count)
 {
-    if (!may_take(clients, connection, TAKE_LOCAL))
+    if (!checks_may_take(clients, connection, TAKE_LOCAL))
         return DISPATCH_WAIT;
     buffer_clear(&clients->reply);
-    struct reply reply = {&clients->reply, connection->protocol};
+    struct reply reply = {&clients->reply, connection->replies.protocol};
     command_write_unknown(arguments, count, &reply);
     answer(clients, connection);
     return DISPATCH_DONE;
@@ -277,7 +171,7 @@ static enum dispatched dispatch_unknown(struct clients *clients, struct connecti
 static enum dispatched dispatch_queued(struct clients *clients, struct connection *connection,
                                        const struct kv_argument *arguments, u32 count)
 {
-    if (!may_take(clients, connection, TAKE_LOCAL))
+    if (!checks_may_take(clients, connection, TAKE_LOCAL))
         return DISPATCH_WAIT;
     buffer_clear(&clients->reply);
     command_queue(clients, connection, arguments, count);
@@ -298,10 +192,10 @@ static bool is_restricted(const struct connection *connection, const struct loca
 static enum dispatched dispatch_restricted(struct clients *clients, struct connection *connection,
                                            const char *name)
 {
-    if (!may_take(clients, connection, TAKE_LOCAL))
+    if (!checks_may_take(clients, connection, TAKE_LOCAL))
         return DISPATCH_WAIT;
     buffer_clear(&clients->reply);
-    struct reply reply = {&clients->reply, connection->protocol};
+    struct reply reply = {&clients->reply, connection->replies.protocol};
     reply_error(&reply,
                 "ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / "
                 "RESET are allowed in this context",
@@ -310,14 +204,15 @@ static enum dispatched dispatch_restricted(struct clients *clients, struct conne
     return DISPATCH_DONE;
 }
 
-/* The reply says why. */
-static enum dispatched dispatch_denied(struct clients *clients, struct connection *connection)
+/* clients->reply says why. */
+static enum dispatched dispatch_denied(struct clients *clients, struct connection *connection,
+                                       struct command_outcome outcome)
 {
-    if (!may_take(clients, connection, TAKE_LOCAL))
+    if (!checks_may_take(clients, connection, TAKE_LOCAL))
         return DISPATCH_WAIT;
     if (connection->transaction != NULL)
         connection->transaction->spoilt = true;
-    answer(clients, connection);
+    dispatch_reply(clients, connection, outcome);
     return DISPATCH_DONE;
 }
 
@@ -326,26 +221,58 @@ static bool confirm_login(struct clients *clients, struct connection *connection
                           const struct kv_command_info *info, const struct local_command *local,
                           enum dispatched *result)
 {
+    struct login *login = &connection->login;
+    enum command_failure why = COMMAND_STOPPING;
     *result = DISPATCH_WAIT;
-    if (!may_take(clients, connection, TAKE_ALONE))
+    if (!checks_may_take(clients, connection, TAKE_ALONE))
         return false;
-    if (!dispatch_refuses(clients, connection)) {
-        switch (login_advance(clients, connection)) {
-        case LOGIN_CONFIRMED:
-            return true;
-        case LOGIN_PENDING:
-            (void)may_take(clients, connection, TAKE_ALONE); /* waits for that read */
+    if (!dispatch_refuses(clients, connection, &why)) {
+        if (!login_check_users(clients, connection))
             return false;
-        case LOGIN_UNAVAILABLE:
-            if (!clients->access.guarded && command_has(local, LOCAL_SUBSCRIBED))
-                return true; /* it receives nothing before login_has_caught_up */
-            buffer_clear(&clients->reply);
-            failure_value(&(struct failure){.why = connection->login.failure}, &clients->reply);
-            break;
-        }
+        login->is_unavailable = login->check.failed;
+        login->is_confirmed |= !login->check.failed;
+        /* A subscriber receives nothing before login_has_caught_up. */
+        if (!login->check.failed ||
+            (!clients->access.guarded && command_has(local, LOCAL_SUBSCRIBED)))
+            return true;
+        why = login->check.why;
     }
     fail_watch(connection, info);
-    *result = dispatch_denied(clients, connection);
+    *result =
+        dispatch_denied(clients, connection, slot_reply_of_failure(&clients->reply, why).outcome);
+    return false;
+}
+
+/* Whether the command must wait while the table of users is brought up to date. A server that is
+ * cut off does not try. */
+static bool awaits_users(struct clients *clients, struct connection *connection)
+{
+    if (clients->options.users == NULL || clients->shedding.is_cut_off ||
+        connection->login.checked_at == connection->input.received ||
+        dispatch_refuses(clients, connection, NULL))
+        return false;
+    return !checks_may_take(clients, connection, TAKE_ALONE) ||
+           !login_check_users(clients, connection);
+}
+
+/* As confirm_login, for the user's permissions. */
+static bool is_permitted(struct clients *clients, struct connection *connection,
+                         const struct kv_command_info *info, const struct local_command *local,
+                         const struct kv_argument *arguments, u32 count, enum dispatched *result)
+{
+    struct reply reply = {&clients->reply, connection->replies.protocol};
+    const struct kv_user *user = connection->user;
+    buffer_clear(&clients->reply);
+    *result = DISPATCH_WAIT;
+    if ((!clients->access.guarded && user != NULL) ||
+        command_is_allowed(clients, connection, info, local, arguments, count, &reply))
+        return local == NULL || !login_doubts_users(clients, local, arguments, count) ||
+               !awaits_users(clients, connection);
+    if (user != NULL && user != access_guest(&clients->access) && awaits_users(clients, connection))
+        return false;
+    *result = dispatch_denied(clients, connection, (struct command_outcome){0});
+    if (*result != DISPATCH_WAIT)
+        command_log_denial(clients, connection, info, local, arguments, count);
     return false;
 }
 
@@ -392,7 +319,7 @@ static bool is_for_operators(const struct local_command *local, const struct kv_
 
 static enum dispatched dispatch_over_limit(struct clients *clients, struct connection *connection)
 {
-    if (!may_take(clients, connection, TAKE_LOCAL))
+    if (!checks_may_take(clients, connection, TAKE_LOCAL))
         return DISPATCH_WAIT;
     dispatch_row_ends(clients);
     admission_refuse(clients, connection);
@@ -405,14 +332,11 @@ static enum dispatched dispatch_over_limit(struct clients *clients, struct conne
 static enum dispatched dispatch_shed(struct clients *clients, struct connection *connection,
                                      bool is_data)
 {
-    if (!may_take(clients, connection, TAKE_LOCAL))
+    if (!checks_may_take(clients, connection, TAKE_LOCAL))
         return DISPATCH_WAIT;
-    if (is_data) {
-        buffer_clear(&clients->reply);
-        failure_value(&(struct failure){.why = clients->shedding.why}, &clients->reply);
-        answer(clients, connection);
-    }
-    connection_close_when_done(connection);
+    if (is_data)
+        dispatch_reply(clients, connection,
+                       slot_reply_of_failure(&clients->reply, clients->shedding.why).outcome);
     return DISPATCH_END;
 }
 
@@ -436,27 +360,10 @@ static bool is_monitored(const struct kv_command_info *info, const struct local_
 static enum dispatched dispatch_one(struct clients *clients, struct connection *connection,
                                     const struct kv_argument *arguments, u32 count)
 {
-    if (connection->login.changes_users || connection->awaits_peers) {
-        if (!may_take(clients, connection, TAKE_ALONE))
-            return DISPATCH_WAIT;
-        connection->awaits_peers = false;
-        connection->login.changes_users = false;
-        users_take(clients);
-    }
-    if (connection->selects) {
-        if (!may_take(clients, connection, TAKE_ALONE))
-            return DISPATCH_WAIT;
-        connection->selects = false;
-        mutex_lock(&connection->lock);
-        connection->database = connection->next_database;
-        bool was_executed = connection->was_executed;
-        mutex_unlock(&connection->lock);
-        login_end_transaction(clients, connection, was_executed);
-    }
-    if (connection->commands == 0 && is_http_request(arguments, count))
+    if (connection->commands == 0 && is_http_request(arguments, count)) {
         port_close(clients, connection);
-    if (connection->closed)
         return DISPATCH_END;
+    }
     const struct kv_command_info *info =
         connection->is_sentinel ? NULL : kv_command_find(arguments[0].data, arguments[0].size);
     const struct local_command *local =
@@ -466,25 +373,18 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
         return dispatch_over_limit(clients, connection);
     const char *name = info != NULL ? info->name : local != NULL ? local->name : NULL;
     int arity = info != NULL ? command_arity(info) : local != NULL ? local->arity : 0;
-    if (clients->access.guarded || connection->user == NULL) {
-        struct reply reply = {&clients->reply, connection->protocol};
-        buffer_clear(&clients->reply);
-        if (!command_is_allowed(clients, connection, info, local, arguments, count, &reply)) {
-            if (dispatch_denied(clients, connection) == DISPATCH_WAIT)
-                return DISPATCH_WAIT;
-            command_log_denial(clients, connection, info, local, arguments, count);
-            return DISPATCH_DONE;
-        }
-    }
+    enum dispatched result = DISPATCH_WAIT;
+    if (!is_permitted(clients, connection, info, local, arguments, count, &result))
+        return result;
     if (clients->options.admin_only && name != NULL &&
         (local == NULL || !command_has(local, LOCAL_ADMIN))) {
         buffer_clear(&clients->reply);
-        reply_error(&(struct reply){&clients->reply, connection->protocol}, ADMIN_ONLY_ERROR);
-        return dispatch_denied(clients, connection);
+        reply_error(&(struct reply){&clients->reply, connection->replies.protocol},
+                    ADMIN_ONLY_ERROR);
+        return dispatch_denied(clients, connection, (struct command_outcome){0});
     }
     if (is_shed(clients, info, local))
         return dispatch_shed(clients, connection, info != NULL);
-    enum dispatched result;
     /* A malformed command gets its own error, with or without a quorum. */
     bool may_be_due = local != NULL
                           ? command_arity_fits(local->arity, count)
@@ -494,8 +394,8 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
     if (may_be_due && login_is_due(clients, connection, local, arguments, count) &&
         !confirm_login(clients, connection, info, local, &result))
         return result;
-    if (monitors_exist(&clients->monitors) && is_monitored(info, local, arguments, count))
-        monitors_prepare(&clients->monitors, connection, arguments, count);
+    if (monitors_exist(&clients->feeds.monitors) && is_monitored(info, local, arguments, count))
+        monitors_prepare(&clients->feeds.monitors, connection, arguments, count);
     if (command_is_queued(connection, &arguments[0]))
         return dispatch_queued(clients, connection, arguments, count);
     if (name != NULL && is_restricted(connection, local, arity, count))
@@ -511,51 +411,50 @@ static enum dispatched dispatch_refused(struct clients *clients, struct connecti
                                         const struct kv_argument *name, const char *error)
 {
     buffer_clear(&clients->reply);
-    reply_error(&(struct reply){&clients->reply, connection->protocol}, "%s", error);
+    reply_error(&(struct reply){&clients->reply, connection->replies.protocol}, "%s", error);
     fail_watch(connection, kv_command_find(name->data, name->size));
-    return dispatch_denied(clients, connection);
+    return dispatch_denied(clients, connection, (struct command_outcome){0});
 }
 
-/* If `error` is not NULL, it is the reply, and the command does not run. */
-static enum dispatched dispatch_or_refuse(struct clients *clients, struct connection *connection,
-                                          const struct kv_argument *arguments, u32 count,
-                                          const char *error)
+static void end_command(struct clients *clients, struct connection *connection)
 {
-    /* CLIENT REPLY SKIP itself sets it again for the command behind it. */
-    bool quiet = connection->quiet_next;
-    connection->quiet_this = quiet;
-    connection->quiet_next = false;
-    if (connection->tracked != NULL)
-        tracking_begin_command(connection, &arguments[0]);
-    enum dispatched done = connection->prerequisite == PREREQUISITE_FAILED ? DISPATCH_DONE
-                           : error == NULL
-                               ? dispatch_one(clients, connection, arguments, count)
-                               : dispatch_refused(clients, connection, &arguments[0], error);
-    connection->quiet_this = false;
-    if (clients->monitors.line.size > 0)
-        monitors_finish(&clients->monitors, &clients->push, done != DISPATCH_WAIT);
-    if (done == DISPATCH_WAIT) {
-        connection->quiet_next = quiet;
-        return done;
-    }
+    connection_end_suspension(connection);
     connection->active_ns = clients->now_ns;
-    if (connection->listing.stage != LISTING_NONE)
-        key_listing_reset(&connection->listing);
-    connection->queued_ns = 0;
-    connection->prerequisite = PREREQUISITE_NONE;
+    connection->turn.queued_ns = 0;
     connection->commands++;
     clients->counters.commands++;
-    return done;
 }
 
 enum dispatched dispatch_command(struct clients *clients, struct connection *connection,
-                                 const struct kv_argument *arguments, u32 count)
+                                 const struct kv_argument *arguments, u32 count, const char *error)
 {
-    return dispatch_or_refuse(clients, connection, arguments, count, NULL);
-}
-
-enum dispatched dispatch_skipped(struct clients *clients, struct connection *connection,
-                                 const struct resp_parser *parser)
-{
-    return dispatch_or_refuse(clients, connection, parser->arguments, 1, parser->error);
+    struct connection_modes *modes = &connection->modes;
+    if (connection->is_suspended) {
+        if (!checks_may_take(clients, connection, TAKE_ALONE))
+            return DISPATCH_WAIT;
+        connection->is_suspended = false;
+        users_take(clients);
+    }
+    if (connection->replies.closed ||
+        (connection->input.is_reset && !input_may_finish(clients, connection)))
+        return DISPATCH_END;
+    /* CLIENT REPLY SKIP itself sets it again for the next command. */
+    bool is_quiet = modes->quiet_this = modes->quiet_next;
+    modes->quiet_next = false;
+    if (connection->tracked != NULL)
+        tracking_begin_command(connection, &arguments[0]);
+    enum dispatched done = error == NULL
+                               ? dispatch_one(clients, connection, arguments, count)
+                               : dispatch_refused(clients, connection, &arguments[0], error);
+    modes->quiet_this = false;
+    if (clients->feeds.monitors.line.size > 0)
+        monitors_finish(&clients->feeds.monitors, &clients->feeds.push, done != DISPATCH_WAIT);
+    if (done != DISPATCH_WAIT) {
+        end_command(clients, connection);
+        return done;
+    }
+    modes->quiet_next = is_quiet;
+    if (suspension_is_in_flight(connection))
+        (void)checks_may_take(clients, connection, TAKE_ALONE); /* begins the wait for that step */
+    return DISPATCH_WAIT;
 }

@@ -72,7 +72,7 @@ void shedding_work(struct clients *clients)
     shedding_close_connections(clients);
 }
 
-int shedding_timeout_ms(const struct clients *clients)
+int shedding_timeout_ms(struct clients *clients)
 {
     bool may_shed = clients->shedding.failing_since_ns != 0 && clients->tunables.sheds_clients;
     if (clients->stopping)
@@ -87,18 +87,18 @@ int shedding_timeout_ms(const struct clients *clients)
 /* Publishers, subscribers and broadcast trackers may never have confirmed their login. */
 static bool needs_cluster(const struct connection *connection)
 {
-    return connection->login.is_confirmed || connection->login.stage == LOGIN_FAILED ||
-           connection->has_published || connection_listens(connection) ||
+    return connection->login.is_confirmed || connection->login.is_unavailable ||
+           connection->delivery.has_published || connection_listens(connection) ||
            connection->tracked != NULL;
 }
 
 void shedding_close_connections(struct clients *clients)
 {
     for (struct connection *at = clients->connections; at != NULL; at = at->next) {
-        if (at->closing || !needs_cluster(at))
+        if (at->replies.closing || !needs_cluster(at))
             continue;
         blocked_fail_stale(clients, at);
-        connection_close_when_done(at);
-        push_schedule(&clients->push, at);
+        replies_close_when_done(&at->replies);
+        push_schedule(&clients->feeds.push, at);
     }
 }

@@ -12,14 +12,14 @@
 #ifndef MAILRAFT_CLIENTS_SHEDDING_H
 #define MAILRAFT_CLIENTS_SHEDDING_H
 
-#include "server/clients/requests/state.h"
+#include "server/clients/port/port.h"
 
 /* Updates clients->shedding. Call it at the start of each round, after stall_look. */
 void shedding_refresh(struct clients *clients);
 /* Closes connections if that is due. Call it in each round. */
 void shedding_work(struct clients *clients);
 /* Time until those two are due without an event; -1: never. */
-int shedding_timeout_ms(const struct clients *clients);
+int shedding_timeout_ms(struct clients *clients);
 
 /* Closes all data and pub/sub connections, after the replies to their commands in flight. */
 void shedding_close_connections(struct clients *clients);

@@ -7,10 +7,13 @@
  * known one. Late replies to commands that were given up are dropped.
  *
  * Thread: the port's. */
+#include "server/clients/port/port.h"
 #include "server/clients/requests/submit.h"
 
 /* Who has asked for the status before the stall was known has waited long enough. */
 #define STATUS_PATIENCE_NS (200 * NS_PER_MS)
+
+enum { CHECK_INTERVAL_MS = 50 };
 
 void stall_work(struct clients *clients)
 {
@@ -18,21 +21,22 @@ void stall_work(struct clients *clients)
         return;
     struct server_status status;
     status_take_stalled(clients->options.liveness, clients->now_ns, &status);
-    struct stall_answers answers = {
+    struct stall_replies answers = {
         .now_ns = clients->now_ns,
-        .patience_ns = atomic_load(&clients->options.liveness->patience_ns),
-        .status_patience_ns = STATUS_PATIENCE_NS,
+        .timeout_ns = atomic_load(&clients->options.liveness->patience_ns),
+        .internal_timeout_ns = STATUS_PATIENCE_NS,
         .status_only = !clients->stall_is_long,
         .status = &status,
     };
-    struct connection *next;
-    for (struct connection *at = clients->connections; at != NULL; at = next) {
-        next = at->next;
-        if (connection_is_quiet(at))
+    for (struct connection *at = clients->connections; at != NULL; at = at->next) {
+        if (!replies_give_up(&at->replies, &answers))
             continue;
-        connection_give_up(at, &answers);
         dispatch_resume(clients, at);
-        port_serve(clients, at);
-        bounds_note(clients, at);
+        push_schedule(&clients->feeds.push, at);
     }
+}
+
+int stall_timeout_ms(struct clients *clients)
+{
+    return clients->stalled ? CHECK_INTERVAL_MS : -1;
 }

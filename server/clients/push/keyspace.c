@@ -237,3 +237,11 @@ int keyspace_timeout_ms(const struct keyspace *keyspace)
         return 0;
     return keyspace->awaits ? -1 : PACE_MS;
 }
+
+u64 keyspace_read_through(const struct keyspace *keyspace)
+{
+    if (!keyspace->on || !anybody_listens(keyspace))
+        return UINT64_MAX;
+    /* A slice can end within a revision. */
+    return keyspace->revision - (keyspace->more && keyspace->revision > 0 ? 1 : 0);
+}

@@ -52,5 +52,7 @@ void keyspace_deinit(struct keyspace *keyspace);
 void keyspace_work(struct keyspace *keyspace);
 /* Time until keyspace_work is due without an event; -1: never. */
 int keyspace_timeout_ms(const struct keyspace *keyspace);
+/* The revision through which subscribers have their notifications; UINT64_MAX: there are none. */
+u64 keyspace_read_through(const struct keyspace *keyspace);
 
 #endif

@@ -27,7 +27,7 @@ static void mark_subscriber(void *context, struct subscriber *subscriber,
     struct connection *connection = CONTAINER_OF(subscriber, struct connection, listens);
     if (connection->created_ns > gap->lost_ns)
         return;
-    connection->has_gap = true;
+    connection->delivery.has_gap = true;
     push_schedule(gap->pubsub->push, connection);
 }
 
@@ -59,24 +59,44 @@ struct delivery {
     const char *kind;      /* "message" or "smessage" */
     bool encoded;          /* push->message can be reused */
     const u8 *encoded_for; /* for this pattern; NULL: for the channel */
+    /* The channel and the text of a large message, which all patterns share; otherwise NULL. */
+    struct shared_bytes *tail;
 };
+
+static void write_tail(const struct delivery *delivery, struct reply *reply)
+{
+    reply_bulk(reply, delivery->channel->data, delivery->channel->size);
+    reply_bulk(reply, delivery->message->data, delivery->message->size);
+}
+
+static void encode(struct delivery *delivery, const struct kv_argument *pattern)
+{
+    struct push *push = delivery->push;
+    if (!delivery->encoded &&
+        (u64)delivery->channel->size + delivery->message->size >= PUSH_SHARED_MIN) {
+        buffer_clear(&push->message);
+        write_tail(delivery, &(struct reply){&push->message, 3});
+        delivery->tail = shared_bytes_create(push->account, push->message.data, push->message.size);
+    }
+    struct reply reply = pattern != NULL ? push_begin(push, 3, 4, "pmessage")
+                                         : push_begin(push, 3, 3, delivery->kind);
+    if (pattern != NULL)
+        reply_bulk(&reply, pattern->data, pattern->size);
+    if (delivery->tail == NULL)
+        write_tail(delivery, &reply);
+    delivery->encoded = true;
+}
 
 static void deliver_to(void *context, struct subscriber *subscriber,
                        const struct kv_argument *pattern)
 {
     struct delivery *delivery = context;
     const u8 *name = pattern != NULL ? pattern->data : NULL;
-    if (!delivery->encoded || delivery->encoded_for != name) {
-        struct reply reply = pattern != NULL ? push_begin(delivery->push, 3, 4, "pmessage")
-                                             : push_begin(delivery->push, 3, 3, delivery->kind);
-        if (pattern != NULL)
-            reply_bulk(&reply, pattern->data, pattern->size);
-        reply_bulk(&reply, delivery->channel->data, delivery->channel->size);
-        reply_bulk(&reply, delivery->message->data, delivery->message->size);
-        delivery->encoded = true;
-        delivery->encoded_for = name;
-    }
-    push_send(delivery->push, CONTAINER_OF(subscriber, struct connection, listens));
+    if (!delivery->encoded || delivery->encoded_for != name)
+        encode(delivery, pattern);
+    delivery->encoded_for = name;
+    push_send_with(delivery->push, CONTAINER_OF(subscriber, struct connection, listens),
+                   delivery->tail);
 }
 
 u32 pubsub_deliver(struct pubsub *pubsub, const struct kv_argument *channel,
@@ -96,8 +116,7 @@ u32 pubsub_deliver(struct pubsub *pubsub, const struct kv_argument *channel,
     if (missed)
         subscribers_each_channel(all, TOPIC_PATTERN, mark_topic,
                                  &(struct gap){pubsub, channel, UINT64_MAX, TOPIC_PATTERN});
-    if (pubsub->push->message.capacity > PUSH_CAPACITY_KEPT)
-        buffer_deinit(&pubsub->push->message);
+    shared_bytes_release(delivery.tail);
     return count;
 }
 

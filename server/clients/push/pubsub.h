@@ -6,6 +6,7 @@
 #define MAILRAFT_CLIENTS_PUBSUB_H
 
 #include "server/clients/push/push.h"
+#include "server/clients/push/subscribers.h"
 #include "server/mail/publications.h"
 
 struct pubsub {

@@ -10,31 +10,63 @@ struct reply push_begin(struct push *push, u8 protocol, size_t count, const char
     return reply;
 }
 
+static void queue(struct push *push, struct connection *connection,
+                  const struct push_message *message)
+{
+    struct delivery_state *delivery = &connection->delivery;
+    push_schedule(push, connection);
+    if (delivery->has_gap || delivery->is_too_slow ||
+        replies_push(&connection->replies, message, false))
+        return;
+    /* This round's messages have had no chance to leave yet. */
+    (void)connection_send(connection);
+    delivery->is_too_slow = !replies_push(&connection->replies, message, true);
+}
+
+static void set_type(struct push *push, const struct connection *connection)
+{
+    push->message.data[0] = connection->replies.protocol >= 3 ? '>' : '*';
+}
+
 void push_send(struct push *push, struct connection *connection)
 {
-    push->message.data[0] = connection->protocol >= 3 ? '>' : '*';
+    set_type(push, connection);
     push_bytes(push, connection);
+}
+
+void push_send_with(struct push *push, struct connection *connection, struct shared_bytes *tail)
+{
+    set_type(push, connection);
+    queue(push, connection, &(struct push_message){push->message.data, push->message.size, tail});
+}
+
+/* Watchers and trackers encode their messages one by one, and often get the same. */
+static struct shared_bytes *share(struct push *push, const u8 *data, size_t size)
+{
+    struct shared_bytes *recent = push->recent;
+    if (recent == NULL || recent->size != size || memcmp(recent->data, data, size) != 0) {
+        shared_bytes_release(recent);
+        push->recent = shared_bytes_create(push->account, data, size);
+    }
+    return push->recent;
 }
 
 void push_bytes(struct push *push, struct connection *connection)
 {
-    const struct buffer *message = &push->message;
-    push_schedule(push, connection);
-    if (connection->has_gap)
-        return;
-    if (connection->too_slow || connection_push(connection, message->data, message->size))
-        return;
-    /* This round's messages have had no chance to leave yet. */
-    (void)connection_flush_port(connection);
-    connection->too_slow = !connection_push(connection, message->data, message->size);
+    struct push_message message = {.head = push->message.data, .head_size = push->message.size};
+    if (message.head_size >= PUSH_SHARED_MIN) { /* the first byte depends on the protocol */
+        message.tail = share(push, message.head + 1, message.head_size - 1);
+        message.head_size = 1;
+    }
+    queue(push, connection, &message);
 }
 
 void push_schedule(struct push *push, struct connection *connection)
 {
-    if (connection->pushed)
+    if (connection->delivery.is_scheduled)
         return;
-    connection->pushed = true;
-    connection->pushed_next = push->scheduled;
+    connection->delivery.is_scheduled = true;
+    connection->delivery.next = push->scheduled;
     push->scheduled = connection;
     connection_hold(connection, 1);
 }
@@ -42,7 +74,23 @@ void push_schedule(struct push *push, struct connection *connection)
 struct connection *push_take(struct push *push)
 {
     struct connection *connection = push->scheduled;
-    push->scheduled = connection->pushed_next;
-    connection->pushed = false;
+    push->scheduled = connection->delivery.next;
+    connection->delivery.is_scheduled = false;
     return connection;
+}
+
+void push_end_round(struct push *push)
+{
+    if (push->message.capacity > PUSH_CAPACITY_KEPT)
+        buffer_deinit(&push->message);
+    if (push->recent != NULL && push->recent->references == 1) {
+        shared_bytes_release(push->recent);
+        push->recent = NULL;
+    }
+}
+
+void push_deinit(struct push *push)
+{
+    buffer_deinit(&push->message);
+    shared_bytes_release(push->recent);
 }

@@ -2,8 +2,8 @@
  * events.
  *
  * A connection that receives messages during a round is scheduled, and flushed once at its end. If
- * its output limit is reached it is marked `too_slow` and disconnected, because the protocol cannot
- * tell it which messages it has missed.
+ * too many of its messages are unsent, it is disconnected, because the protocol cannot tell it
+ * which ones it has missed. A large message is held once, however many connections receive it.
  *
  * Thread: the port's. */
 #ifndef MAILRAFT_CLIENTS_PUSH_H
@@ -12,12 +12,17 @@
 #include "common/report.h"
 #include "server/clients/connection/connection.h"
 
-enum { PUSH_CAPACITY_KEPT = 64 * 1024 /* a larger scratch buffer is freed after use */ };
+enum {
+    PUSH_CAPACITY_KEPT = 64 * 1024, /* a larger scratch buffer is freed after use */
+    PUSH_SHARED_MIN = 2048          /* smaller messages are copied */
+};
 
-/* All zeros but `report` is the initial state. */
+/* All zeros but `account` and `report` is the initial state. */
 struct push {
     struct connection *scheduled; /* the list holds a reference to each */
     struct buffer message;
+    struct shared_bytes *recent; /* the latest large message, which others may be sent too */
+    struct account *account;
     struct report *report;
     struct report_limit slow_lines; /* about clients that fall behind */
 };
@@ -26,6 +31,8 @@ struct push {
 struct reply push_begin(struct push *push, u8 protocol, size_t count, const char *kind);
 /* Sends the message as a push, or as an array to a RESP2 client. May be repeated for others. */
 void push_send(struct push *push, struct connection *connection);
+/* The same for a message whose last elements are in `tail`, which is borrowed. */
+void push_send_with(struct push *push, struct connection *connection, struct shared_bytes *tail);
 /* Sends `message` unchanged. */
 void push_bytes(struct push *push, struct connection *connection);
 
@@ -33,5 +40,9 @@ void push_bytes(struct push *push, struct connection *connection);
 void push_schedule(struct push *push, struct connection *connection);
 /* Removes the first scheduled connection, which must exist. Its reference passes to the caller. */
 struct connection *push_take(struct push *push);
+
+/* Frees the scratch memory that nothing uses. */
+void push_end_round(struct push *push);
+void push_deinit(struct push *push);
 
 #endif

@@ -12,6 +12,7 @@
 #ifndef MAILRAFT_CLIENTS_SUBSCRIBERS_H
 #define MAILRAFT_CLIENTS_SUBSCRIBERS_H
 
+#include "server/clients/connection/subscriber.h"
 #include "server/clients/push/topic_table.h"
 #include "server/kv/kv.h"
 
@@ -21,18 +22,7 @@ enum {
     TOPIC_STEPS_MAX = 4 * 1024 * 1024
 };
 
-enum topic_kind { TOPIC_CHANNEL, TOPIC_PATTERN, TOPIC_SHARD, TOPIC_KINDS };
-
 struct topic;
-struct subscription;
-
-/* All zeros: listens to nothing. */
-struct subscriber {
-    struct subscription *first[TOPIC_KINDS]; /* in the order in which they were made */
-    struct subscription *last[TOPIC_KINDS];
-    u32 count[TOPIC_KINDS];
-    u64 memory; /* bytes that its subscriptions take; a topic's own count for each */
-};
 
 /* The reply slots of a client's first and last read of a key (tracking_table.h). */
 struct slot_range {

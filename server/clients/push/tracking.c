@@ -15,7 +15,7 @@ static void report_lost_target(struct tracked_client *client)
 {
     struct push *push = client->tracking->push;
     client->is_target_lost = true;
-    if (client->connection->protocol < 3)
+    if (client->connection->replies.protocol < 3)
         return;
     struct reply reply = push_begin(push, 3, 2, "tracking-redir-broken");
     reply_integer(&reply, (i64)client->target->id);
@@ -28,11 +28,11 @@ static void invalidate(struct tracker *tracker, const struct buffer *keys, u32 c
     struct tracked_client *client = client_of(tracker);
     struct push *push = client->tracking->push;
     struct connection *to = client->target != NULL ? client->target : client->connection;
-    if (client->target != NULL && to->closed) {
+    if (client->target != NULL && to->replies.closed) {
         report_lost_target(client);
         return;
     }
-    bool is_message = to->protocol < 3;
+    bool is_message = to->replies.protocol < 3;
     if (is_message && (client->target == NULL || !connection_listens(to)))
         return;
     struct reply reply =
@@ -50,7 +50,7 @@ static void invalidate(struct tracker *tracker, const struct buffer *keys, u32 c
 
 static bool wrote(struct tracker *tracker, u64 revision, u64 *slot)
 {
-    return connection_find_write(client_of(tracker)->connection, revision, slot);
+    return replies_find_write(&client_of(tracker)->connection->replies, revision, slot);
 }
 
 static bool may_read(struct tracker *tracker, const struct kv_argument *key)
@@ -92,8 +92,8 @@ void tracking_deinit(struct tracking *tracking)
 static void note_memory(const struct tracked_client *client)
 {
     const struct tracker *tracker = &client->tracker;
-    client->connection->tracking_memory = sizeof(*client) + client->keys.capacity +
-                                          tracker->reads.capacity + tracker->prefixes.memory;
+    client->connection->holdings.tracking = sizeof(*client) + client->keys.capacity +
+                                            tracker->reads.capacity + tracker->prefixes.memory;
 }
 
 static void set_target(struct tracked_client *client, struct connection *target)
@@ -116,7 +116,8 @@ void tracking_enable(struct tracking *tracking, struct connection *connection,
         client->connection = connection;
         client->tracker.is_broadcast = mode == TRACKING_BROADCAST;
         tracking_table_add(&tracking->table, &client->tracker);
-        connection_set_tracked(connection, client);
+        connection->tracked = client;
+        replies_set_tracked(&connection->replies, true);
     }
     client->mode = mode;
     client->tracker.skips_own = skips_own;
@@ -137,8 +138,9 @@ void tracking_disable(struct connection *connection)
     struct tracked_client *client = connection->tracked;
     if (client == NULL)
         return;
-    connection_set_tracked(connection, NULL);
-    connection->tracking_memory = 0;
+    connection->tracked = NULL;
+    replies_set_tracked(&connection->replies, false);
+    connection->holdings.tracking = 0;
     tracking_table_remove(&client->tracking->table, &client->tracker);
     set_target(client, NULL);
     buffer_deinit(&client->keys);
@@ -213,10 +215,10 @@ static void settle(struct connection *connection)
     u64 revision = 0;
     for (;;) {
         tracking_table_settle(&tracking->table, &client->tracker,
-                              connection_first_place(connection, &revision));
+                              replies_first_slot(&connection->replies, &revision));
         if (revision == 0 || (revision > tracking->table.through && !tracking->table.is_stale))
             break;
-        connection_release_reply(connection);
+        replies_release_first(&connection->replies);
     }
     note_memory(client);
     if (revision == 0 || client->is_waiting)
@@ -232,9 +234,9 @@ enum connection_sent tracking_flush(struct connection *connection)
     for (;;) {
         settle(connection);
         u64 revision = 0;
-        enum connection_sent sent = connection_flush_port(connection);
-        if (sent == SENT_NOT_MORE ||
-            connection_first_place(connection, &revision) == connection->tracked->tracker.settled)
+        enum connection_sent sent = connection_send(connection);
+        if (sent == SENT_LAST || replies_first_slot(&connection->replies, &revision) ==
+                                     connection->tracked->tracker.settled)
             return sent;
     }
 }

@@ -55,7 +55,7 @@ void tracking_note_keys(const struct connection *connection, const struct kv_com
                         const struct kv_argument *arguments, u32 count);
 /* Registers the noted keys for a command that has its reply slot and is not posted yet. */
 void tracking_submit(struct connection *connection, struct command *command);
-/* connection_flush_port, with the invalidations that follow completed reads and the held replies
+/* connection_send, with the invalidations that follow completed reads and the held replies
  * that are due. */
 enum connection_sent tracking_flush(struct connection *connection);
 

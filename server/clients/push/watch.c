@@ -17,6 +17,8 @@ enum {
 };
 
 #define PROGRESS_NS NS_PER_S
+/* A blocked client counts as reading for this long after its socket last had room. */
+#define READING_NS (250 * NS_PER_MS)
 
 struct watch {
     struct connection *connection;
@@ -86,6 +88,7 @@ void watch_forget(struct watches *watches, struct connection *connection)
     leave_list(watches, watch);
     watches->count--;
     connection->watch = NULL;
+    connection->holdings.watch = 0;
     memory_free(watch);
 }
 
@@ -93,12 +96,12 @@ void watch_forget(struct watches *watches, struct connection *connection)
 static void end_with(struct watches *watches, struct connection *connection, const char *error,
                      size_t size)
 {
-    struct reply reply = push_begin(watches->push, connection->protocol, 2, "raft.watch");
-    if (connection->protocol < 3) /* gets the bare error */
+    struct reply reply = push_begin(watches->push, connection->replies.protocol, 2, "raft.watch");
+    if (connection->replies.protocol < 3) /* gets the bare error */
         buffer_clear(reply.to);
     reply_error(&reply, "%.*s", (int)size, error);
     watch_forget(watches, connection);
-    if (connection->protocol >= 3)
+    if (connection->replies.protocol >= 3)
         push_send(watches->push, connection);
     else
         push_bytes(watches->push, connection);
@@ -140,6 +143,7 @@ bool watch_begin(struct watches *watches, struct connection *connection,
     join_list(watches, watch, WATCH_READY);
     watches->count++;
     connection->watch = watch;
+    connection->holdings.watch = (u32)sizeof(*watch) + watch->prefix_size;
     return true;
 }
 
@@ -247,6 +251,13 @@ static bool find_again(struct watches *watches, struct watch *watch)
 
 enum told { TOLD_ALL, TOLD_PART, TOLD_GONE };
 
+/* A watch has no queue, so it can wait for the eviction that frees memory. */
+static bool has_room(const struct watches *watches, const struct watch *watch)
+{
+    return connection_unread(watch->connection) < UNREAD_MAX &&
+           !account_is_exceeded(watches->push->account);
+}
+
 /* Sends changes while the client has space for them. */
 static enum told tell(struct watches *watches, struct watch *watch)
 {
@@ -256,7 +267,7 @@ static enum told tell(struct watches *watches, struct watch *watch)
         kv_reader_end(&reader);
         return find_again(watches, watch) ? TOLD_PART : TOLD_GONE;
     }
-    while (told == TOLD_PART && connection_unread(watch->connection) < UNREAD_MAX) {
+    while (told == TOLD_PART && has_room(watches, watch)) {
         u64 revision;
         size_t count;
         if (gather(watches, watch, &reader, &revision, &count)) {
@@ -298,9 +309,7 @@ void watch_take_state(struct watches *watches, struct connection *connection, co
     u64 revision;
     if (watch == NULL || !watch->state_asked)
         return; /* it has given up watching since */
-    const u8 *at = bytes;
-    if (size > 0 && value_is_whole(bytes, size))
-        at += value_read(bytes, size, &head);
+    const u8 *at = bytes + value_read(bytes, size, &head);
     if (head.kind == VALUE_ERROR) {
         end_with(watches, connection, (const char *)head.data, head.size);
         return;
@@ -422,7 +431,7 @@ static void serve(struct watches *watches, struct watch *watch)
         end_behind(watches, watch->connection);
         return;
     }
-    bool blocked = connection_unread(watch->connection) >= UNREAD_MAX;
+    bool blocked = !has_room(watches, watch);
     if (told == TOLD_ALL)
         go_on(watches, watch);
     move_to(watches, watch, blocked ? WATCH_BLOCKED : told == TOLD_ALL ? WATCH_IDLE : WATCH_READY);
@@ -467,6 +476,16 @@ bool watch_work(struct watches *watches, struct watch_clock clock, bool idle)
     for (u32 i = 0; i < SLICE_WATCHES && watches->first[WATCH_READY] != NULL; i++)
         serve(watches, watches->first[WATCH_READY]);
     return true;
+}
+
+u64 watch_read_through(const struct watches *watches, u64 now_ns)
+{
+    u64 through = UINT64_MAX;
+    for (u32 list = 0; list < WATCH_LISTS; list++)
+        for (const struct watch *watch = watches->first[list]; watch != NULL; watch = watch->next)
+            if (list != WATCH_BLOCKED || now_ns - watch->connection->drained_ns < READING_NS)
+                through = u64_min(through, watch->revision);
+    return through;
 }
 
 void watch_end_slice(struct watches *watches)

@@ -72,7 +72,7 @@ bool watch_begin(struct watches *watches, struct connection *connection,
                  struct reply *reply);
 /* Cancels the connection's watch, if any, without a message. */
 void watch_forget(struct watches *watches, struct connection *connection);
-/* Takes the reply to `read_state`; `size` is 0 if the server has stalled. */
+/* Takes the reply to `read_state`: one whole value. */
 void watch_take_state(struct watches *watches, struct connection *connection, const u8 *bytes,
                       size_t size);
 /* The client may have read some of its output. */
@@ -82,6 +82,8 @@ void watch_note_room(struct watches *watches, struct connection *connection);
  * output and then calls watch_end_slice, so that the time for sending counts too. */
 bool watch_work(struct watches *watches, struct watch_clock clock, bool idle);
 void watch_end_slice(struct watches *watches);
+/* The revision through which all watches have come whose clients read; UINT64_MAX: none does. */
+u64 watch_read_through(const struct watches *watches, u64 now_ns);
 /* Time until watch_work is due without an event; -1: never. */
 int watch_timeout_ms(const struct watches *watches, struct watch_clock clock);
 /* Sends a progress notification to the watches that want them. */

@@ -12,7 +12,7 @@ static void release(struct waiters *waiters, struct connection *connection, bool
     blocking_steps_end(&connection->blocked->steps, waiters, served);
     memory_free(connection->blocked);
     connection->blocked = NULL;
-    connection->blocked_memory = 0;
+    connection->holdings.blocked = 0;
 }
 
 void blocked_forget(struct waiters *waiters, struct connection *connection)
@@ -30,19 +30,21 @@ void blocked_finish(struct clients *clients, struct blocked *blocked, struct buf
                        clients->now_ns - blocked->active_ns, reply->data[0] == '-');
     if (blocked->muted)
         buffer_clear(reply);
-    release(&clients->waiters, connection, served);
-    if (connection->wait == WAIT_BLOCKED)
-        connection_set_wait(connection, WAIT_ALL);
+    release(&clients->feeds.waiters, connection, served);
+    if (connection->replies.wait == WAIT_BLOCKED)
+        replies_set_wait(&connection->replies, WAIT_ALL);
 }
 
-void blocked_finish_idle(struct clients *clients, struct blocked *blocked)
+void blocked_finish_idle(struct clients *clients, struct blocked *blocked,
+                         struct command_outcome outcome)
 {
     struct connection *connection = blocked->connection;
     blocked->active_ns = clients->now_ns;
     blocked_finish(clients, blocked, &clients->reply, false);
-    if (clients->reply.size > 0)
-        connection_answer_local(connection, clients->reply.data, clients->reply.size);
-    push_schedule(&clients->push, connection);
+    const struct slot_reply reply = slot_reply_of(&clients->reply, outcome);
+    if (reply.size > 0)
+        replies_put_local(&connection->replies, &reply, false);
+    push_schedule(&clients->feeds.push, connection);
 }
 
 void blocked_fail_stale(struct clients *clients, struct connection *connection)
@@ -51,7 +53,7 @@ void blocked_fail_stale(struct clients *clients, struct connection *connection)
         return;
     buffer_clear(&clients->reply);
     value_error(&clients->reply, "%s", stale_error);
-    blocked_finish_idle(clients, connection->blocked);
+    blocked_finish_idle(clients, connection->blocked, outcome_of_failure(COMMAND_LEADER_LOST));
 }
 
 bool blocked_is_waiting(const struct connection *connection)

@@ -22,7 +22,8 @@ struct blocked {
 void blocked_finish(struct clients *clients, struct blocked *blocked, struct buffer *reply,
                     bool served);
 /* Ends a command that has nothing in flight, and sends clients->reply. */
-void blocked_finish_idle(struct clients *clients, struct blocked *blocked);
+void blocked_finish_idle(struct clients *clients, struct blocked *blocked,
+                         struct command_outcome outcome);
 
 /* Whether the client has found nothing and waits. */
 bool blocked_is_waiting(const struct connection *connection);

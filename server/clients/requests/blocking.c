@@ -18,8 +18,11 @@ static void submit_step(struct clients *clients, struct blocked *blocked)
     static const struct continuation then = {.resume = take_reply, .relays = true};
     struct blocking_request request;
     blocking_steps_request(&blocked->steps, &request);
-    submit_store_command(clients, blocked->connection, blocked->connection->database,
-                         request.command, request.arguments, request.count, &then);
+    struct connection *connection = blocked->connection;
+    struct submission step = submission_of(clients, connection, connection->database,
+                                           request.command, request.arguments, request.count);
+    step.then = &then;
+    submit(clients, connection, &step);
     blocked->active_ns = clients->now_ns;
 }
 
@@ -37,7 +40,7 @@ static bool is_late(const struct clients *clients, const struct blocked *blocked
 /* The port does not watch a connection's input while earlier commands hold it up. */
 static bool has_closed_unnoticed(const struct connection *connection)
 {
-    return sockets_has_hung_up(connection->fd);
+    return sockets_has_hung_up(connection->replies.fd);
 }
 
 /* A client that has closed only its sending side looks like one that has left. It is served if the
@@ -45,7 +48,7 @@ static bool has_closed_unnoticed(const struct connection *connection)
 static bool is_abandoned(const struct clients *clients, const struct blocked *blocked)
 {
     const struct connection *connection = blocked->connection;
-    bool closed = connection->closing || connection->hung_up;
+    bool closed = connection->replies.closing || connection->input.hung_up;
     if (blocked->steps.waiter.has_waited)
         return closed;
     return is_late(clients, blocked) && (closed || has_closed_unnoticed(connection));
@@ -53,11 +56,12 @@ static bool is_abandoned(const struct clients *clients, const struct blocked *bl
 
 /* Submits the next step, unless permissions or the server's condition have changed since the
  * command was accepted. Then `reply` says why. */
-static bool proceed(struct clients *clients, struct blocked *blocked, struct reply *reply)
+static bool proceed(struct clients *clients, struct blocked *blocked, struct reply *reply,
+                    struct command_outcome *outcome)
 {
     if (clients->stopping || drain_refuses(clients) || clients->stall_is_long) {
         enum command_failure why = clients->stall_is_long ? COMMAND_STALLED : COMMAND_STOPPING;
-        failure_value(&(struct failure){.why = why}, reply->to);
+        *outcome = slot_reply_of_failure(reply->to, why).outcome;
         return false;
     }
     if (!command_is_allowed(clients, blocked->connection, blocked->steps.info, NULL,
@@ -75,11 +79,11 @@ void blocking_begin(struct clients *clients, struct connection *connection,
 {
     struct blocked *blocked = memory_alloc(sizeof(*blocked));
     *blocked = (struct blocked){.connection = connection,
-                                .received_ns = connection->heard_ns,
-                                .muted = connection->quiet || connection->quiet_this};
+                                .received_ns = connection->input.heard_ns,
+                                .muted = connection_is_muted(connection)};
     connection->blocked = blocked;
-    connection->blocked_memory =
-        sizeof(*blocked) + blocking_steps_begin(&blocked->steps, &clients->waiters,
+    connection->holdings.blocked =
+        sizeof(*blocked) + blocking_steps_begin(&blocked->steps, &clients->feeds.waiters,
                                                 connection->database, info, arguments, count, form,
                                                 clients->now_ns);
     submit_step(clients, blocked);
@@ -93,28 +97,21 @@ static void take_reply(struct completion *completion)
     struct clients *clients = completion->clients;
     struct connection *connection = completion->connection;
     struct reply *reply = &completion->reply;
-    const u8 *value = completion->value;
-    size_t size = completion->size;
+    const u8 *value = completion->result.value;
+    size_t size = completion->result.size;
     struct blocked *blocked = connection->blocked;
     if (blocked == NULL) /* the connection was closed in this round */
         return;
-    if (size == 0 || !value_is_whole(value, size)) {
-        bool wrote = blocked->steps.step == STEP_EXECUTE && blocked->steps.info->writes;
-        failure_value(&(struct failure){.why = wrote ? COMMAND_UNKNOWN_OUTCOME : COMMAND_STALLED},
-                      reply->to);
-        blocked_finish(clients, blocked, reply->to, false);
-        return;
-    }
-    enum blocking_next next =
-        blocking_steps_take_reply(&blocked->steps, &clients->waiters, value, size, clients->now_ns);
+    enum blocking_next next = blocking_steps_take_reply(&blocked->steps, &clients->feeds.waiters,
+                                                        value, size, clients->now_ns);
     if (next == BLOCKING_REPLY) {
-        reply_convert(reply->to, reply->protocol, value, size);
+        completion_relay(completion);
         blocked_finish(clients, blocked, reply->to, value[0] != '-');
     } else if (is_abandoned(clients, blocked)) {
         reply_error(reply, "%s", closing_error);
         blocked_finish(clients, blocked, reply->to, false);
-        connection_close_when_done(connection);
-    } else if (next == BLOCKING_SUBMIT && !proceed(clients, blocked, reply)) {
+        replies_close_when_done(&connection->replies);
+    } else if (next == BLOCKING_SUBMIT && !proceed(clients, blocked, reply, &completion->outcome)) {
         blocked_finish(clients, blocked, reply->to, false);
     }
 }
@@ -133,7 +130,8 @@ static void resume(void *context, struct blocking_steps *steps, enum blocking_wa
     if (steps->waiter.is_offered && has_closed_unnoticed(blocked->connection))
         steps->waiter.is_offered = false;
     bool expired = why == BLOCKING_EXPIRED;
-    struct reply reply = {&clients->reply, blocked->connection->protocol};
+    struct command_outcome outcome = {0};
+    struct reply reply = {&clients->reply, blocked->connection->replies.protocol};
     buffer_clear(reply.to);
     if (expired && blocked->unblock_with_error) {
         reply_error(&reply, "UNBLOCKED client unblocked via CLIENT UNBLOCK");
@@ -141,18 +139,16 @@ static void resume(void *context, struct blocking_steps *steps, enum blocking_wa
         reply_null_array(&reply);
     } else if (is_abandoned(clients, blocked)) {
         reply_error(&reply, "%s", closing_error);
-    } else if (proceed(clients, blocked, &reply)) {
+    } else if (proceed(clients, blocked, &reply, &outcome)) {
         return;
     }
-    blocked_finish_idle(clients, blocked);
+    blocked_finish_idle(clients, blocked, outcome);
 }
 
 void blocking_work(struct clients *clients)
 {
-    struct waiters *waiters = &clients->waiters;
+    struct waiters *waiters = &clients->feeds.waiters;
     if (waiters->count == 0)
         return;
-    waiters_deliver(waiters);
-    users_take(clients);
     blocking_steps_round(waiters, clients->now_ns, stall_stale_from_ns(clients), resume, clients);
 }

@@ -15,8 +15,8 @@
 #ifndef MAILRAFT_CLIENTS_BLOCKING_H
 #define MAILRAFT_CLIENTS_BLOCKING_H
 
-#include "server/clients/commands/commands.h"
 #include "server/clients/push/blocking_form.h"
+#include "server/clients/requests/permissions.h"
 
 /* Copies the command and starts it. No other command of the connection may be in flight, and none
  * may be taken while connection->blocked is set. */
@@ -24,7 +24,7 @@ void blocking_begin(struct clients *clients, struct connection *connection,
                     const struct kv_command_info *info, const struct kv_argument *arguments,
                     u32 count, const struct blocking_form *form);
 
-/* Resumes the commands that are due. Called in each round. */
+/* Resumes the commands that are due. Called in each round, after waiters_deliver. */
 void blocking_work(struct clients *clients);
 
 #endif

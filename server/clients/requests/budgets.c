@@ -58,8 +58,8 @@ void budgets_refresh(struct clients *clients)
     if (atomic_load(&clients->shared.budgets_changed))
         take_settings(clients);
     u64 spare_bytes = options->quota != NULL ? atomic_load(&options->quota->spare_bytes) : 0;
-    if (spare_bytes != clients->bounds.spare_bytes)
-        clients->bounds.spare_bytes = spare_bytes;
+    if (spare_bytes != clients->account.spare_bytes)
+        clients->account.spare_bytes = spare_bytes;
     clients->budgets = resolve(&options->budgets, spare_bytes, clients->configuration.feature);
     options->limits.answer_bytes_max = fit_reply(clients, clients->budgets.reply_bytes);
 }

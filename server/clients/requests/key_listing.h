@@ -7,15 +7,13 @@
 #ifndef MAILRAFT_CLIENTS_KEY_LISTING_H
 #define MAILRAFT_CLIENTS_KEY_LISTING_H
 
-#include "server/clients/commands/commands.h"
+#include "server/clients/requests/suspension.h"
 
 bool key_listing_is_needed(const struct clients *clients, const struct connection *connection);
 
 /* Submits the next read, or returns true after appending the result to clients->reply. No other
  * command of the connection may be in flight. */
 bool key_listing_advance(struct clients *clients, struct connection *connection,
-                         const struct kv_argument *pattern);
-
-void key_listing_reset(struct key_listing *listing);
+                         const struct kv_argument *pattern, struct command_outcome *outcome);
 
 #endif

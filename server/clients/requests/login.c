@@ -14,7 +14,7 @@ void login_begin(struct connection *connection, const struct kv_user *user,
                  const struct digest *password)
 {
     connection->user = user;
-    connection->login = (struct login){0};
+    connection->login = (struct login){.saved = connection->login.saved};
     if (password != NULL)
         connection->login.password = *password;
 }
@@ -22,9 +22,9 @@ void login_begin(struct connection *connection, const struct kv_user *user,
 void login_save(struct connection *connection)
 {
     const struct kv_user *user = connection->user;
-    if (connection->saved_login != NULL)
+    if (connection->login.saved != NULL)
         return;
-    struct saved_login *saved = connection->saved_login = memory_alloc_zero(1, sizeof(*saved));
+    struct saved_login *saved = connection->login.saved = memory_alloc_zero(1, sizeof(*saved));
     saved->password = connection->login.password;
     if (user != NULL) {
         saved->name_size = user->name.size;
@@ -35,16 +35,14 @@ void login_save(struct connection *connection)
 void login_end_transaction(struct clients *clients, struct connection *connection,
                            bool was_executed)
 {
-    struct saved_login *saved = connection->saved_login;
+    struct saved_login *saved = connection->login.saved;
     if (saved != NULL && !was_executed) {
         const struct kv_argument name = {saved->name, saved->name_size};
         login_begin(connection, access_admit(&clients->access, &name, &saved->password),
                     &saved->password);
-        if (connection->user == NULL)
-            bounds_note(clients, connection); /* starts the timeout for AUTH */
     }
     memory_free(saved);
-    connection->saved_login = NULL;
+    connection->login.saved = NULL;
 }
 
 bool login_has_caught_up(struct clients *clients)
@@ -127,62 +125,80 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
            !(command_has(local, LOCAL_OWN_DATA) && login_has_caught_up(clients));
 }
 
-static bool is_error(const u8 *reply, size_t size, const char *text)
+static bool rejects(const struct access *access, const struct kv_argument *name,
+                    const struct kv_argument *password)
 {
-    return size > strlen(text) && reply[0] == '-' && memcmp(reply + 1, text, strlen(text)) == 0;
+    const struct digest digest = sha256_of(password->data, password->size);
+    return access_admit(access, name, &digest) == NULL;
 }
 
-/* Always a definite failure: the client's own command was not submitted. */
-static enum command_failure failure_of(const u8 *reply, size_t size)
+bool login_doubts_users(const struct clients *clients, const struct local_command *local,
+                        const struct kv_argument *arguments, u32 count)
 {
-    static const enum command_failure known[] = {COMMAND_NO_LEADER, COMMAND_BUSY,
-                                                 COMMAND_STOPPING,  COMMAND_STALLED,
-                                                 COMMAND_BEHIND,    COMMAND_DIVERGED};
-    for (size_t i = 0; i < ARRAY_LENGTH(known); i++)
-        if (is_error(reply, size, failure_words(known[i])))
-            return known[i];
-    return size == 0 ? COMMAND_STALLED : COMMAND_LEADER_LOST;
-}
-
-static void take_reply(struct completion *completion)
-{
-    struct connection *connection = completion->connection;
-    const u8 *reply = completion->value;
-    size_t size = completion->size;
-    struct login *login = &connection->login;
-    login->version = -1;
-    bool is_number =
-        size > 3 && reply[0] == ':' && kv_number_parse(reply + 1, size - 3, &login->version);
-    /* An older leader does not know the probe, and one from before users not even the barrier. */
-    if (is_number || is_error(reply, size, "ERR the bytes are no command")) {
-        login->stage = login->stage == LOGIN_IDLE ? LOGIN_VERSION : LOGIN_CURRENT;
-        return;
-    }
-    login->stage = LOGIN_FAILED;
-    login->failure = failure_of(reply, size);
-    login->failed_at = connection->received;
-}
-
-enum login_result login_advance(struct clients *clients, struct connection *connection)
-{
-    struct login *login = &connection->login;
+    static const struct kv_argument default_name = {(const u8 *)"default", 7};
+    static const char *const readers[] = {"dryrun", "getuser", "list", "users"};
     const struct access *access = &clients->access;
-    i64 own = kv_users_version(access->is_of_log ? access->users : NULL);
-    if (login->stage == LOGIN_CURRENT || (login->stage == LOGIN_VERSION && login->version == own)) {
-        login->stage = LOGIN_IDLE;
-        login->is_confirmed = true;
-        clients->users.were_current = true;
-        return LOGIN_CONFIRMED;
+    if (count < 2)
+        return false;
+    if (strcmp(local->name, "acl") == 0)
+        return kv_word_index(&arguments[1], readers, ARRAY_LENGTH(readers)) < ARRAY_LENGTH(readers);
+    if (strcmp(local->name, "auth") == 0)
+        return count == 2 ? access->is_open || rejects(access, &default_name, &arguments[1])
+                          : rejects(access, &arguments[1], &arguments[2]);
+    for (u32 i = 2; strcmp(local->name, "hello") == 0 && i + 2 < count; i += 2)
+        if (kv_word_is(&arguments[i], "auth"))
+            return rejects(access, &arguments[i + 1], &arguments[i + 2]);
+    return false;
+}
+
+/* Stores the leader's version, or -1 if it is too old to know the probe. A leader from before users
+ * does not know the barrier either. Returns false for any other reply. */
+static bool read_version(const struct suspension *suspension, i64 *version)
+{
+    static const char unknown[] = "-ERR the bytes are no command";
+    const struct buffer *reply = &suspension->result;
+    *version = -1;
+    if (reply->size > 3 && reply->data[0] == ':')
+        return kv_number_parse(reply->data + 1, reply->size - 3, version);
+    return reply->size > strlen(unknown) && memcmp(reply->data, unknown, strlen(unknown)) == 0;
+}
+
+/* Always definite, because the client's own command was not submitted. */
+static struct command_outcome failure_of(struct command_outcome step)
+{
+    return step.failed && failure_is_definite(step.why) ? step
+                                                        : outcome_of_failure(COMMAND_LEADER_LOST);
+}
+
+bool login_check_users(struct clients *clients, struct connection *connection)
+{
+    struct login *login = &connection->login;
+    const struct suspension *suspension = connection->suspension;
+    const struct access *access = &clients->access;
+    if (login->checked_at == connection->input.received)
+        return true;
+    if (!suspension_follows(connection, STEP_USERS_VERSION) &&
+        !suspension_follows(connection, STEP_USERS_BARRIER)) {
+        suspension_submit(
+            clients, connection, STEP_USERS_VERSION,
+            (struct submission){.class = COMMAND_READ, .body = submit_probe_body(clients)});
+        connection->suspension->received = connection->input.received;
+        return false;
     }
-    if (login->stage == LOGIN_FAILED && login->failed_at == connection->received)
-        return LOGIN_UNAVAILABLE;
-    struct span body = {0}; /* an empty read is a barrier */
-    if (login->stage != LOGIN_VERSION) {
-        body = submit_probe_body(clients);
-        login->stage = LOGIN_IDLE;
+    i64 version = -1;
+    if (!read_version(suspension, &version)) {
+        login->check = failure_of(suspension->outcome);
+        login->checked_at = connection->input.received; /* these commands make no new attempt */
+        return true;
     }
-    static const struct continuation then = {.resume = take_reply};
-    submit(clients, connection,
-           &(struct submission){.class = COMMAND_READ, .body = body, .then = &then});
-    return LOGIN_PENDING;
+    if (suspension->step == STEP_USERS_VERSION &&
+        version != kv_users_version(access->is_of_log ? access->users : NULL)) {
+        suspension_submit(clients, connection, STEP_USERS_BARRIER,
+                          (struct submission){.class = COMMAND_READ}); /* an empty read */
+        return false;
+    }
+    login->check = (struct command_outcome){0};
+    login->checked_at = suspension->received;
+    clients->users.were_current = true;
+    return true;
 }

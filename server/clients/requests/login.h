@@ -7,6 +7,9 @@
  * leader is too old to say, a barrier waits until this server has caught up. A login that is still
  * valid is confirmed.
  *
+ * The same check precedes a denial, because another server may just have added the user or the
+ * right. If the check fails, the local table decides.
+ *
  * Rejected: the barrier alone. A follower that lags or whose disk is full could serve no new
  * client.
  *
@@ -14,7 +17,7 @@
 #ifndef MAILRAFT_CLIENTS_LOGIN_H
 #define MAILRAFT_CLIENTS_LOGIN_H
 
-#include "server/clients/commands/commands.h"
+#include "server/clients/requests/suspension.h"
 
 /* Starts a provisional login. `user` and `password` may be NULL. */
 void login_begin(struct connection *connection, const struct kv_user *user,
@@ -36,9 +39,12 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
  * message is delivered. */
 bool login_has_caught_up(struct clients *clients);
 
-enum login_result { LOGIN_CONFIRMED, LOGIN_PENDING, LOGIN_UNAVAILABLE /* see `failure` */ };
+/* Whether the command is a login that the local table rejects, or reads that table. */
+bool login_doubts_users(const struct clients *clients, const struct local_command *local,
+                        const struct kv_argument *arguments, u32 count);
 
-/* Takes the next step. No command of the connection may be in flight. */
-enum login_result login_advance(struct clients *clients, struct connection *connection);
+/* Checks that the table is no older than the connection's input. Returns false while that suspends
+ * the command; afterwards `login.check` has the outcome. No command may be in flight. */
+bool login_check_users(struct clients *clients, struct connection *connection);
 
 #endif

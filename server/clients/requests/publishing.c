@@ -8,33 +8,35 @@ enum {
     WAITERS_LINGER_MS = 1000 /* a worker blocks again soon after each job */
 };
 
-static void publish(struct clients *clients, const struct connection *connection,
-                    const struct pubsub_message *message)
+/* Writes clients->reply. */
+static struct command_outcome publish(struct clients *clients, const struct connection *connection,
+                                      const struct pubsub_message *message)
 {
-    if (dispatch_refuses_pipeline(clients, connection))
-        return;
+    enum command_failure why = COMMAND_STOPPING;
+    if (replies_refuse_pipeline(&connection->replies, &why) || clients->stopping)
+        return slot_reply_of_failure(&clients->reply, why).outcome;
     buffer_clear(&clients->reply);
-    if (clients->stopping) {
-        failure_value(&(struct failure){.why = COMMAND_STOPPING}, &clients->reply);
-        return;
-    }
-    clients->pubsub.sends_batches |= clients->configuration.feature >= FEATURE_VOLUME;
-    reply_integer(&(struct reply){&clients->reply, connection->protocol},
-                  (i64)pubsub_publish(&clients->pubsub, message) +
-                      census_receivers(&clients->census, &message->channel, message->sharded));
+    clients->feeds.pubsub.sends_batches |= clients->configuration.feature >= FEATURE_VOLUME;
+    reply_integer(
+        &(struct reply){&clients->reply, connection->replies.protocol},
+        (i64)pubsub_publish(&clients->feeds.pubsub, message) +
+            census_receivers(&clients->feeds.census, &message->channel, message->sharded));
+    return (struct command_outcome){0};
 }
 
-bool publishing_begin(struct clients *clients, struct connection *connection,
-                      const struct pubsub_message *message)
+bool publishing_begin(struct call *call, const struct pubsub_message *message)
 {
+    struct clients *clients = call->clients;
+    struct connection *connection = call->connection;
     dispatch_row_ends(clients);
-    if (!connection_has_places(connection) && pubsub_may_publish(&clients->pubsub)) {
-        publish(clients, connection, message);
+    if (replies_measure(&connection->replies).slots == 0 &&
+        pubsub_may_publish(&clients->feeds.pubsub)) {
+        call->outcome = publish(clients, connection, message);
         return true;
     }
     buffer_clear(&clients->reply);
     pubsub_encode(message, &clients->reply);
-    connection_put_publish(connection, &clients->reply);
+    replies_put_publish(&connection->replies, &clients->reply, connection_is_muted(connection));
     if (clients->reply.capacity > PUSH_CAPACITY_KEPT)
         buffer_deinit(&clients->reply);
     buffer_clear(&clients->reply);
@@ -43,29 +45,31 @@ bool publishing_begin(struct clients *clients, struct connection *connection,
 
 static void throttle(struct publishing *publishing, struct connection *connection)
 {
-    connection->is_throttled = true;
+    connection->delivery.is_throttled = true;
     connection_hold(connection, 1);
     buffer_append(&publishing->throttled, &connection, sizeof(struct connection *));
 }
 
 bool publishing_release(struct clients *clients, struct connection *connection)
 {
-    u32 before = connection->publishes;
-    while (connection->publishes > 0 && !connection->is_throttled) {
+    u32 before = connection->replies.publishes;
+    while (connection->replies.publishes > 0 && !connection->delivery.is_throttled) {
         u64 number = 0;
-        struct place place;
+        struct slot slot;
         struct pubsub_message message;
-        if (!pubsub_may_publish(&clients->pubsub))
+        if (!pubsub_may_publish(&clients->feeds.pubsub))
             throttle(&clients->publishing, connection);
-        if (connection->is_throttled || !connection_take_publish(connection, &number, &place))
+        if (connection->delivery.is_throttled ||
+            !replies_take_publish(&connection->replies, &number, &slot))
             break;
-        size_t size = pubsub_decode(place.bytes, place.size, &message);
+        size_t size = pubsub_decode(slot.bytes, slot.size, &message);
         ASSERT(size != 0);
-        publish(clients, connection, &message);
-        connection_settle(connection, number, clients->reply.data, clients->reply.size);
-        memory_free(place.bytes);
+        struct command_outcome outcome = publish(clients, connection, &message);
+        const struct slot_reply reply = slot_reply_of(&clients->reply, outcome);
+        replies_settle(&connection->replies, number, &reply);
+        memory_free(slot.bytes);
     }
-    return connection->publishes != before;
+    return connection->replies.publishes != before;
 }
 
 /* A publisher that congests the peers again goes to the end of the list, so all get a turn. */
@@ -74,13 +78,14 @@ void publishing_resume(struct clients *clients)
     struct buffer *list = &clients->publishing.throttled;
     size_t end = list->size;
     size_t at = 0;
-    for (; at < end && pubsub_may_publish(&clients->pubsub); at += sizeof(struct connection *)) {
+    for (; at < end && pubsub_may_publish(&clients->feeds.pubsub);
+         at += sizeof(struct connection *)) {
         struct connection *connection = NULL;
         /* cppcheck-suppress pointerSize ; the buffer holds pointers */
         memcpy(&connection, list->data + at, sizeof(struct connection *));
-        connection->is_throttled = false;
-        if (!connection->closed && publishing_release(clients, connection))
-            push_schedule(&clients->push, connection);
+        connection->delivery.is_throttled = false;
+        if (!connection->replies.closed && publishing_release(clients, connection))
+            push_schedule(&clients->feeds.push, connection);
         connection_release(connection, 1);
     }
     if (at > 0)
@@ -89,7 +94,7 @@ void publishing_resume(struct clients *clients)
 
 void publishing_receive(struct clients *clients, bool takes_all)
 {
-    struct pubsub *pubsub = &clients->pubsub;
+    struct pubsub *pubsub = &clients->feeds.pubsub;
     if (!pubsub_has_incoming(pubsub))
         return;
     if (!pubsub->sends_batches)
@@ -101,13 +106,14 @@ void publishing_receive(struct clients *clients, bool takes_all)
 
 void publishing_end_round(struct clients *clients)
 {
-    struct pubsub *pubsub = &clients->pubsub;
+    struct pubsub *pubsub = &clients->feeds.pubsub;
     struct publishing *publishing = &clients->publishing;
     pubsub_flush(pubsub);
+    push_end_round(&clients->feeds.push);
     if (pubsub->has_subscribers && pubsub->subscribers.subscriptions.count == 0)
         pubsub->has_subscribers = false;
-    bool has_waiters = pubsub->has_subscribers || clients->tracking.table.count > 0 ||
-                       clients->watches.count > 0 || clients->waiters.count > 0;
+    bool has_waiters = pubsub->has_subscribers || clients->feeds.tracking.table.count > 0 ||
+                       clients->feeds.watches.count > 0 || clients->feeds.waiters.count > 0;
     if (has_waiters)
         publishing->waiters_until_ns = UINT64_MAX;
     else if (publishing->waiters_until_ns == UINT64_MAX)
@@ -119,10 +125,10 @@ void publishing_end_round(struct clients *clients)
         liveness->has_waiters = publishing->waiters_until_ns != 0;
 }
 
-int publishing_timeout_ms(const struct clients *clients)
+int publishing_timeout_ms(struct clients *clients)
 {
     u64 until_ns = clients->publishing.waiters_until_ns;
-    if (pubsub_has_incoming(&clients->pubsub))
+    if (pubsub_has_incoming(&clients->feeds.pubsub))
         return 0;
     if (clients->publishing.throttled.size > 0)
         return CONGESTION_CHECK_MS;

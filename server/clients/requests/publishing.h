@@ -7,11 +7,10 @@
 #ifndef MAILRAFT_CLIENTS_PUBLISHING_H
 #define MAILRAFT_CLIENTS_PUBLISHING_H
 
-#include "server/clients/requests/submit.h"
+#include "server/clients/requests/call.h"
 
-/* Publishes and writes clients->reply, or gives the message a slot and returns false. */
-bool publishing_begin(struct clients *clients, struct connection *connection,
-                      const struct pubsub_message *message);
+/* Publishes and writes the call's reply, or gives the message a slot and returns false. */
+bool publishing_begin(struct call *call, const struct pubsub_message *message);
 /* Publishes the connection's messages whose turn has come. Returns whether there were any. */
 bool publishing_release(struct clients *clients, struct connection *connection);
 
@@ -22,7 +21,7 @@ void publishing_receive(struct clients *clients, bool takes_all);
 /* Sends the round's messages, and tells the server whether clients wait for commits. */
 void publishing_end_round(struct clients *clients);
 /* Time until a round is due without an event; -1: never. */
-int publishing_timeout_ms(const struct clients *clients);
+int publishing_timeout_ms(struct clients *clients);
 void publishing_deinit(struct clients *clients);
 
 #endif

@@ -1,16 +1,8 @@
-/* sentinel.c - failover for clients that use the Redis Sentinel protocol.
- *
- * Every server acts as a sentinel whose master is the leader. This module tracks the leader and
- * publishes Sentinel's events; commands/sentinel_commands.c answers the queries.
- *
- * Such clients look for the master again only when their connection closes, so a server that is cut
- * off must disconnect them. Their data connections look like any other. Disconnecting therefore
- * starts only once Sentinel is in use: a client has queried this server, or a peer has reported a
- * query by publishing to SENTINEL_HELLO.
- *
- * Thread: the port's, except for sentinel_note_event. */
-#include "server/clients/commands/commands.h"
-#include "server/clients/port/shedding.h"
+/* sentinel.c - see sentinel.h. */
+#include "server/clients/requests/sentinel.h"
+
+#include "server/clients/requests/locations.h"
+#include "server/clients/requests/submit.h"
 
 enum { CHECK_INTERVAL_MS = 100, CUT_OFF_ELECTION_TIMEOUTS = 3 };
 
@@ -48,11 +40,11 @@ static void publish(struct clients *clients, const char *name, struct buffer *te
 {
     const struct kv_argument channel = {(const u8 *)name, (u32)strlen(name)};
     const struct kv_argument message = {text->data, (u32)text->size};
-    (void)pubsub_deliver(&clients->sentinel_pubsub, &channel, &message, false);
+    (void)pubsub_deliver(&clients->feeds.sentinel_pubsub, &channel, &message, false);
     if (clients->options.mode == REDIS_MODE_ALL &&
         (clients->sentinel.in_use ||
-         subscribers_count(&clients->pubsub.subscribers, TOPIC_CHANNEL, &channel) > 0))
-        (void)pubsub_deliver(&clients->pubsub, &channel, &message, false);
+         subscribers_count(&clients->feeds.pubsub.subscribers, TOPIC_CHANNEL, &channel) > 0))
+        (void)pubsub_deliver(&clients->feeds.pubsub, &channel, &message, false);
     buffer_deinit(text);
 }
 
@@ -119,17 +111,16 @@ bool sentinel_is_cut_off(const struct clients *clients)
            CUT_OFF_ELECTION_TIMEOUTS * status.raft_election_timeout_ms * NS_PER_MS;
 }
 
-void sentinel_work(struct clients *clients)
+bool sentinel_work(struct clients *clients)
 {
     struct sentinel *sentinel = &clients->sentinel;
     if (sentinel->down_since_ns == 0 && sentinel->master == reachable_leader(clients))
-        return;
+        return false;
     sentinel_refresh(clients);
     if (sentinel_timeout_ms(clients) < 0 || clients->now_ns < sentinel->next_check_ns)
-        return;
+        return false;
     sentinel->next_check_ns = clients->now_ns + CHECK_INTERVAL_MS * NS_PER_MS;
-    if (sentinel_is_cut_off(clients))
-        shedding_close_connections(clients);
+    return sentinel_is_cut_off(clients);
 }
 
 int sentinel_timeout_ms(const struct clients *clients)

@@ -1,4 +1,4 @@
-/* sink.c - receives the server thread's replies and wakes the client port. See port.h.
+/* sink.c - receives the server thread's replies and wakes the client port.
  *
  * The sink runs in the server thread. It takes two locks, one after the other, never one in the
  * other: the connection's, to put the answer in its place; and the lists', to remember whom to
@@ -7,7 +7,8 @@
 #include "common/value.h"
 #include "server/clients/access/redact.h"
 #include "server/clients/clients.h"
-#include "server/clients/commands/commands.h"
+#include "server/clients/requests/locations.h"
+#include "server/clients/requests/timing.h"
 
 static struct clients *clients_of(struct command_sink *sink)
 {
@@ -25,6 +26,7 @@ static void clients_notice(struct clients *clients, struct connection *connectio
     if (notice == NOTICE_NONE)
         return;
     bool wake = false;
+    connection_hold(connection, notice == (NOTICE_DIRTY | NOTICE_PORT) ? 2 : 1);
     mutex_lock(&clients->shared.lock);
     if (notice & NOTICE_DIRTY) {
         connection->dirty_next = clients->shared.dirty_first;
@@ -40,10 +42,9 @@ static void clients_notice(struct clients *clients, struct connection *connectio
         clients_wake(clients);
 }
 
-static void sink_answer(struct command_sink *sink, struct command *command, const u8 *answer,
-                        size_t size)
+static void deliver(struct clients *clients, struct command *command, const u8 *answer, size_t size,
+                    struct command_outcome outcome)
 {
-    struct clients *clients = clients_of(sink);
     struct connection *connection = command->owner;
     clients_note_answer(clients, command, size > 0 && answer[0] == '-');
     u8 *redacted = NULL;
@@ -54,12 +55,28 @@ static void sink_answer(struct command_sink *sink, struct command *command, cons
         answer = redacted;
     }
     if (command->is_applied)
-        connection_hold_reply(connection, command->slot, command->wait_index);
-    u32 notice = connection_answer_place(connection, command, answer, size);
+        replies_hold(&connection->replies, command->slot, command->wait_index);
+    u32 notice =
+        replies_take(&connection->replies, command, &(struct slot_reply){answer, size, outcome});
     memory_free(redacted);
     clients_notice(clients, connection, notice);
     connection_release(connection, 1);
     command_destroy(command);
+}
+
+static void sink_answer(struct command_sink *sink, struct command *command, const u8 *answer,
+                        size_t size)
+{
+    deliver(clients_of(sink), command, answer, size, (struct command_outcome){0});
+}
+
+static void sink_fail(struct command_sink *sink, struct command *command,
+                      const struct failure *failure)
+{
+    struct buffer text = {0};
+    failure_value(failure, &text);
+    deliver(clients_of(sink), command, text.data, text.size, outcome_of_failure(failure->why));
+    buffer_deinit(&text);
 }
 
 /* Mostly a client's commands stand together, as they were read: so they take its lock once. */
@@ -73,9 +90,10 @@ static void sink_answer_all(struct command_sink *sink, struct command_list *comm
     while (commands->first != NULL) {
         struct connection *connection = commands->first->owner;
         u32 count;
-        u32 notice = connection_answer_places(connection, commands->first, &answers, &count);
+        u32 notice = replies_take_all(&connection->replies, commands->first, &answers, &count);
         clients_notice(clients, connection, notice & ~(u32)NOTICE_DIRTY);
         if (notice & NOTICE_DIRTY) {
+            connection_hold(connection, 1);
             connection->dirty_next = first;
             first = connection;
             last = last != NULL ? last : connection;
@@ -145,11 +163,11 @@ void clients_flush(struct clients *clients)
     while (first != NULL) {
         struct connection *connection = first;
         first = connection->dirty_next;
-        u32 notice = connection_flush(connection, &sent_bytes);
+        u32 notice = replies_flush(&connection->replies, &sent_bytes);
         clients_notice(clients, connection, notice);
         connection_release(connection, 1);
     }
-    atomic_fetch_add_explicit(&clients->bounds.output_bytes, sent_bytes, memory_order_relaxed);
+    atomic_fetch_add_explicit(&clients->account.output_bytes, sent_bytes, memory_order_relaxed);
     if (flow_wants_wake(&clients->flow))
         clients_wake(clients);
 }
@@ -165,13 +183,14 @@ static void sink_tell_status(struct command_sink *sink, struct command *command,
     struct connection *connection = command->owner;
     clients_note_answer(clients_of(sink), command, false);
     clients_notice(clients_of(sink), connection,
-                   connection_answer_status(connection, command->slot, status));
+                   replies_take_status(&connection->replies, command->slot, status));
     connection_release(connection, 1);
     command_destroy(command);
 }
 
 const struct command_sink_ops clients_sink_ops = {.answer = sink_answer,
                                                   .answer_all = sink_answer_all,
+                                                  .fail = sink_fail,
                                                   .redirect = sink_redirect,
                                                   .flush = sink_flush,
                                                   .tell_status = sink_tell_status};

@@ -14,7 +14,8 @@ enum {
     READS_SIZE = 64 * 1024,   /* a chunk that the bodies of small reads share */
     WRITES_SIZE = 256 * 1024, /* the same for writes, which the leader's log keeps as records */
     POST_BYTES = 1024 * 1024, /* a larger batch is posted before the round ends */
-    POST_COUNT = 4096
+    POST_COUNT = 4096,
+    CAPACITY_KEPT = 64 * 1024 /* of clients->reply */
 };
 
 void dispatch_take_members(struct clients *clients)
@@ -97,7 +98,7 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
         origin->script = budgets_of(clients, is_script);
     if (is_script && info->writes && clients->configuration.feature >= FEATURE_VOLUME)
         origin->audience =
-            audience_of_script(&clients->census, arguments, count, &prepared->audience);
+            audience_of_script(&clients->feeds.census, arguments, count, &prepared->audience);
     if (is_script && user != NULL && !access_is_rescuer(&clients->access, user)) {
         origin->user = user->name;
         origin->any_session = kv_rules_make_administrator(&user->rules);
@@ -139,8 +140,18 @@ void dispatch_row_ends(struct clients *clients)
 {
     struct row *row = &clients->batch.row;
     if (row->first != NULL)
-        connection_give_places(row->connection, row->first, NULL, 0);
+        connection_give_slots(row->connection, row->first, NULL, 0);
     *row = (struct row){0};
+}
+
+void dispatch_reply(struct clients *clients, struct connection *connection,
+                    struct command_outcome outcome)
+{
+    const struct slot_reply reply = slot_reply_of(&clients->reply, outcome);
+    dispatch_row_ends(clients);
+    replies_put_local(&connection->replies, &reply, connection_is_muted(connection));
+    if (clients->reply.capacity > CAPACITY_KEPT)
+        buffer_deinit(&clients->reply);
 }
 
 void submit(struct clients *clients, struct connection *connection,
@@ -157,19 +168,19 @@ void submit(struct clients *clients, struct connection *connection,
     command->by_own_log = submission->by_own_log;
     command->number = submission->number;
     command->arrived_ns = clients->now_ns;
-    command->may_redirect = connection->redirect && !submission->by_own_log &&
+    command->may_redirect = connection->modes.redirect && !submission->by_own_log &&
                             !continuation_is_internal(submission->then);
     if (in_block) {
         enum reply_kind kind = class == COMMAND_READ ? REPLY_DATA : submission->reply_kind;
         command->is_windowed = true;
         command->reply_kind = (u8)kind;
-        command->answer_size = connection_expected_reply(connection, lane_of(class), kind);
+        command->answer_size = replies_expected_bytes(&connection->replies, lane_of(class), kind);
         flow_note_sent(&clients->flow, command);
     }
-    if (!in_block || connection->quiet_this || submission->then != NULL ||
+    if (!in_block || connection->modes.quiet_this || submission->then != NULL ||
         connection->tracked != NULL) {
         dispatch_row_ends(clients);
-        connection_give_places(connection, command, submission->then, submission->argument);
+        connection_give_slots(connection, command, submission->then, submission->argument);
         if (connection->tracked != NULL)
             tracking_submit(connection, command);
         if (submission->to_config_writer) {
@@ -184,40 +195,39 @@ void submit(struct clients *clients, struct connection *connection,
         dispatch_post(clients);
 }
 
-void submit_store_command(struct clients *clients, struct connection *connection, u8 database,
-                          enum kv_command kind, const struct kv_argument *arguments, u32 count,
-                          const struct continuation *then)
+struct submission submission_of(struct clients *clients, struct connection *connection, u8 database,
+                                enum kv_command kind, const struct kv_argument *arguments,
+                                u32 count)
 {
     const struct kv_command_info *info = kv_command_info(kind);
     const struct kv_call call = kv_call_of(info, arguments, count);
     struct prepared prepared;
     dispatch_prepare(clients, connection, database, info, arguments, count, &prepared);
-    submit(clients, connection,
-           &(struct submission){.class = info->writes ? COMMAND_WRITE : COMMAND_READ,
-                                .body = dispatch_encode(clients, &prepared),
-                                .reply_kind = reply_kind_of(&call),
-                                .then = then});
+    return (struct submission){.class = info->writes ? COMMAND_WRITE : COMMAND_READ,
+                               .body = dispatch_encode(clients, &prepared),
+                               .reply_kind = reply_kind_of(&call)};
 }
 
 static struct command *revive_read(struct clients *clients, struct connection *connection,
-                                   u64 number, const struct place *place)
+                                   u64 number, const struct slot *slot)
 {
     struct span body = {0};
-    if (place->size > 0) {
+    if (slot->size > 0) {
         u8 *to = NULL;
-        body = chunk_take(&clients->batch.reads, (u32)place->size, READS_SIZE, &to);
-        memcpy(to, place->bytes, place->size);
+        body = chunk_take(&clients->batch.reads, (u32)slot->size, READS_SIZE, &to);
+        memcpy(to, slot->bytes, slot->size);
     }
     struct command *read = command_add(&clients->batch.block, COMMAND_READ, body, &clients->sink);
     read->owner = connection;
     read->slot = number;
-    read->after_write = place->after_write;
+    read->after_write = slot->after_write;
     read->arrived_ns = clients->now_ns;
     read->is_windowed = true;
-    read->answer_size = place->expected;
+    read->answer_size = slot->expected_bytes;
     connection->active_ns = clients->now_ns;
-    connection->queued_ns = 0;
-    connection_retry_deferred(connection, number);
+    connection->turn.queued_ns = 0;
+    replies_retry_deferred(&connection->replies, number);
+    connection_hold(connection, 1);
     flow_note_sent(&clients->flow, read);
     flow_note_retry(&clients->flow, connection);
     return read;
@@ -225,20 +235,21 @@ static struct command *revive_read(struct clients *clients, struct connection *c
 
 void submit_deferred(struct clients *clients, struct connection *connection)
 {
-    u64 room = connection_room_for_deferred(connection);
-    bool refuses = dispatch_refuses(clients, connection);
+    u64 room = replies_room_for_deferred(&connection->replies);
+    enum command_failure why = COMMAND_STOPPING;
+    bool refuses = dispatch_refuses(clients, connection, &why);
     u64 number = 0;
-    struct place place;
+    struct slot slot;
     dispatch_row_ends(clients);
-    while (room > 0 && connection_peek_deferred(connection, &number, &place) &&
-           (refuses || flow_admits(&clients->flow, connection, LANE_READS, place.expected))) {
-        struct command *read = revive_read(clients, connection, number, &place);
+    while (room > 0 && replies_peek_deferred(&connection->replies, &number, &slot) &&
+           (refuses || flow_admits(&clients->flow, connection, LANE_READS, slot.expected_bytes))) {
+        struct command *read = revive_read(clients, connection, number, &slot);
         if (refuses) {
-            command_answer(read, clients->reply.data, clients->reply.size);
+            command_fail(read, why);
             continue;
         }
         command_list_put(&clients->batch.commands, read);
-        room -= u64_min(room, place.expected);
+        room -= u64_min(room, slot.expected_bytes);
     }
     if (refuses)
         clients_flush(clients);
@@ -248,24 +259,26 @@ void dispatch_resume(struct clients *clients, struct connection *connection)
 {
     static const struct server_status no_status;
     u64 number;
-    struct place place;
-    while (connection_take_completed(connection, &number, &place)) {
-        bool has_status = place.class == COMMAND_STATUS && place.bytes != NULL;
+    struct slot slot;
+    while (replies_take_completed(&connection->replies, &number, &slot)) {
+        bool has_status = slot.class == COMMAND_STATUS && slot.bytes != NULL;
         struct completion completion = {
             .clients = clients,
             .connection = connection,
-            .argument = place.argument,
-            .status = has_status ? (const void *)place.bytes : &no_status,
-            .value = place.bytes,
-            .size = place.size,
+            .argument = slot.argument,
+            .status = has_status ? (const void *)slot.bytes : &no_status,
+            .result = {slot.bytes, slot.size, slot.outcome},
             /* The protocol changes only while no command of the connection is in flight. */
-            .reply = {&clients->reply, connection->protocol}};
+            .reply = {&clients->reply, connection->replies.protocol}};
         buffer_clear(&clients->reply);
         dispatch_take_members(clients);
-        place.then->resume(&completion);
-        connection_settle(connection, number, clients->reply.data, clients->reply.size);
-        memory_free(place.bytes);
+        slot.then->resume(&completion);
+        const struct slot_reply reply = slot_reply_of(&clients->reply, completion.outcome);
+        replies_settle(&connection->replies, number, &reply);
+        memory_free(slot.bytes);
     }
+    if (clients->reply.capacity > CAPACITY_KEPT)
+        buffer_deinit(&clients->reply);
 }
 
 void stall_look(struct clients *clients)
@@ -277,7 +290,7 @@ void stall_look(struct clients *clients)
                                                      clients->tunables.leader_wait_ns;
 }
 
-/* The status as it is known here, in place of the server's answer. */
+/* The status as it is known here, in slot of the server's answer. */
 static void answer_known_status(struct clients *clients, struct command *command)
 {
     struct server_status status;

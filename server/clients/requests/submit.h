@@ -45,37 +45,30 @@ struct submission {
  * write without a continuation must belong to the current row. */
 void submit(struct clients *clients, struct connection *connection,
             const struct submission *submission);
-/* Encodes and submits a store command whose reply goes to `then`. */
-void submit_store_command(struct clients *clients, struct connection *connection, u8 database,
-                          enum kv_command kind, const struct kv_argument *arguments, u32 count,
-                          const struct continuation *then);
+/* Encodes a store command of the port's own. It must be submitted next, with a continuation. */
+struct submission submission_of(struct clients *clients, struct connection *connection, u8 database,
+                                enum kv_command kind, const struct kv_argument *arguments,
+                                u32 count);
 
-/* Submits the connection's deferred reads again, as far as there is room (connection.h). */
+/* Submits the connection's deferred reads again, as far as there is room (replies.h). */
 void submit_deferred(struct clients *clients, struct connection *connection);
 
-/* Whether an earlier command of the pipeline got -CLUSTERDOWN (connection.h). If so, clients->reply
- * holds the error. A command with an effect asks after it has waited for its turn. */
-static inline bool dispatch_refuses_pipeline(struct clients *clients,
-                                             const struct connection *connection)
+/* Whether commands with an effect are refused now; if so, stores why, unless `why` is NULL. That is
+ * during a drain, a stall that is longer than leader-wait, or the rest of a refused pipeline
+ * (replies.h). A command asks again after it has waited for its turn. */
+static inline bool dispatch_refuses(const struct clients *clients,
+                                    const struct connection *connection, enum command_failure *why)
 {
-    const char *refusal = connection->refusal;
-    if (refusal == NULL)
-        return false;
-    buffer_clear(&clients->reply);
-    reply_error(&(struct reply){&clients->reply, connection->protocol}, "%s", refusal);
+    if (!drain_refuses(clients) && !clients->stall_is_long)
+        return replies_refuse_pipeline(&connection->replies, why);
+    if (why != NULL)
+        *why = drain_refuses(clients) ? COMMAND_STOPPING : COMMAND_STALLED;
     return true;
 }
 
-/* The same, or the port is draining, or the server has stalled for longer than leader-wait. */
-static inline bool dispatch_refuses(struct clients *clients, const struct connection *connection)
-{
-    if (!drain_refuses(clients) && !clients->stall_is_long)
-        return dispatch_refuses_pipeline(clients, connection);
-    enum command_failure why = drain_refuses(clients) ? COMMAND_STOPPING : COMMAND_STALLED;
-    buffer_clear(&clients->reply);
-    failure_value(&(struct failure){.why = why}, &clients->reply);
-    return true;
-}
+/* Sends clients->reply to the connection, after the replies to all its earlier commands. */
+void dispatch_reply(struct clients *clients, struct connection *connection,
+                    struct command_outcome outcome);
 
 /* Gives the newest commands their slots. Call it before anything else happens to their
  * connection. */
@@ -84,6 +77,14 @@ void dispatch_row_ends(struct clients *clients);
 void dispatch_post(struct clients *clients);
 /* Runs the connection's continuations whose commands have completed. */
 void dispatch_resume(struct clients *clients, struct connection *connection);
+
+/* Notes whether the server thread has stalled. */
+void stall_look(struct clients *clients);
+
+/* sink.c: where the server thread delivers replies. */
+extern const struct command_sink_ops clients_sink_ops;
+/* Sends the replies that were delivered since the last call. Thread: any. */
+void clients_flush(struct clients *clients);
 
 /* Brings clients->configuration up to date. */
 void dispatch_take_members(struct clients *clients);

@@ -238,7 +238,7 @@ END_TEST
 
 static u64 memory_of(struct rig *rig)
 {
-    return atomic_load(&rig->clients->bounds.memory);
+    return atomic_load(&rig->clients->account.memory);
 }
 
 /* recv also fails on a connection that was reset. */
@@ -290,7 +290,7 @@ START_TEST(memory__nothing_is_charged_at_rest)
         usleep(20000);
     ask(asks, "PING\r\n", "+PONG\r\n");
     ck_assert_uint_eq(memory_of(rig), idle);
-    ck_assert_uint_eq(atomic_load(&rig->clients->bounds.connections), 1);
+    ck_assert_uint_eq(atomic_load(&rig->clients->account.connections), 1);
     close(asks);
     rig_destroy(rig);
 }

@@ -120,9 +120,9 @@ START_TEST(subscribe__is_charged_and_given_back)
                        "*3\r\n$9\r\nsubscribe\r\n$12\r\nchannel-%04d\r\n:%d\r\n", i, i + 1);
         expect(fd, line);
     }
-    ck_assert_uint_gt(atomic_load(&rig->clients->bounds.memory), idle + CHANNELS * 100);
+    ck_assert_uint_gt(atomic_load(&rig->clients->account.memory), idle + CHANNELS * 100);
     ask(fd, "RESET\r\n", "+RESET\r\n");
-    while (atomic_load(&rig->clients->bounds.memory) > idle)
+    while (atomic_load(&rig->clients->account.memory) > idle)
         usleep(1000);
     close(fd);
     rig_destroy(rig);

@@ -167,7 +167,7 @@ START_TEST(queue__is_charged_to_its_client)
     u64 before;
     ask(other, "PING\r\n", "+PONG\r\n");
     ask(fd, "PING\r\n", "+PONG\r\n");
-    before = atomic_load(&rig->clients->bounds.memory);
+    before = atomic_load(&rig->clients->account.memory);
     ask(fd, "MULTI\r\n", "+OK\r\n");
     for (int i = 0; i < 500; i++)
         ask(fd, "ECHO 0123456789012345678901234567890123456789\r\n", "+QUEUED\r\n");
@@ -176,11 +176,11 @@ START_TEST(queue__is_charged_to_its_client)
     ck_assert_ptr_nonnull(strstr(list, " multi=-1 "));
     ck_assert_ptr_nonnull(strstr(list, " multi=500 "));
     free(list);
-    ck_assert_uint_gt(atomic_load(&rig->clients->bounds.memory), before + 40 * 500);
+    ck_assert_uint_gt(atomic_load(&rig->clients->account.memory), before + 40 * 500);
     ask(fd, "DISCARD\r\n", "+OK\r\n");
     ask(fd, "PING\r\n", "+PONG\r\n");
     ask(other, "PING\r\n", "+PONG\r\n");
-    ck_assert_uint_lt(atomic_load(&rig->clients->bounds.memory), before + 10 * 1000);
+    ck_assert_uint_lt(atomic_load(&rig->clients->account.memory), before + 10 * 1000);
     close(fd);
     close(other);
     rig_destroy(rig);

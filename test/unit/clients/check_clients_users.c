@@ -1,4 +1,6 @@
 /* check_clients_users.c - who is let in at the client port, and what clients may do. */
+#include <arpa/inet.h>
+
 #include "server/clients/access/access.h"
 #include "server/clients/port/hosts.h"
 
@@ -365,26 +367,20 @@ START_TEST(users__default_may_get_a_password)
 }
 END_TEST
 
+static bool is_local(const char *text)
+{
+    struct sockaddr_storage address = {.ss_family = strchr(text, ':') != NULL ? AF_INET6 : AF_INET};
+    void *bytes = address.ss_family == AF_INET ? (void *)&((struct sockaddr_in *)&address)->sin_addr
+                                               : &((struct sockaddr_in6 *)&address)->sin6_addr;
+    ck_assert_int_eq(inet_pton(address.ss_family, text, bytes), 1);
+    return hosts_is_local(&address);
+}
+
 START_TEST(access__which_addresses_are_this_machine)
 {
-    int listener = socket(AF_INET6, SOCK_STREAM, 0);
-    struct sockaddr_in6 any = {.sin6_family = AF_INET6};
-    socklen_t size = sizeof(any);
-    if (listener < 0 || bind(listener, (struct sockaddr *)&any, size) != 0)
-        return; /* a machine without IPv6 */
-    ck_assert_int_eq(listen(listener, 1), 0);
-    ck_assert_int_eq(getsockname(listener, (struct sockaddr *)&any, &size), 0);
-    struct sockaddr_in v4 = {.sin_family = AF_INET, .sin_port = any.sin6_port};
-    v4.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    ck_assert_int_eq(connect(fd, (struct sockaddr *)&v4, sizeof(v4)), 0);
-    int accepted = accept(listener, NULL, NULL);
-    ck_assert(hosts_is_local(fd));
-    ck_assert(hosts_is_local(accepted)); /* as ::ffff:127.0.0.1 */
-    ck_assert(!hosts_is_local(listener));
-    close(accepted);
-    close(fd);
-    close(listener);
+    ck_assert(is_local("127.0.0.1") && is_local("127.8.0.3") && is_local("::1"));
+    ck_assert(is_local("::ffff:127.0.0.1"));
+    ck_assert(!is_local("192.0.2.1") && !is_local("::ffff:192.0.2.1") && !is_local("2001:db8::1"));
 }
 END_TEST
 

@@ -17,7 +17,7 @@ enum { COMMANDS = 60, UNDER_WAY_MAX = COMMANDS, OUTPUT_MAX = 3000 };
 /* What is under way, and what both threads know. */
 static struct {
     struct connection *connection;
-    struct connection_bounds bounds;
+    struct account account;
     struct rng rng;
     int client;
     struct {
@@ -42,6 +42,8 @@ static void note(u32 notice)
     /* Each holds a reference, and is given once until it is taken up. */
     ck_assert(!(notice & NOTICE_DIRTY) || !now.dirty);
     ck_assert(!(notice & NOTICE_PORT) || !now.handed);
+    connection_hold(now.connection,
+                    (notice & NOTICE_DIRTY ? 1U : 0U) + (notice & NOTICE_PORT ? 1U : 0U));
     now.dirty = now.dirty || (notice & NOTICE_DIRTY) != 0;
     now.handed = now.handed || (notice & NOTICE_PORT) != 0;
 }
@@ -111,11 +113,12 @@ static void server_answers(void)
     command_list_put(&list, command_add(&block, COMMAND_READ, (struct span){0}, &nobody));
     command_block_close(&block);
     if (count == 1 && rng_chance(&now.rng, 1, 2)) {
-        note(connection_answer_place(now.connection, list.first, answers, used));
+        note(replies_take(&now.connection->replies, list.first,
+                          &(struct slot_reply){.value = answers, .size = used}));
     } else {
         u32 answered;
         const u8 *at = answers;
-        note(connection_answer_places(now.connection, list.first, &at, &answered));
+        note(replies_take_all(&now.connection->replies, list.first, &at, &answered));
         ck_assert_uint_eq(answered, count);
         ck_assert_ptr_eq(at, answers + used);
     }
@@ -130,14 +133,14 @@ static void server_sends(void)
     if (!now.dirty)
         return;
     now.dirty = false;
-    note(connection_flush(now.connection, &sent));
+    note(replies_flush(&now.connection->replies, &sent));
     connection_release(now.connection, 1);
 }
 
 /* ---- the port ---- */
 
 /* Takes so many commands in a row. Returns the number of the first one's place. */
-static u64 give_places(enum command_class class, u32 count)
+static u64 give_slots(enum command_class class, u32 count)
 {
     static struct command_sink nobody;
     struct command_list row = {0};
@@ -145,7 +148,7 @@ static u64 give_places(enum command_class class, u32 count)
     for (u32 i = 0; i < count; i++)
         command_list_put(&row, command_add(&block, class, (struct span){0}, &nobody));
     command_block_close(&block);
-    connection_give_places(now.connection, row.first, NULL, 0);
+    connection_give_slots(now.connection, row.first, NULL, 0);
     u64 number = row.first->slot;
     for (u32 i = 0; i < count; i++) {
         struct command *command = command_list_take(&row);
@@ -162,14 +165,14 @@ static void port_takes(void)
     if (now.waits || now.taken == COMMANDS)
         return;
     now.wanted = takes[rng_range(&now.rng, 0, ARRAY_LENGTH(takes) - 1)];
-    u32 row = connection_may_take(now.connection, now.wanted).count;
+    u32 row = replies_may_take(&now.connection->replies, now.wanted).count;
     if (row == 0) {
         now.waits = true;
         return;
     }
     enum command_class class = now.wanted == TAKE_READ ? COMMAND_READ : COMMAND_WRITE;
     u32 count = (u32)rng_range(&now.rng, 1, u64_min(u64_min(row, 5), COMMANDS - now.taken));
-    u64 first = give_places(class, count);
+    u64 first = give_slots(class, count);
     for (u32 i = 0; i < count; i++) {
         now.under_way[now.under_way_count].number = first + i;
         now.under_way[now.under_way_count].class = class;
@@ -179,10 +182,10 @@ static void port_takes(void)
 
 static void port_sends(void)
 {
-    enum connection_sent result = connection_flush_port(now.connection);
-    ck_assert_int_ne(result, SENT_NOT_MORE);
+    enum connection_sent result = connection_send(now.connection);
+    ck_assert(result == SENT_ALL || result == SENT_PARTLY);
     now.writes = result == SENT_PARTLY;
-    if (now.waits && connection_may_go_on(now.connection))
+    if (now.waits && replies_end_wait(&now.connection->replies))
         now.waits = false;
 }
 
@@ -192,7 +195,7 @@ static void port_serves(void)
     if (!now.handed)
         return;
     now.handed = false;
-    connection_note_taken(now.connection);
+    replies_note_taken(&now.connection->replies);
     port_sends();
     connection_release(now.connection, 1);
 }
@@ -211,15 +214,16 @@ static void begin(u64 seed)
     int ends[2];
     int small = 2048;
     memset(&now, 0, sizeof(now));
-    now.bounds.output_max = OUTPUT_MAX;
-    now.bounds.memory_max = MIB;
-    atomic_store(&now.bounds.connections, 1);
+    now.account.output_max = OUTPUT_MAX;
+    now.account.memory_max = MIB;
+    now.account.is_audited = true;
+    atomic_store(&now.account.connections, 1);
     rng_init(&now.rng, seed);
     ck_assert_int_eq(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
     ck_assert_int_eq(setsockopt(ends[0], SOL_SOCKET, SO_SNDBUF, &small, sizeof(small)), 0);
     now.client = ends[1];
-    now.connection = connection_create(ends[0], 1, 0, &now.bounds);
-    connection_set_protocol(now.connection, 3);
+    now.connection = connection_create(ends[0], 1, 0, &now.account);
+    replies_set_protocol(&now.connection->replies, 3);
 }
 
 /* Whether anything is left that somebody would do without being called by someone else. */
@@ -231,7 +235,7 @@ static bool goes_on(void)
 
 static void end(void)
 {
-    connection_close(now.connection);
+    replies_close(&now.connection->replies);
     connection_release(now.connection, 1);
     ck_assert_int_eq(close(now.client), 0);
 }
@@ -290,10 +294,10 @@ END_TEST
 START_TEST(connection__has_a_limited_number_of_slots)
 {
     begin(1);
-    ck_assert_uint_eq(connection_may_take(now.connection, TAKE_WRITE).count, PLACES_MAX);
-    (void)give_places(COMMAND_WRITE, PLACES_MAX);
-    ck_assert_uint_eq(connection_may_take(now.connection, TAKE_WRITE).count, 0);
-    connection_release(now.connection, PLACES_MAX);
+    ck_assert_uint_eq(replies_may_take(&now.connection->replies, TAKE_WRITE).count, SLOTS_MAX);
+    (void)give_slots(COMMAND_WRITE, SLOTS_MAX);
+    ck_assert_uint_eq(replies_may_take(&now.connection->replies, TAKE_WRITE).count, 0);
+    connection_release(now.connection, SLOTS_MAX);
     end();
 }
 END_TEST
@@ -302,55 +306,19 @@ END_TEST
 START_TEST(connection__an_answer_while_the_port_looks_calls_it_again)
 {
     begin(1);
-    u64 read = give_places(COMMAND_READ, 1);
-    ck_assert(!connection_may_take(now.connection, TAKE_WRITE).count);
-    u32 notice = connection_answer_place(now.connection, &(struct command){.slot = read},
-                                         (const u8 *)"+a\r\n", 4);
+    u64 read = give_slots(COMMAND_READ, 1);
+    ck_assert(!replies_may_take(&now.connection->replies, TAKE_WRITE).count);
+    u32 notice = replies_take(&now.connection->replies, &(struct command){.slot = read},
+                              &(struct slot_reply){.value = (const u8 *)"+a\r\n", .size = 4});
     ck_assert_uint_eq(notice, NOTICE_PORT | NOTICE_DIRTY);
-    connection_note_taken(now.connection);
-    ck_assert(connection_may_go_on(now.connection));
-    read = give_places(COMMAND_READ, 1);
-    ck_assert(!connection_may_take(now.connection, TAKE_WRITE).count);
-    notice = connection_answer_place(now.connection, &(struct command){.slot = read},
-                                     (const u8 *)"+b\r\n", 4);
+    replies_note_taken(&now.connection->replies);
+    ck_assert(replies_end_wait(&now.connection->replies));
+    read = give_slots(COMMAND_READ, 1);
+    ck_assert(!replies_may_take(&now.connection->replies, TAKE_WRITE).count);
+    notice = replies_take(&now.connection->replies, &(struct command){.slot = read},
+                          &(struct slot_reply){.value = (const u8 *)"+b\r\n", .size = 4});
     ck_assert_uint_eq(notice, NOTICE_PORT); /* it is dirty still */
-    for (int i = 0; i < 5; i++)
-        connection_release(now.connection, 1); /* of the lists, and of the two commands */
-    end();
-}
-END_TEST
-
-/* The socket takes only part of the first reply. The second must not overtake the rest of it. */
-START_TEST(connection__a_large_reply_to_a_lone_read_starts_before_the_flush)
-{
-    enum { SIZE = 20000 };
-    static u8 replies[2 * SIZE];
-    begin(1);
-    now.bounds.output_max = MIB;
-    now.bounds.memory_max = 64 * MIB;
-    size_t received = 0;
-    for (size_t i = 0; i < 2; i++) {
-        u8 *reply = replies + i * SIZE;
-        for (size_t at = 0; at < SIZE; at++)
-            reply[at] = (u8)rng_range(&now.rng, 'a', 'z');
-        reply[0] = '+';
-        memcpy(reply + SIZE - 2, "\r\n", 2);
-        const struct command read = {.slot = give_places(COMMAND_READ, 1)};
-        note(connection_answer_place(now.connection, &read, reply, SIZE));
-        connection_release(now.connection, 1);
-        ssize_t got = recv(now.client, now.partial + received, SIZE, MSG_DONTWAIT);
-        ck_assert(i == 0 ? got > 0 && got < SIZE : got < 0);
-        received += i == 0 ? (size_t)got : 0;
-    }
-    while (received < sizeof(replies)) {
-        ck_assert_int_ne(connection_flush_port(now.connection), SENT_NOT_MORE);
-        ssize_t got = recv(now.client, now.partial + received, SIZE, MSG_DONTWAIT);
-        ck_assert_int_gt(got, 0);
-        received += (size_t)got;
-    }
-    ck_assert_mem_eq(now.partial, replies, sizeof(replies));
-    ck_assert_uint_eq(atomic_load(&now.bounds.output_bytes), sizeof(replies));
-    server_sends();
+    connection_release(now.connection, 2);  /* of the two commands */
     end();
 }
 END_TEST

@@ -39,11 +39,9 @@ END_TEST
 
 START_TEST(ordering__a_logged_read_does_not_settle_a_timeout)
 {
-    static const u8 timeout[] = "-TIMEOUT outcome unknown\r\n";
-    static const u8 value[] = ":1\r\n";
     struct ordering ordering = {0};
-    ordering_note_reply(&ordering, COMMAND_WRITE, false, timeout, sizeof(timeout) - 1);
-    ordering_note_reply(&ordering, COMMAND_READ, true, value, sizeof(value) - 1);
+    ordering_note_failure(&ordering, COMMAND_WRITE, COMMAND_UNKNOWN_OUTCOME);
+    ordering_note_success(&ordering, COMMAND_READ, true);
     ck_assert(submit(&ordering, COMMAND_READ).after_write);
 }
 END_TEST

@@ -328,6 +328,7 @@ UNIT_HELPER struct rig *rig_create_from(struct clients_options options)
     struct rig *rig = memory_alloc_zero(1, sizeof(*rig));
     struct error error;
     error_clear(&error);
+    options.is_audited = true;
     rig->slot.ops = &rig_slot_ops;
     rig->report.write = drop_line;
     liveness_init(&rig->liveness);

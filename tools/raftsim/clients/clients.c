@@ -241,8 +241,11 @@ static void call_answered(struct sim_server *server, struct client_call *call, c
         keep_watched(world, connection, data, size);
     if (call->connection == connection->number) {
         ordering_complete(&connection->ordering, call->request->class, call->logged_read);
-        ordering_note_reply(&connection->ordering, call->request->class, call->logged_read, data,
-                            size);
+        if (client_reply_is_indefinite(data, size))
+            ordering_note_failure(&connection->ordering, call->request->class,
+                                  COMMAND_UNKNOWN_OUTCOME);
+        else if (size > 0 && data[0] != '-')
+            ordering_note_success(&connection->ordering, call->request->class, call->logged_read);
     }
     if (connection->held != NULL && ordering_may_write(&connection->ordering))
         world_at(world, world->now_ns, resume_connection, client, server->id);

@@ -1,0 +1,323 @@
+/* replies.c - gives slots, and moves their replies to the output. See replies.h. */
+#include "common/memory.h"
+#include "server/clients/connection/replies_inside.h"
+
+static const char overtaken_text[] =
+    "-BUSY this command was refused for lack of a leader, but later ones may have run\r\n";
+
+void replies_init(struct replies *replies, int fd, struct account *account, u64 own_bytes)
+{
+    *replies = (struct replies){.account = account,
+                                .slots = replies->built_in,
+                                .capacity = SLOTS_BUILT_IN,
+                                .input_bytes = own_bytes,
+                                .fd = fd,
+                                .protocol = 2};
+    for (u32 i = 0; i < LANE_COUNT; i++)
+        replies->lanes[i].guess_bytes = (u32)(account->output_max / GUESS_DIVISOR);
+    mutex_init(&replies->lock);
+    replies_charge_locked(replies, 0);
+    atomic_fetch_add_explicit(&account->connections, 1, memory_order_relaxed);
+}
+
+void replies_deinit(struct replies *replies)
+{
+    ASSERT(replies->closed);
+    replies_audit_locked(replies);
+    account_add(replies->account, -replies->charged);
+    for (u64 n = replies->first; n != replies->end; n++)
+        memory_free(slot_at(replies, n)->bytes);
+    if (replies->slots != replies->built_in)
+        memory_free(replies->slots);
+    output_deinit(&replies->output);
+    buffer_deinit(&replies->watched.keys);
+    memory_free(replies->name);
+    mutex_deinit(&replies->lock);
+}
+
+/* ---- giving slots ---- */
+
+static void grow_ring_locked(struct replies *replies, u32 more)
+{
+    u32 capacity = replies->capacity;
+    while (capacity < replies->end - replies->first + more)
+        capacity *= 2;
+    if (capacity == replies->capacity)
+        return;
+    struct slot *slots = memory_alloc_zero(capacity, sizeof(*slots));
+    for (u64 n = replies->first; n != replies->end; n++)
+        slots[n & (capacity - 1)] = *slot_at(replies, n);
+    if (replies->slots != replies->built_in)
+        memory_free(replies->slots);
+    replies->slots = slots;
+    replies->capacity = capacity;
+}
+
+static u64 give_local_slot_locked(struct replies *replies, enum slot_state state, bool muted)
+{
+    grow_ring_locked(replies, 1);
+    *slot_at(replies, replies->end) = (struct slot){.state = (u8)state, .muted = muted};
+    return replies->end++;
+}
+
+u32 replies_give_slots(struct replies *replies, struct command *first,
+                       const struct continuation *then, u32 argument, bool muted)
+{
+    u32 count = 0;
+    for (const struct command *command = first; command != NULL; command = command->next)
+        count++;
+    mutex_lock(&replies->lock);
+    grow_ring_locked(replies, count);
+    for (struct command *command = first; command != NULL; command = command->next) {
+        enum command_class class = command->logged_read ? COMMAND_READ : command->class;
+        command->slot = replies->end++;
+        ordering_submit(&replies->ordering, command);
+        struct slot *slot = slot_at(replies, command->slot);
+        *slot =
+            (struct slot){.then = then,
+                          .argument = argument,
+                          .state = SLOT_IN_FLIGHT,
+                          .class = (u8) class,
+                          .reply_kind = class == COMMAND_READ ? REPLY_DATA : command->reply_kind,
+                          .logged_read = command->logged_read,
+                          .muted = muted,
+                          .expected_bytes = command->answer_size,
+                          .command_bytes = COMMAND_SIZE + command->body.size,
+                          .given_ms = (u32)(command->arrived_ns / NS_PER_MS)};
+        replies->flying_bytes += slot->command_bytes;
+        replies->lanes[slot_lane(slot)].awaited += slot->reply_kind != REPLY_SHORT;
+    }
+    replies_unlock(replies);
+    return count;
+}
+
+/* ---- from slots to the output ---- */
+
+void replies_store_locked(struct replies *replies, struct slot *slot, const void *bytes,
+                          size_t size)
+{
+    if (size == 0)
+        return;
+    slot->bytes = memory_alloc(size);
+    memcpy(slot->bytes, bytes, size);
+    slot->size = size;
+    replies->stored_bytes += size;
+}
+
+/* The caller owns the bytes. */
+static u8 *take_bytes_locked(struct replies *replies, struct slot *slot)
+{
+    u8 *bytes = slot->bytes;
+    replies->stored_bytes -= slot->size;
+    slot->bytes = NULL;
+    slot->size = 0;
+    return bytes;
+}
+
+static void advance_locked(struct replies *replies)
+{
+    for (; replies->first != replies->end; replies->first++) {
+        struct slot *slot = slot_at(replies, replies->first);
+        if (slot->state != SLOT_REPLIED || slot->refused || slot->revision != 0)
+            return;
+        if (slot->size > 0) {
+            output_append(&replies->output, slot->bytes, slot->size);
+            memory_free(take_bytes_locked(replies, slot));
+        }
+    }
+    if (replies->slots != replies->built_in) {
+        memory_free(replies->slots);
+        replies->slots = replies->built_in;
+        replies->capacity = SLOTS_BUILT_IN;
+    }
+}
+
+static void count_if_error(const struct replies *replies, const struct slot_reply *reply)
+{
+    if (reply->size > 0 && reply->value[0] == '-')
+        error_counts_add(&replies->account->errors, reply->value, reply->size);
+}
+
+void replies_settle_locked(struct replies *replies, u64 number, const struct slot_reply *reply)
+{
+    struct slot *slot = slot_at(replies, number);
+    ASSERT(slot->state == SLOT_TAKEN);
+    slot->state = SLOT_REPLIED;
+    count_if_error(replies, reply);
+    size_t size = slot->muted ? 0 : reply->size;
+    struct refusals *refusals = &replies->refusals;
+    if (size > 0 && reply->outcome.failed && failure_is_refusal(reply->outcome.why)) {
+        slot->refused = true;
+        refusals->count++;
+        replies_begin_refusing(replies, reply->outcome.why);
+    } else if (slot->command_bytes > 0 && slot->class == COMMAND_WRITE) {
+        refusals->executed_end = u64_max(refusals->executed_end, number + 1);
+    }
+    if (number == replies->first && !slot->refused && slot->revision == 0)
+        output_append(&replies->output, reply->value, size);
+    else
+        replies_store_locked(replies, slot, reply->value, size);
+    advance_locked(replies);
+}
+
+void replies_release_refusals_locked(struct replies *replies)
+{
+    while (replies->refusals.count > 0 && replies->ordering.writes == 0) {
+        struct slot *slot = slot_at(replies, replies->first);
+        if (!slot->refused)
+            return;
+        slot->refused = false;
+        replies->refusals.count--;
+        if (replies->refusals.executed_end > replies->first) {
+            memory_free(take_bytes_locked(replies, slot));
+            replies_store_locked(replies, slot, overtaken_text, strlen(overtaken_text));
+        }
+        advance_locked(replies);
+    }
+}
+
+/* ---- the port's replies ---- */
+
+void replies_put_local(struct replies *replies, const struct slot_reply *reply, bool muted)
+{
+    mutex_lock(&replies->lock);
+    if (replies->first != replies->end || reply->outcome.failed) {
+        replies_settle_locked(replies, give_local_slot_locked(replies, SLOT_TAKEN, muted), reply);
+    } else {
+        count_if_error(replies, reply);
+        output_append(&replies->output, reply->value, muted ? 0 : reply->size);
+    }
+    replies_unlock(replies);
+}
+
+static void hand_to_port_locked(struct replies *replies, u64 number, struct slot *copy)
+{
+    struct slot *slot = slot_at(replies, number);
+    *copy = *slot;
+    copy->bytes = take_bytes_locked(replies, slot);
+    slot->state = SLOT_TAKEN;
+}
+
+bool replies_take_completed(struct replies *replies, u64 *number, struct slot *slot)
+{
+    mutex_lock(&replies->lock);
+    bool found = replies->completed > 0;
+    if (found) {
+        for (*number = replies->first; slot_at(replies, *number)->state != SLOT_COMPLETED;)
+            ++*number;
+        hand_to_port_locked(replies, *number, slot);
+        replies->completed--;
+    }
+    replies_unlock(replies);
+    return found;
+}
+
+void replies_put_publish(struct replies *replies, const struct buffer *message, bool muted)
+{
+    mutex_lock(&replies->lock);
+    u64 number = give_local_slot_locked(replies, SLOT_PUBLISH, muted);
+    replies_store_locked(replies, slot_at(replies, number), message->data, message->size);
+    replies->publishes++;
+    replies_unlock(replies);
+}
+
+bool replies_take_publish(struct replies *replies, u64 *number, struct slot *slot)
+{
+    mutex_lock(&replies->lock);
+    *number = replies->first;
+    bool found = replies->publishes > 0 && slot_at(replies, *number)->state == SLOT_PUBLISH;
+    if (found) {
+        hand_to_port_locked(replies, *number, slot);
+        replies->publishes--;
+    }
+    replies_unlock(replies);
+    return found;
+}
+
+void replies_settle(struct replies *replies, u64 number, const struct slot_reply *reply)
+{
+    mutex_lock(&replies->lock);
+    replies_settle_locked(replies, number, reply);
+    replies_unlock(replies);
+}
+
+/* ---- deferred reads ---- */
+
+u64 replies_room_for_deferred(struct replies *replies)
+{
+    mutex_lock(&replies->lock);
+    u64 max = account_output_max(replies->account);
+    u64 unsent = replies->output.size - replies->output.pushed;
+    u32 deferred = replies->deferrals.count;
+    bool is_due = deferred > 0 && deferred == replies->ordering.reads &&
+                  slot_at(replies, replies->first)->state == SLOT_DEFERRED && unsent <= max / 2;
+    mutex_unlock(&replies->lock);
+    return is_due ? max - unsent : 0;
+}
+
+bool replies_peek_deferred(struct replies *replies, u64 *number, struct slot *slot)
+{
+    mutex_lock(&replies->lock);
+    bool found = replies->deferrals.count > 0;
+    if (found) {
+        *number = u64_max(replies->deferrals.from, replies->first);
+        while (slot_at(replies, *number)->state != SLOT_DEFERRED)
+            ++*number;
+        *slot = *slot_at(replies, *number);
+    }
+    mutex_unlock(&replies->lock);
+    return found;
+}
+
+void replies_retry_deferred(struct replies *replies, u64 number)
+{
+    mutex_lock(&replies->lock);
+    struct slot *slot = slot_at(replies, number);
+    memory_free(take_bytes_locked(replies, slot));
+    slot->state = SLOT_IN_FLIGHT;
+    replies->flying_bytes += slot->command_bytes;
+    replies->lanes[LANE_READS].awaited++;
+    replies->deferrals.count--;
+    replies->deferrals.from = number + 1;
+    replies_unlock(replies);
+}
+
+/* ---- replies that wait for invalidations (tracking.h) ---- */
+
+void replies_hold(struct replies *replies, u64 number, u64 revision)
+{
+    mutex_lock(&replies->lock);
+    if (replies->is_tracked && number >= replies->first && !slot_at(replies, number)->given_up)
+        slot_at(replies, number)->revision = revision;
+    replies_unlock(replies);
+}
+
+u64 replies_first_slot(struct replies *replies, u64 *revision)
+{
+    mutex_lock(&replies->lock);
+    u64 first = replies->first;
+    *revision = first != replies->end ? slot_at(replies, first)->revision : 0;
+    mutex_unlock(&replies->lock);
+    return first;
+}
+
+void replies_release_first(struct replies *replies)
+{
+    mutex_lock(&replies->lock);
+    slot_at(replies, replies->first)->revision = 0;
+    advance_locked(replies);
+    replies_unlock(replies);
+}
+
+bool replies_find_write(struct replies *replies, u64 revision, u64 *number)
+{
+    bool found = false;
+    mutex_lock(&replies->lock);
+    for (u64 n = replies->first; n != replies->end && !found; n++) {
+        const struct slot *slot = slot_at(replies, n);
+        found = slot->revision == revision && slot->class == COMMAND_WRITE;
+        *number = n;
+    }
+    mutex_unlock(&replies->lock);
+    return found;
+}

@@ -1,0 +1,76 @@
+/* replies_inside.h - what the files of struct replies share. The caller holds the lock. */
+#ifndef MAILRAFT_CLIENTS_REPLIES_INSIDE_H
+#define MAILRAFT_CLIENTS_REPLIES_INSIDE_H
+
+#include "server/clients/connection/replies.h"
+
+enum { CHARGE_STEP = 4 * 1024 /* by this much the account may lag until the next flush */ };
+
+static inline struct slot *slot_at(const struct replies *replies, u64 number)
+{
+    return &replies->slots[number & (replies->capacity - 1)];
+}
+
+static inline bool slot_is_unlogged_read(const struct slot *slot)
+{
+    return slot->class == COMMAND_READ && !slot->logged_read;
+}
+
+static inline enum lane slot_lane(const struct slot *slot)
+{
+    return slot_is_unlogged_read(slot) ? LANE_READS : LANE_LOG;
+}
+
+/* Bytes of replies that the client has not got yet. Pushes have their own count. */
+static inline u64 replies_unsent_locked(const struct replies *replies)
+{
+    return replies->output.size - replies->output.pushed + replies->stored_bytes;
+}
+
+/* What the connection is charged for. */
+static inline u64 replies_memory_locked(const struct replies *replies)
+{
+    u64 ring = replies->slots == replies->built_in ? 0 : replies->capacity * sizeof(struct slot);
+    return replies->input_bytes + replies->watched.keys.capacity + replies->output.memory +
+           replies->stored_bytes + replies->flying_bytes + ring;
+}
+
+/* Brings the account up to date, if it differs by more than `step`. */
+static inline void replies_charge_locked(struct replies *replies, u64 step)
+{
+    u64 memory = replies_memory_locked(replies);
+    u64 change = memory - replies->charged; /* modulo 2^64 */
+    if (change + step <= 2 * step)
+        return;
+    replies->charged = memory;
+    account_add(replies->account, change);
+}
+
+/* Recomputes the counters from the slots, and asserts them. */
+void replies_audit_locked(const struct replies *replies);
+
+/* Ends every change. */
+static inline void replies_unlock(struct replies *replies) RELEASES(replies->lock)
+{
+    replies_charge_locked(replies, CHARGE_STEP);
+    if (replies->account->is_audited)
+        replies_audit_locked(replies);
+    mutex_unlock(&replies->lock);
+}
+
+static inline u32 replies_ask_for_port_locked(struct replies *replies)
+{
+    bool has_asked = replies->wants_port;
+    replies->wants_port = true;
+    return has_asked ? NOTICE_NONE : NOTICE_PORT;
+}
+
+/* Keeps a copy of the bytes in a slot that has none. */
+void replies_store_locked(struct replies *replies, struct slot *slot, const void *bytes,
+                          size_t size);
+void replies_settle_locked(struct replies *replies, u64 number, const struct slot_reply *reply);
+/* Lets the refused slots leave whose pipeline has no write in flight. */
+void replies_release_refusals_locked(struct replies *replies);
+bool replies_wait_is_over_locked(const struct replies *replies);
+
+#endif

@@ -1,0 +1,77 @@
+/* replies_state.c - what the port sets and reads of a connection's shared part. See replies.h. */
+#include "common/memory.h"
+#include "server/clients/connection/replies_inside.h"
+
+void replies_set_name(struct replies *replies, char *name)
+{
+    mutex_lock(&replies->lock);
+    char *before = replies->name;
+    replies->name = name;
+    mutex_unlock(&replies->lock);
+    memory_free(before);
+}
+
+void replies_set_protocol(struct replies *replies, u8 protocol)
+{
+    mutex_lock(&replies->lock);
+    ASSERT(replies->first == replies->end);
+    replies->protocol = protocol;
+    mutex_unlock(&replies->lock);
+}
+
+void replies_set_tracked(struct replies *replies, bool is_tracked)
+{
+    mutex_lock(&replies->lock);
+    replies->is_tracked = is_tracked;
+    mutex_unlock(&replies->lock);
+}
+
+void replies_set_tls(struct replies *replies, struct tls_stream *tls)
+{
+    mutex_lock(&replies->lock);
+    replies->tls = tls;
+    mutex_unlock(&replies->lock);
+}
+
+void replies_set_input_bytes(struct replies *replies, u64 bytes)
+{
+    mutex_lock(&replies->lock);
+    replies->input_bytes = bytes;
+    replies_charge_locked(replies, 0);
+    replies_unlock(replies);
+}
+
+struct watched replies_take_watched(struct replies *replies)
+{
+    mutex_lock(&replies->lock);
+    struct watched watched = replies->watched;
+    replies->watched = (struct watched){0};
+    replies_unlock(replies);
+    return watched;
+}
+
+void replies_fail_watch(struct replies *replies)
+{
+    mutex_lock(&replies->lock);
+    replies->watched.has_failed = true;
+    mutex_unlock(&replies->lock);
+}
+
+struct replies_measures replies_measure(struct replies *replies)
+{
+    mutex_lock(&replies->lock);
+    const struct output *output = &replies->output;
+    u64 own_bytes = output->memory + replies->stored_bytes;
+    struct replies_measures measures = {.slots = replies->end - replies->first,
+                                        .output_bytes = output->size,
+                                        .sent_bytes = replies->sent,
+                                        .memory = replies_memory_locked(replies) + output->shared,
+                                        .input_memory = replies->input_bytes,
+                                        .reply_memory = own_bytes,
+                                        .flying_memory = replies->flying_bytes,
+                                        .popped_memory = u64_min(replies->popped_bytes, own_bytes),
+                                        .first_slot = replies->first,
+                                        .watches_keys = replies->watched.keys.size > 0};
+    mutex_unlock(&replies->lock);
+    return measures;
+}

@@ -1,0 +1,243 @@
+/* input.c - reads a connection's socket, and parses its commands.
+ *
+ * Input is parsed straight out of a buffer that all connections share. Only what is left over moves
+ * to a buffer of the connection's own, which is freed as soon as it is empty. */
+#include <errno.h>
+
+#include "common/memory.h"
+#include "server/clients/port/port.h"
+#include "server/clients/requests/budgets.h"
+#include "server/clients/requests/submit.h"
+
+enum {
+    READ_MAX = 1024 * 1024,     /* one read of a connection that holds input */
+    INPUT_MOVE_MIN = 16 * 1024, /* parsed bytes before the rest moves down */
+    INPUT_KEPT = 256 * 1024     /* room that is kept for little input */
+};
+
+static const struct resp_limits stranger_limits = {STRANGER_ARGUMENTS_MAX, STRANGER_BYTES_MAX,
+                                                   true};
+
+void input_end(struct connection *connection)
+{
+    connection->input.has_ended = true;
+    replies_close_when_done(&connection->replies);
+}
+
+bool input_may_finish(const struct clients *clients, const struct connection *connection)
+{
+    return clients->now_ns - connection->input.complete_ns < clients->tunables.election_ns &&
+           !connection->login.is_unavailable && !connection->login.was_rejected;
+}
+
+/* ---- parsing ---- */
+
+static void refuse_input(struct clients *clients, struct connection *connection,
+                         struct resp_parser *parser)
+{
+    dispatch_row_ends(clients); /* the error follows all replies */
+    clients->counters.protocol_errors++;
+    char address[SOCKET_NAME_SIZE];
+    connection_address(connection, true, address, sizeof(address));
+    REPORT_LIMITED(clients->report, &clients->lines.strangers, REPORT_WARN, "clients",
+                   "client %llu at %s disconnected after a protocol error: %s",
+                   (unsigned long long)connection->id, address, parser->error);
+    buffer_clear(&clients->reply);
+    buffer_append_string(&clients->reply, "-");
+    buffer_append_string(&clients->reply, parser->error);
+    buffer_append_string(&clients->reply, "\r\n");
+    connection_reply(connection, clients->reply.data, clients->reply.size);
+    input_end(connection);
+}
+
+/* The parser of the command that the connection has begun, or the common one. */
+static struct resp_parser *borrow_parser(struct clients *clients, struct connection *connection)
+{
+    struct resp_parser *parser =
+        connection->input.parser != NULL ? connection->input.parser : clients->port->parser;
+    if (parser == NULL) {
+        parser = memory_alloc(sizeof(*parser));
+        resp_parser_init(parser);
+    }
+    connection->input.parser = NULL;
+    if (parser == clients->port->parser)
+        clients->port->parser = NULL;
+    return parser;
+}
+
+static void return_parser(struct clients *clients, struct resp_parser *parser)
+{
+    if (clients->port->parser == NULL) {
+        resp_parser_reset(parser);
+        clients->port->parser = parser;
+        return;
+    }
+    resp_parser_deinit(parser);
+    memory_free(parser);
+}
+
+/* The limits on which the members agree can change. */
+static void take_limits(struct clients *clients)
+{
+    const struct limits *agreed = clients->options.agreed;
+    if (agreed == NULL)
+        return;
+    clients->limits.arguments_max =
+        (u32)u64_min(clients->options.arguments_max, limits_arguments(agreed));
+    clients->limits.bytes_max = u64_min(limits_command_bytes(agreed), UINT32_MAX);
+    clients->options.limits.key_bytes_max = (u32)limits_key_bytes(agreed);
+    clients->options.limits.value_bytes_max = (u32)limits_value_bytes(agreed);
+}
+
+static bool is_anonymous(const struct clients *clients, const struct connection *connection)
+{
+    return connection->user == NULL ||
+           (connection->is_sentinel && connection->user == access_guest(&clients->access));
+}
+
+/* Dispatches the commands in `data` until one is incomplete or has to wait. Returns the number of
+ * bytes that it has consumed. An incomplete command keeps its parser. */
+static size_t parse(struct clients *clients, struct connection *connection, const u8 *data,
+                    size_t size)
+{
+    struct resp_parser *parser = borrow_parser(clients, connection);
+    size_t done = 0;
+    take_limits(clients);
+    if (clients->configuration.feature < FEATURE_VOLUME)
+        dispatch_take_members(clients);
+    budgets_refresh(clients);
+    users_take(clients);
+    while (done < size) {
+        if (connection->blocked != NULL) {
+            replies_set_wait(&connection->replies, WAIT_BLOCKED);
+            break;
+        }
+        const struct resp_limits *limits =
+            clients->access.guarded && is_anonymous(clients, connection) ? &stranger_limits
+                                                                         : &clients->limits;
+        enum resp_result result = resp_parser_parse(parser, limits, data + done, size - done);
+        enum dispatched dispatched = DISPATCH_DONE;
+        if (result == RESP_SKIPPED)
+            dispatched = dispatch_command(clients, connection, parser->arguments, 1, parser->error);
+        /* A skipped command that must wait keeps its parser too: its bytes are gone. */
+        if (result == RESP_MORE || dispatched == DISPATCH_WAIT) {
+            dispatch_row_ends(clients);
+            connection->input.parser = parser;
+            return done + resp_parser_release(parser);
+        }
+        if (result == RESP_ERROR) {
+            refuse_input(clients, connection, parser);
+            done = size;
+            break;
+        }
+        if (result == RESP_COMMAND && parser->count > 0)
+            dispatched =
+                dispatch_command(clients, connection, parser->arguments, parser->count, NULL);
+        if (dispatched == DISPATCH_WAIT)
+            break;
+        if (is_anonymous(clients, connection) &&
+            connection_unread(connection) > STRANGER_OUTPUT_MAX)
+            dispatched = DISPATCH_END;
+        if (dispatched == DISPATCH_END) {
+            input_end(connection);
+            done = size;
+            break;
+        }
+        done += parser->size;
+        resp_parser_reset(parser);
+    }
+    dispatch_row_ends(clients);
+    return_parser(clients, parser);
+    return done;
+}
+
+void input_parse_held(struct clients *clients, struct connection *connection)
+{
+    struct buffer *input = &connection->input.bytes;
+    if (connection_unparsed(connection) == 0 || connection->replies.wait != WAIT_NOTHING)
+        return;
+    connection->input.start += parse(clients, connection, input->data + connection->input.start,
+                                     input->size - connection->input.start);
+    if (connection->input.start == input->size) {
+        buffer_deinit(input);
+        buffer_init(input);
+        connection->input.start = 0;
+    } else if (connection->input.start > INPUT_MOVE_MIN &&
+               connection->input.start >= input->size / 2) {
+        buffer_drop_front(input, connection->input.start);
+        connection->input.start = 0;
+        if (input->capacity > INPUT_KEPT && input->size < input->capacity / 4) {
+            input->capacity = input->size;
+            input->data = memory_resize(input->data, input->capacity);
+        }
+    }
+}
+
+/* ---- reading ---- */
+
+static enum got receive(struct clients *clients, struct connection *connection, u8 *to, size_t room,
+                        size_t *size)
+{
+    ssize_t got = sockets_receive(connection->replies.fd, to, secure_room(connection, room));
+    if (got > 0) {
+        *size = (size_t)got;
+        crowd_hear(&clients->port->crowd, connection->input.heard_ns);
+        connection->input.heard_ns = clients->now_ns;
+        if (connection->replies.wait == WAIT_NOTHING) /* it holds no complete command */
+            connection->input.complete_ns = clients->now_ns;
+        clients->port->eviction.heard_ns = clients->now_ns;
+        connection->input.received += (u64)got;
+        clients->counters.input_bytes += (u64)got;
+        return connection->input.guard == GUARD_NONE
+                   ? GOT_BYTES
+                   : secure_take(clients, connection, to, room, size);
+    }
+    return got < 0 && errno == EAGAIN ? GOT_NOTHING : GOT_END;
+}
+
+/* Room for the next bytes of a connection that holds some. It doubles, but not beyond the end of
+ * the command that has begun, as far as that is announced: most of a large command's input is one
+ * long argument. */
+static u8 *reserve_input(struct connection *connection, size_t *room)
+{
+    struct buffer *input = &connection->input.bytes;
+    size_t held = input->size - connection->input.start;
+    size_t announced =
+        connection->input.parser == NULL ? 0 : resp_parser_announced(connection->input.parser);
+    *room = u64_min(u64_max(held, SCRATCH_SIZE), READ_MAX);
+    if (announced > held)
+        *room = u64_min(*room, u64_max(announced - held, SCRATCH_SIZE));
+    size_t needed = u64_max(input->size + *room, flow_input_reservation(connection));
+    if (input->capacity < needed) {
+        size_t doubled = u64_min(2 * input->capacity, connection->input.start + announced);
+        input->capacity = u64_max(needed, doubled);
+        input->data = memory_resize(input->data, input->capacity);
+    }
+    return input->data + input->size;
+}
+
+void input_read(struct clients *clients, struct connection *connection)
+{
+    size_t size = 0;
+    enum got got;
+    if (connection_unparsed(connection) == 0) {
+        got = receive(clients, connection, clients->port->scratch, SCRATCH_SIZE, &size);
+        if (got == GOT_BYTES) {
+            size_t done = parse(clients, connection, clients->port->scratch, size);
+            if (done < size && !connection->replies.closed)
+                buffer_append(&connection->input.bytes, clients->port->scratch + done, size - done);
+        }
+    } else {
+        size_t room = 0;
+        u8 *to = reserve_input(connection, &room);
+        got = receive(clients, connection, to, room, &size);
+        if (got == GOT_BYTES) {
+            connection->input.bytes.size += size;
+            input_parse_held(clients, connection);
+        }
+    }
+    if (got == GOT_END && connection->replies.wait != WAIT_NOTHING)
+        connection->input.hung_up = true; /* the end is read again after the commands that wait */
+    else if (got == GOT_END)
+        input_end(connection);
+}

@@ -1,0 +1,167 @@
+/* port.h - the event loop's own state, and the calls between the files of this folder.
+ *
+ * Thread: the port's. */
+#ifndef MAILRAFT_CLIENTS_PORT_H
+#define MAILRAFT_CLIENTS_PORT_H
+
+#include "server/clients/port/crowd.h"
+#include "server/clients/port/hosts.h"
+#include "server/clients/requests/state.h"
+
+enum {
+    EVENTS_MAX = 256,             /* of one round */
+    SECURE_RECORD_MAX = 17 * 1024 /* a TLS record with its overhead */
+};
+
+enum { ADMISSION_RESERVE_MAX = 16 };
+
+/* admission.c */
+struct admission {
+    u32 configured; /* the max-clients from which clients->connection_limit was derived */
+    u32 reserve_max;
+    u32 reserve_count;
+    struct connection *reserve[ADMISSION_RESERVE_MAX]; /* oldest first */
+    u64 next_check_ns;                                 /* for idle connections */
+};
+
+/* bounds.c */
+struct eviction {
+    struct connection *patient_first; /* connections with a stall timeout, by deadline */
+    struct connection *patient_last;
+    bool continues;  /* one round has not freed enough memory */
+    u64 memory_peak; /* bytes, since memory was last returned to the system */
+    u64 heard_ns;    /* when any client last sent bytes */
+    struct report_limit memory_lines;
+    struct report_limit stall_lines;
+};
+
+struct port {
+    struct thread thread;
+    _Atomic enum tls_mode tls_mode; /* any thread may set it */
+    struct listeners listeners;
+    struct listeners sentinel_listeners; /* closed if there is no Sentinel port */
+    bool listening;                      /* the poller watches the listeners */
+    int spare_fd; /* released to accept and refuse a client when descriptors run out */
+    u64 last_id;
+    struct admission admission;
+    struct hosts hosts;
+    struct crowd crowd;
+    struct eviction eviction;
+    struct connection *buried;  /* closed in this round; events may still refer to them */
+    u8 *scratch;                /* SCRATCH_SIZE bytes of input */
+    struct resp_parser *parser; /* for connections without a partial command */
+    struct epoll_event events[EVENTS_MAX];
+    int event_count;
+    bool has_ended; /* this round is the last */
+};
+
+/* ---- event_loop.c ---- */
+
+/* The thread. */
+void port_run(void *context);
+
+/* ---- accept.c ---- */
+
+/* Accepts some of the waiting connections. Returns whether there may be more. */
+bool port_accept(struct clients *clients);
+void port_close_listeners(struct clients *clients);
+/* Watches the listeners again, after descriptors or memory have run out. */
+void accept_work(struct clients *clients);
+int accept_timeout_ms(struct clients *clients);
+
+/* ---- serve.c ---- */
+
+/* Sends to the connection, parses more of its input as long as that makes room, and closes it when
+ * it is done. A closed one is ignored. */
+void port_serve(struct clients *clients, struct connection *connection);
+/* The same after reading, for the poller's flags. */
+void port_serve_event(struct clients *clients, struct connection *connection, u32 events);
+
+/* ---- input.c ---- */
+
+/* Reads once from the socket, and dispatches the commands that may be taken. */
+void input_read(struct clients *clients, struct connection *connection);
+/* Dispatches the commands that the connection holds. */
+void input_parse_held(struct clients *clients, struct connection *connection);
+/* Nothing more is read or dispatched, and the connection closes after its replies. */
+void input_end(struct connection *connection);
+/* Whether commands are still dispatched after a reset (serve.c). A late one could undo what the
+ * client has since done on another connection. */
+bool input_may_finish(const struct clients *clients, const struct connection *connection);
+
+/* ---- run_command.c ---- */
+
+enum dispatched {
+    DISPATCH_DONE,
+    DISPATCH_WAIT, /* the command stays in the input; `replies.wait` says why */
+    DISPATCH_END   /* nothing more is read of this connection */
+};
+
+/* Carries out one parsed command, or sends it to the server. If `error` is not NULL, the command
+ * was skipped, and that is its reply. */
+enum dispatched dispatch_command(struct clients *clients, struct connection *connection,
+                                 const struct kv_argument *arguments, u32 count, const char *error);
+
+/* ---- close.c ---- */
+
+/* Closes the connection without another reply. It is freed at the end of the round. */
+void port_close(struct clients *clients, struct connection *connection);
+/* Closes the connections that commands have killed. */
+void port_close_killed(struct clients *clients);
+void port_release_buried(struct clients *clients);
+
+/* ---- bounds.c ---- */
+
+/* Notes what the connection holds and what the port waits for, after it was served. */
+void bounds_note(struct clients *clients, struct connection *connection);
+/* Cancels the connection's stall timeout. */
+void bounds_forget(struct clients *clients, struct connection *connection);
+/* Closes stalled connections, and the largest and slowest while the memory limit is exceeded. */
+void bounds_work(struct clients *clients);
+int bounds_timeout_ms(struct clients *clients);
+/* Refuses a client whose address has too many connections. */
+void bounds_refuse_host(struct clients *clients, int fd);
+/* Sets the options of an accepted socket, so that a vanished host is noticed. */
+void bounds_tune(const struct clients *clients, int fd);
+/* Counts a failed socket if its host has vanished. */
+void bounds_note_failure(struct clients *clients, struct connection *connection);
+
+/* ---- secure.c ---- */
+
+/* What has come of a read. */
+enum got { GOT_BYTES, GOT_NOTHING, GOT_END };
+
+/* How much may be read into this much room, so that all of its plaintext fits. */
+static inline size_t secure_room(const struct connection *connection, size_t room)
+{
+    return connection->input.guard == GUARD_NONE ? room : room - SECURE_RECORD_MAX;
+}
+/* Replaces the `*size` bytes at `to`, as they came from the socket, by their plaintext. */
+enum got secure_take(struct clients *clients, struct connection *connection, u8 *to, size_t room,
+                     size_t *size);
+
+/* ---- stall.c ---- */
+
+/* While the server thread is stalled: replies to the commands that have waited long enough. */
+void stall_work(struct clients *clients);
+int stall_timeout_ms(struct clients *clients);
+
+/* ---- users.c ---- */
+
+/* Takes a new table of users, and applies it to the connections. */
+void users_take(struct clients *clients);
+/* In protected mode, closes the socket of a client on another host, and returns true. */
+bool users_keep_out(struct clients *clients, int fd);
+/* Makes requirepass the cluster's password, if the cluster has no users yet. */
+void users_seed(struct clients *clients);
+int users_timeout_ms(struct clients *clients);
+
+/* ---- drain.c ---- */
+
+/* Begins to drain if that was requested, and closes the connections that have nothing in flight. */
+void drain_work(struct clients *clients);
+int drain_timeout_ms(struct clients *clients);
+/* The server has replied during a drain: ends the connection with that reply, if it can. */
+void drain_note_answer(struct clients *clients, struct connection *connection);
+
+#endif

@@ -1,0 +1,146 @@
+/* pushes.c - see pushes.h. */
+#include "server/clients/port/pushes.h"
+
+#include "common/quantity.h"
+#include "server/clients/port/shedding.h"
+#include "server/clients/push/blocking_steps.h"
+#include "server/clients/requests/blocking.h"
+#include "server/clients/requests/publishing.h"
+#include "server/clients/requests/sentinel.h"
+
+/* Of two timeouts; -1: never. */
+static int sooner(int one, int other)
+{
+    return (unsigned)one < (unsigned)other ? one : other;
+}
+
+/* ---- the sources ---- */
+
+void pushes_resume_blocked(struct clients *clients)
+{
+    if (clients->feeds.waiters.count == 0)
+        return;
+    waiters_deliver(&clients->feeds.waiters);
+    users_take(clients); /* a change of users may precede the push that wakes a client */
+    blocking_work(clients);
+}
+
+int pushes_blocked_timeout_ms(struct clients *clients)
+{
+    return blocking_steps_timeout_ms(&clients->feeds.waiters, clients->now_ns,
+                                     stall_stale_from_ns(clients));
+}
+
+void pushes_serve_watches(struct clients *clients)
+{
+    struct watches *watches = &clients->feeds.watches;
+    if (!watch_work(watches, port_watch_clock(clients), clients->port->event_count == 0))
+        return;
+    pushes_send(clients);
+    watch_end_slice(watches);
+}
+
+int pushes_watches_timeout_ms(struct clients *clients)
+{
+    return watch_timeout_ms(&clients->feeds.watches, port_watch_clock(clients));
+}
+
+void pushes_invalidate_caches(struct clients *clients)
+{
+    struct tracking_table *table = &clients->feeds.tracking.table;
+    table->keys_max = clients->tunables.tracked_keys_max;
+    table->bytes_max = clients->account.memory_max / 2;
+    tracking_work(&clients->feeds.tracking, clients->now_ns, stall_stale_from_ns(clients));
+}
+
+int pushes_caches_timeout_ms(struct clients *clients)
+{
+    return tracking_table_timeout_ms(&clients->feeds.tracking.table, clients->now_ns,
+                                     stall_stale_from_ns(clients));
+}
+
+void pushes_notify(struct clients *clients)
+{
+    keyspace_work(&clients->feeds.keyspace);
+    feeds_hold_history(&clients->feeds, clients->now_ns);
+    raft_events_work(&clients->feeds.events);
+    if (sentinel_work(clients))
+        shedding_close_connections(clients);
+}
+
+int pushes_notify_timeout_ms(struct clients *clients)
+{
+    return sooner(keyspace_timeout_ms(&clients->feeds.keyspace), sentinel_timeout_ms(clients));
+}
+
+void pushes_count_subscribers(struct clients *clients)
+{
+    const struct clients_options *options = &clients->options;
+    struct census *census = &clients->feeds.census;
+    if (clients->sentinel.in_use && options->mode == REDIS_MODE_ALL)
+        census->is_wanted = true;
+    if (!census->is_wanted)
+        return;
+    if (clients->configuration.feature < FEATURE_QUOTAS)
+        dispatch_take_members(clients);
+    if (clients->configuration.feature >= FEATURE_QUOTAS)
+        census_work(census, clients->now_ns, clients->stopping ? NULL : options->is_connected,
+                    options->judge_context);
+}
+
+int pushes_census_timeout_ms(struct clients *clients)
+{
+    return census_timeout_ms(&clients->feeds.census, clients->now_ns);
+}
+
+/* ---- sending ---- */
+
+static void disconnect_slow_subscriber(struct clients *clients, struct connection *connection)
+{
+    char address[SOCKET_NAME_SIZE];
+    char most[QUANTITY_TEXT_SIZE];
+    clients->counters.slow_subscribers++;
+    connection_address(connection, true, address, sizeof(address));
+    REPORT_LIMITED(clients->report, &clients->feeds.push.slow_lines, REPORT_WARN, "clients",
+                   "client %llu at %s disconnected: slow subscriber with %llu bytes pending "
+                   "(client-output-bytes: %s)",
+                   (unsigned long long)connection->id, address,
+                   (unsigned long long)connection_memory(connection),
+                   quantity_format_bytes(clients->account.output_max, most));
+    port_close(clients, connection);
+}
+
+static void disconnect_after_gap(struct clients *clients, struct connection *connection)
+{
+    char address[SOCKET_NAME_SIZE];
+    clients->counters.gap_subscribers++;
+    connection_address(connection, true, address, sizeof(address));
+    REPORT_LIMITED(clients->report, &clients->feeds.push.slow_lines, REPORT_WARN, "clients",
+                   "client %llu at %s disconnected: the subscriber may have missed messages",
+                   (unsigned long long)connection->id, address);
+    (void)connection_send(connection);
+    port_close(clients, connection);
+}
+
+void pushes_send(struct clients *clients)
+{
+    struct push *push = &clients->feeds.push;
+    pubsub_flush(&clients->feeds.pubsub);
+    publishing_receive(clients, false);
+    port_close_killed(clients); /* by a peer's CLIENT KILL */
+    /* A connection may publish while it is served, and so schedule others. */
+    while (push->scheduled != NULL) {
+        struct connection *connection = push_take(push);
+        if (!connection->replies.closed && connection->delivery.is_too_slow)
+            disconnect_slow_subscriber(clients, connection);
+        if (!connection->replies.closed && connection->delivery.has_gap)
+            disconnect_after_gap(clients, connection);
+        port_serve(clients, connection);
+        connection_release(connection, 1);
+    }
+}
+
+int pushes_send_timeout_ms(struct clients *clients)
+{
+    return clients->feeds.push.scheduled != NULL ? 0 : -1;
+}

@@ -1,0 +1,115 @@
+/* serve.c - one connection's turn in a round: read, dispatch, send, and close.
+ *
+ * Interest in input is dropped only when input comes that cannot be taken now, so that the many
+ * short waits, such as a write after a read, cost no system call.
+ *
+ * A client may close without reading its replies. The first of them then provokes a reset, often
+ * before its last commands have had their turn. So a connection outlives its socket until the
+ * complete commands that were read are dispatched, or are too old. Nothing more
+ * is read: a server that was frozen would run an old write over a newer one. */
+#include "server/clients/port/port.h"
+#include "server/clients/requests/blocked.h"
+#include "server/clients/requests/publishing.h"
+
+static void watch(struct clients *clients, struct connection *connection, u32 interest)
+{
+    if (connection->interest != interest && !connection->input.is_reset &&
+        poller_change(&clients->poller, connection->replies.fd, interest, connection))
+        connection->interest = interest;
+}
+
+/* Whether the input has to rest: a command waits, or nothing more is wanted. */
+static bool input_rests(struct clients *clients, struct connection *connection)
+{
+    return clients->stopping || connection->input.has_ended || connection->replies.closing ||
+           !flow_may_read(&clients->flow, connection);
+}
+
+/* For a connection that can send no more. Messages in its slots always leave first, because the
+ * writes around them are executed. */
+static void close_when_finished(struct clients *clients, struct connection *connection,
+                                enum connection_sent sent)
+{
+    const struct replies *replies = &connection->replies;
+    bool has_commands = sent == SENT_RESET && replies->wait != WAIT_NOTHING && !replies->closing &&
+                        connection->blocked == NULL && input_may_finish(clients, connection);
+    if (!has_commands && replies->publishes == 0) {
+        port_close(clients, connection);
+        return;
+    }
+    if (!connection->input.is_reset)
+        poller_remove(&clients->poller, replies->fd);
+    connection->interest = 0;
+    connection->input.is_reset = connection->input.has_ended = true;
+    if (!has_commands)
+        input_end(connection);
+}
+
+/* Returns whether the connection may have more to send. */
+static bool send_and_parse(struct clients *clients, struct connection *connection)
+{
+    struct replies *replies = &connection->replies;
+    (void)publishing_release(clients, connection);
+    enum connection_sent sent =
+        connection->tracked != NULL ? tracking_flush(connection) : connection_send(connection);
+    if (publishing_release(clients, connection)) /* the flush has released a held reply */
+        return true;
+    if (sent == SENT_RESET || sent == SENT_LAST)
+        close_when_finished(clients, connection, sent);
+    if (replies->closed)
+        return false;
+    if ((connection->interest & EPOLLOUT) == 0)
+        connection->drained_ns = clients->now_ns;
+    watch(clients, connection,
+          (connection->interest & ~(u32)EPOLLOUT) | (sent == SENT_PARTLY ? EPOLLOUT : 0U));
+    if (replies->deferrals.count > 0 && !clients->stopping)
+        submit_deferred(clients, connection);
+    if (replies->wait == WAIT_OUTPUT && !input_rests(clients, connection))
+        watch(clients, connection, connection->interest | EPOLLIN);
+    if (!replies_end_wait(replies) || replies->closing || clients->stopping)
+        return false;
+    watch(clients, connection, connection->interest | EPOLLIN);
+    input_parse_held(clients, connection);
+    return true;
+}
+
+void port_serve(struct clients *clients, struct connection *connection)
+{
+    while (!connection->replies.closed && send_and_parse(clients, connection))
+        continue;
+    bounds_note(clients, connection);
+}
+
+/* Nothing may be popped for a blocked client that has left, even if unread input hides the end. */
+static void suspend_input(struct clients *clients, struct connection *connection)
+{
+    u32 hang_up = connection->blocked != NULL && !connection->input.hung_up ? EPOLLRDHUP : 0U;
+    watch(clients, connection, (connection->interest & ~(u32)EPOLLIN) | hang_up);
+}
+
+void port_serve_event(struct clients *clients, struct connection *connection, u32 events)
+{
+    if (connection->replies.closed)
+        return;
+    if (events & (EPOLLERR | EPOLLHUP)) {
+        bounds_note_failure(clients, connection);
+        replies_note_reset(&connection->replies);
+        events = 0;
+    }
+    if (events & EPOLLRDHUP) {
+        watch(clients, connection, connection->interest & ~(u32)EPOLLRDHUP);
+        connection->input.hung_up = true;
+        if (blocked_is_waiting(connection))
+            input_end(connection);
+    }
+    if (events & EPOLLOUT)
+        connection->drained_ns = clients->now_ns;
+    if (events & EPOLLIN) {
+        if (input_rests(clients, connection))
+            suspend_input(clients, connection);
+        else
+            input_read(clients, connection);
+    }
+    port_serve(clients, connection);
+    watch_note_room(&clients->feeds.watches, connection);
+}

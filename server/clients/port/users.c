@@ -1,0 +1,165 @@
+/* users.c - keeps the connections in step with the cluster's users: protected mode, a new table,
+ * and the first password. */
+#include "server/clients/access/written_users.h"
+#include "server/clients/commands/commands.h"
+#include "server/clients/connection/transaction.h"
+#include "server/clients/port/port.h"
+
+enum { SEED_AGAIN_MS = 1000 };
+
+static const struct kv_argument default_name = {(const u8 *)"default", 7};
+
+bool users_keep_out(struct clients *clients, int fd)
+{
+    static const char text[] = "-DENIED This server is in protected mode: no password is set, so "
+                               "it accepts loopback connections only. Set requirepass in its "
+                               "cluster.conf or, on a trusted network only, protected-mode no.\r\n";
+    if (!clients->access.is_open ||
+        !atomic_load_explicit(&clients->users.is_protected, memory_order_relaxed))
+        return false;
+    struct sockaddr_storage peer;
+    if (!sockets_address(fd, true, &peer)) { /* it was reset before it was accepted */
+        sockets_close(fd);
+        return true;
+    }
+    if (hosts_is_local(&peer))
+        return false;
+    (void)sockets_send(fd, text, sizeof(text) - 1);
+    sockets_close(fd);
+    REPORT_LIMITED(
+        clients->report, &clients->lines.denials, REPORT_WARN, "clients",
+        "remote client refused: no password is set (requirepass) and protected-mode is on");
+    return true;
+}
+
+/* ---- a new table of users ---- */
+
+/* A subscription ends if the new table may not allow it. */
+static void follow(struct clients *clients, struct connection *connection)
+{
+    const struct kv_user *before = connection->user;
+    if (before == NULL || before == access_guest(&clients->access))
+        return;
+    const struct login *login = &connection->login;
+    const struct kv_user *now = access_follow(&clients->access, before, &login->password);
+    connection->user = now;
+    if (now != NULL && !login->is_confirmed &&
+        access_admit(&clients->access, &now->name, &login->password) != now)
+        connection->user = NULL;
+    if (connection->user != NULL && kv_user_keeps_rights(before, now))
+        return;
+    if (connection->transaction != NULL)
+        connection->transaction->spoilt = true;
+    if (now == NULL || connection_is_streaming(connection) || tracking_is_broadcast(connection))
+        port_close(clients, connection);
+    else if (connection->user == NULL)
+        bounds_note(clients, connection); /* starts the timeout for AUTH */
+}
+
+/* Warns if the cluster's user default does not accept the password of cluster.conf. */
+static void compare_password(struct clients *clients)
+{
+    const struct password *given = &clients->options.password;
+    const struct kv_user *user = kv_users_find(clients->access.users, &default_name);
+    bool fits = !given->is_set || user->needs_no_password; /* then the file's applies */
+    fits |= access_find_password(user, &given->digest) != NULL;
+    fits |= given->has_trimmed && access_find_password(user, &given->trimmed) != NULL;
+    bool was_logged = clients->users.password_differs;
+    clients->users.password_differs = !fits;
+    if (!fits && !was_logged)
+        REPORT(clients->report, REPORT_WARN, "clients",
+               "requirepass in the configuration is not the password of user default: the "
+               "replicated ACL takes precedence (ACL SETUSER)");
+}
+
+/* The same for its `user` lines: logged whenever more of them differ than before. */
+static void compare_written(struct clients *clients)
+{
+    const struct kv_users *written = clients->options.written_users;
+    const struct kv_user *example = NULL;
+    u32 count = 0;
+    for (u32 i = 0; written != NULL && i < written->count; i++) {
+        const struct kv_user *user = kv_users_at(written, i);
+        if (!written_user_matches(user, kv_users_find(clients->access.users, &user->name))) {
+            example = user;
+            count++;
+        }
+    }
+    if (example != NULL && count > clients->users.differing)
+        REPORT(clients->report, REPORT_WARN, "clients",
+               "the configuration differs from the cluster in user %.*s and %u more: user lines "
+               "apply only at bootstrap; use ACL SETUSER, or ACL LOAD for an aclfile",
+               (int)example->name.size, (const char *)example->name.data, count - 1);
+    clients->users.differing = count;
+}
+
+void users_take(struct clients *clients)
+{
+    struct kv_users_board *board = clients->options.users;
+    if (board == NULL || atomic_load(&board->changes) == clients->access.changes)
+        return;
+    struct kv_users *before = access_take(&clients->access, board);
+    if (before == NULL)
+        return;
+    struct connection *next;
+    for (struct connection *at = clients->connections; at != NULL; at = next) {
+        next = at->next;
+        follow(clients, at);
+    }
+    kv_users_release(before);
+    REPORT(clients->report, REPORT_INFO, "clients", "ACL table applied index=%llu users=%u",
+           (unsigned long long)clients->access.users->revision, clients->access.users->count);
+    compare_password(clients);
+    compare_written(clients);
+}
+
+/* ---- requirepass becomes the cluster's ---- */
+
+static void seed_answered(struct command_sink *sink, struct command *command, const u8 *value,
+                          size_t size)
+{
+    (void)sink;
+    (void)value;
+    (void)size;
+    command_destroy(command); /* the result shows in the table of users */
+}
+
+static void seed_flush(struct command_sink *sink)
+{
+    (void)sink;
+}
+
+static const struct command_sink_ops seed_ops = {.answer = seed_answered, .flush = seed_flush};
+/* Shared by all servers of the process, and never written. */
+static struct command_sink seed_sink = {.ops = &seed_ops};
+
+int users_timeout_ms(struct clients *clients)
+{
+    bool seeds = clients->options.password.is_set && !clients->access.is_of_log &&
+                 clients->options.users != NULL && !clients->drain.active && !clients->stopping;
+    return seeds ? SEED_AGAIN_MS / 4 : -1;
+}
+
+void users_seed(struct clients *clients)
+{
+    if (users_timeout_ms(clients) < 0 || clients->stalled ||
+        clients->now_ns < clients->users.seed_ns)
+        return;
+    clients->users.seed_ns = clients->now_ns + SEED_AGAIN_MS * NS_PER_MS;
+    dispatch_take_members(clients);
+    if (clients->configuration.feature < FEATURE_USERS)
+        return;
+    const struct kv_user *user = kv_users_find(clients->access.users, &default_name);
+    char texts[2][KV_PASSWORD_TEXT_SIZE + 2] = {"#", "#"};
+    struct kv_argument words[4] = {{(const u8 *)"seed", 4}, default_name};
+    u32 count = 2;
+    for (u32 i = 0; i < user->password_count && i < ARRAY_LENGTH(texts); i++) {
+        kv_password_format(&user->passwords[i], texts[i] + 1);
+        words[count++] = (struct kv_argument){(const u8 *)texts[i], 1 + KV_PASSWORD_TEXT_SIZE};
+    }
+    struct command *command =
+        command_create(COMMAND_WRITE, users_encode(clients, words, count), &seed_sink);
+    command->record_room = true;
+    command->arrived_ns = clients->now_ns;
+    command_list_put(&clients->batch.commands, command);
+}

@@ -1,0 +1,42 @@
+/* feeds.c - see feeds.h. */
+#include "server/clients/push/feeds.h"
+
+void feeds_forget(struct feeds *feeds, struct connection *connection)
+{
+    subscribers_remove_all(&feeds_pubsub(feeds, connection)->subscribers, &connection->listens);
+    watch_forget(&feeds->watches, connection);
+    tracking_disable(connection);
+    monitors_remove(&feeds->monitors, connection);
+    raft_events_select(&feeds->events, connection, 0);
+}
+
+/* An outdated position only keeps more, so it is renewed when the history has grown for it. */
+void feeds_hold_history(struct feeds *feeds, u64 now_ns)
+{
+    struct kv_history *history = feeds->watches.history;
+    const struct tracking_table *table = &feeds->tracking.table;
+    u64 through = u64_min(keyspace_read_through(&feeds->keyspace),
+                          table->count > 0 ? table->through : UINT64_MAX);
+    bool has_readers = through != UINT64_MAX || feeds->watches.count > 0;
+    if (history == NULL ||
+        (has_readers == feeds->holds_history && !kv_history_is_overfull(history)))
+        return;
+    through = u64_min(through, watch_read_through(&feeds->watches, now_ns));
+    feeds->holds_history = through != UINT64_MAX;
+    kv_history_hold(history, through);
+}
+
+void feeds_deinit(struct feeds *feeds)
+{
+    buffer_deinit(&feeds->watches.changes);
+    subscribers_deinit(&feeds->pubsub.subscribers);
+    subscribers_deinit(&feeds->sentinel_pubsub.subscribers);
+    buffer_deinit(&feeds->pubsub.batch);
+    census_deinit(&feeds->census);
+    waiters_deinit(&feeds->waiters);
+    tracking_deinit(&feeds->tracking);
+    monitors_deinit(&feeds->monitors);
+    keyspace_deinit(&feeds->keyspace);
+    raft_events_deinit(&feeds->events);
+    push_deinit(&feeds->push);
+}

@@ -1,0 +1,28 @@
+/* sentinel.h - failover for clients that use the Redis Sentinel protocol.
+ *
+ * Every server acts as a sentinel whose master is the leader. This module tracks the leader and
+ * publishes Sentinel's events; commands/sentinel_commands.c answers the queries.
+ *
+ * Such clients look for the master again only when their connection closes, so a server that is cut
+ * off must disconnect them. Their data connections look like any other. Disconnecting therefore
+ * starts only once Sentinel is in use: a client has queried this server, or a peer has reported a
+ * query by publishing to SENTINEL_HELLO.
+ *
+ * Thread: the port's, except for sentinel_note_event. */
+#ifndef MAILRAFT_CLIENTS_SENTINEL_H
+#define MAILRAFT_CLIENTS_SENTINEL_H
+
+#include "server/clients/requests/state.h"
+
+/* Returns whether the port must be woken. Thread: the server's. */
+bool sentinel_note_event(struct sentinel *sentinel, const struct mailraft_event *event);
+/* Brings `master` and `down_since_ns` up to date, and publishes what has changed. */
+void sentinel_refresh(struct clients *clients);
+/* Whether this server has been without a leader for longer than an election takes. */
+bool sentinel_is_cut_off(const struct clients *clients);
+/* Called in each round. Returns whether the data connections must be closed now. */
+bool sentinel_work(struct clients *clients);
+/* Time until sentinel_work is due without an event; -1: never. */
+int sentinel_timeout_ms(const struct clients *clients);
+
+#endif
