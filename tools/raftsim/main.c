@@ -37,7 +37,8 @@ enum {
     OPTION_SCHEDULE,
     OPTION_MACHINE,
     OPTION_ONCE,
-    OPTION_AT
+    OPTION_AT,
+    OPTION_PORT
 };
 
 struct arguments {
@@ -115,6 +116,13 @@ static void parse_design(struct argp_state *state, struct arguments *arguments, 
                 : strcmp(word, play_design_word((enum cluster_design)design)) == 0;
 }
 
+static enum chaos_port parse_port(struct argp_state *state, const char *word)
+{
+    if (strcmp(word, "always") != 0 && strcmp(word, "never") != 0)
+        argp_error(state, "--port %s: expected always or never", word);
+    return word[0] == 'a' ? CHAOS_PORT_ALWAYS : CHAOS_PORT_NEVER;
+}
+
 static const struct argp_option options[] = {
     {"design", 'd', "D", 0,
      "per-state (default for chaos and replay), dispatch, dispatch-mailbox, step, mixed, or all to "
@@ -132,6 +140,8 @@ static const struct argp_option options[] = {
     {"servers", 'n', "N", 0, "number of servers (default: 5; for differ: 3)", 1},
     {"seconds", 'T', "N", 0, "virtual seconds of faults (default: 30)", 1},
     {"load", OPTION_LOAD, "N", 0, "commands per second (default: 100)", 1},
+    {"port", OPTION_PORT, "WHEN", 0,
+     "test the client port: always or never (default: if the seed is a multiple of 7)", 1},
     {"jobs", 'j', "N", 0, "chaos: parallel processes (default: 1)", 1},
     {"keep-going", 'k', NULL, 0, "chaos: continue after a failure", 1},
     {"no-shrink", OPTION_SHRINK, NULL, 0, "chaos, differ: do not minimise a failure", 1},
@@ -186,14 +196,14 @@ static void check_use(struct argp_state *state, const struct arguments *argument
     for (size_t i = 0; i < ARRAY_LENGTH(uses); i++) {
         if (strcmp(arguments->command, uses[i].command) != 0)
             continue;
-        bool used = key == OPTION_LOAD       ? uses[i].load
-                    : key == OPTION_SHRINK   ? uses[i].shrink
-                    : key == OPTION_SCHEDULE ? uses[i].schedule
-                    : key == OPTION_WITHOUT  ? uses[i].without
-                    : key == OPTION_MACHINE  ? uses[i].machine
-                    : key == OPTION_ONCE     ? uses[i].machine
-                    : key == OPTION_AT       ? uses[i].at
-                                             : strchr(uses[i].keys, key) != NULL;
+        bool used = key == OPTION_LOAD || key == OPTION_PORT ? uses[i].load
+                    : key == OPTION_SHRINK                   ? uses[i].shrink
+                    : key == OPTION_SCHEDULE                 ? uses[i].schedule
+                    : key == OPTION_WITHOUT                  ? uses[i].without
+                    : key == OPTION_MACHINE                  ? uses[i].machine
+                    : key == OPTION_ONCE                     ? uses[i].machine
+                    : key == OPTION_AT                       ? uses[i].at
+                                                             : strchr(uses[i].keys, key) != NULL;
         if (used)
             continue;
         bool one = strcmp(arguments->command, "chaos") == 0 && strchr("tSH", key) != NULL;
@@ -262,6 +272,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         return 0;
     case OPTION_LOAD:
         chaos->load_per_second = parse_number(state, value, 0, 100000);
+        return 0;
+    case OPTION_PORT:
+        chaos->port = parse_port(state, value);
         return 0;
     case OPTION_SHRINK:
         arguments->sweep.shrink = false;
@@ -358,6 +371,12 @@ static int chaos_of_design(struct arguments *arguments, bool *interrupted)
     sweep_run(&arguments->sweep, &result);
     *interrupted = result.interrupted;
     u64 count = arguments->sweep.seed_last - arguments->sweep.seed_first + 1;
+    for (u32 i = 0; arguments->sweep.keep_going && i < SWEEP_CHECKS_MAX; i++) {
+        const struct sweep_check *check = &result.checks[i];
+        if (check->failures > 0)
+            (void)printf("%6" PRIu64 " x %s (first: seed %" PRIu64 ")\n", check->failures,
+                         check->name, check->seed);
+    }
     if (result.interrupted)
         (void)printf("interrupted: %" PRIu64 " of ", result.seeds);
     (void)printf("%" PRIu64 " seeds, %" PRIu64 " failed, %" PRIu64 " virtual s, %" PRIu64
@@ -435,6 +454,10 @@ static int load_machine(struct arguments *arguments)
     struct error error = {0};
     if (arguments->machine == NULL)
         return 0;
+    if (arguments->sweep.chaos.port == CHAOS_PORT_ALWAYS) {
+        (void)fprintf(stderr, "raftsim: --port always needs the key-value store: omit --machine\n");
+        return error_exit_code(ERROR_USAGE);
+    }
     if (guest_load(arguments->machine, stderr, &arguments->guest, &error) != ERROR_NONE) {
         (void)fprintf(stderr, "raftsim: %s\n", error.text);
         return error_exit_code(error.code);

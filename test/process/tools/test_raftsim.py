@@ -63,7 +63,7 @@ class Raftsim(unittest.TestCase):
 
     def replay_holds(self, design, servers, seconds, seed, situation):
         code, text, _ = raftsim("replay", "--design", design, "--servers", str(servers), "--seconds", str(seconds),
-                                "--load", "100", "--seed", str(seed))
+                                "--load", "100", "--seed", str(seed), "--port", "never")
         self.assertEqual(code, 0, situation + "\n" + text)
 
     def test_options_without_a_use_are_refused(self):

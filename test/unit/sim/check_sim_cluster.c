@@ -85,7 +85,7 @@ END_TEST
 START_TEST(chaos_run__other_seeds_are_other_runs)
 {
     struct digest a = digest_of(CLUSTER_PER_STATE, 13);
-    struct digest b = digest_of(CLUSTER_PER_STATE, 14);
+    struct digest b = digest_of(CLUSTER_PER_STATE, 15);
     ck_assert_uint_ne(a.crc, b.crc);
 }
 END_TEST
@@ -259,6 +259,7 @@ START_TEST(chaos_run__leaving_out_all_faults_leaves_a_quiet_run)
     struct chaos_options options = {.servers = 3,
                                     .duration_ns = 5 * NS_PER_S,
                                     .seed = 21,
+                                    .port = CHAOS_PORT_NEVER,
                                     .load_per_second = 100,
                                     .left_out = left_out,
                                     .left_out_count = 4096};
@@ -298,11 +299,13 @@ END_TEST
 
 START_TEST(sweep_run__runs_each_seed_once)
 {
-    struct sweep_options options = {
-        .chaos = {.servers = 3, .duration_ns = 2 * NS_PER_S, .load_per_second = 20},
-        .seed_first = 5,
-        .seed_last = 14,
-        .jobs = 3};
+    struct sweep_options options = {.chaos = {.servers = 3,
+                                              .duration_ns = 2 * NS_PER_S,
+                                              .load_per_second = 20,
+                                              .port = CHAOS_PORT_NEVER},
+                                    .seed_first = 5,
+                                    .seed_last = 14,
+                                    .jobs = 3};
     struct sweep_result result;
     sweep_run(&options, &result);
     ck_assert_uint_eq(result.seeds, 10);

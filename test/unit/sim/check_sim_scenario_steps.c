@@ -476,7 +476,7 @@ START_TEST(expectations__mistakes)
                            "answer, value, committed, commit, log, log-bytes, members, learners, "
                            "snapshot, said, stopped, "
                            "unrecognised, diverged, disputed, agree, linearizable, available, "
-                           "replied, messages or bytes");
+                           "client, replied, messages or bytes");
     refuses("not crash 1", "t.scn:1: \"crash\" is out of place, expected \"expect\"");
     refuses("expect leader", "t.scn:1: the line ends too early, expected servers");
     refuses("expect state 1 king",

@@ -15,6 +15,7 @@
 #include "common/error.h"
 #include "server/rules/raft.h"
 #include "tools/lib/scenario/disk_states.h"
+#include "tools/lib/scenario/scenario_clients.h"
 
 /* ---- words and values ---- */
 
@@ -125,6 +126,7 @@ enum comparison { COMPARE_AT_LEAST, COMPARE_AT_MOST, COMPARE_EQUAL, COMPARE_LESS
     X(COMMAND, "set")                   \
     X(ASYNC, "async")                   \
     X(PIPE, "pipe")                     \
+    X(CLIENT, "client")                 \
     X(LOAD, "load")                     \
     X(LEASES, "leases")                 \
     X(TRANSFER, "transfer")             \
@@ -193,6 +195,9 @@ struct scenario_command {
     struct server_list via; /* empty: the leader */
 };
 
+/* What is expected of a client of the client port. */
+enum client_fact { FACT_REPLIES, FACT_ERRORS, FACT_PUSHES, FACT_REPLY, FACT_OPEN, FACT_CLOSED };
+
 /* X(NAME, word behind `expect`) */
 #define EXPECT_KINDS(X)             \
     X(LEADER, "leader")             \
@@ -215,6 +220,7 @@ struct scenario_command {
     X(AGREE, "agree")               \
     X(LINEARIZABLE, "linearizable") \
     X(AVAILABLE, "available")       \
+    X(CLIENT, "client")             \
     X(REPLIED, "replied")           \
     X(MESSAGES, "messages")         \
     X(BYTES, "bytes")
@@ -245,6 +251,7 @@ struct expectation {
     bool contrary;             /* not expect ... */
     enum expect_leader leader; /* LEADER */
     enum expect_answer answer; /* ANSWER */
+    enum client_fact fact;     /* CLIENT, with `client`, and a comparison or `text` */
     enum raft_state state;     /* STATE */
     struct server_list who; /* LEADER is/not, STATE, VALUE, COMMIT and LOG_BYTES on, LOG, MEMBERS,
                                SNAPSHOT, SAID, STOPPED, UNRECOGNISED */
@@ -288,6 +295,7 @@ struct statement {
     struct server_list by;           /* MEMBER replace: the new one */
     const char *client;              /* ASYNC, PIPE, an async admin request: which */
     struct scenario_command command; /* COMMAND, ASYNC, PIPE; CONFIG: key and value */
+    struct scenario_client resp;     /* CLIENT, with `client`, and `who` for the server */
     struct expectation expectation;
 };
 
@@ -319,6 +327,7 @@ struct scenario {
     u32 feature;       /* as in cluster_config */
     bool paper;        /* as in cluster_config */
     bool paper_strict; /* "paper strict": a leader without a quorum does not step down */
+    bool has_port;     /* the servers run the client port */
     u64 heartbeat_ns;
     struct duration_range latency;
     struct duration_range disk_sync;

@@ -219,6 +219,23 @@ static bool parse_messages(struct line_reader *reader, struct expectation *expec
            parse_comparison(reader, expectation);
 }
 
+static bool parse_client_fact(struct line_reader *reader, struct expectation *expectation)
+{
+    static const char *const facts[] = {"replies", "errors", "pushes", "reply", "open", "closed"};
+    if (!take_client_name(reader, &expectation->client))
+        return false;
+    for (size_t i = 0; i < ARRAY_LENGTH(facts); i++) {
+        if (!line_accept(reader, facts[i]))
+            continue;
+        expectation->fact = (enum client_fact)i;
+        if (expectation->fact == FACT_REPLY)
+            return take_text(reader, "a reply", &expectation->text);
+        return expectation->fact > FACT_REPLY || parse_comparison(reader, expectation);
+    }
+    return line_fail(reader, "\"%s\", expected replies, errors, pushes, reply, open or closed",
+                     line_peek(reader));
+}
+
 bool parse_expectation(struct line_reader *reader, struct expectation *expectation)
 {
     static const struct {
@@ -245,6 +262,7 @@ bool parse_expectation(struct line_reader *reader, struct expectation *expectati
         [EXPECT_AGREE] = {"agree", parse_nothing},
         [EXPECT_LINEARIZABLE] = {"linearizable", parse_nothing},
         [EXPECT_AVAILABLE] = {"available", parse_nothing},
+        [EXPECT_CLIENT] = {"client", parse_client_fact},
         [EXPECT_REPLIED] = {"replied", parse_nothing},
         [EXPECT_MESSAGES] = {"messages", parse_messages},
         [EXPECT_BYTES] = {"bytes", parse_messages},
@@ -259,7 +277,7 @@ bool parse_expectation(struct line_reader *reader, struct expectation *expectati
         reader,
         "\"%s\" cannot be expected, expected leader, state, term, answer, "
         "value, committed, commit, log, log-bytes, members, learners, snapshot, said, stopped, "
-        "unrecognised, diverged, disputed, agree, linearizable, available, replied, messages or "
-        "bytes",
+        "unrecognised, diverged, disputed, agree, linearizable, available, client, replied, "
+        "messages or bytes",
         line_peek(reader));
 }

@@ -14,7 +14,7 @@
  *               | "election-timeout" , times | "heartbeat" , time
  *               | "founded" , ( "now" | "before" | "auto" | "standalone" ) | "feature" , number
  *               | "latency" , times | "disk-sync" , times | "paper" , [ "strict" ]
- *               | "option" , text , text | "mistake" , name
+ *               | "option" , text , text | "mistake" , name | "port"
  *               | "log" , server , terms | "term" , server , number ;
  *
  *   statement   = "run" , time , [ "changes" , number ]
@@ -55,12 +55,15 @@
  *   work        = "elect" , server | "timeout" , servers
  *               | command | ( "async" | "pipe" ) , name , command
  *               | "load" , number "/s" , "for" , time | "leases" , "for" , time
- *               | [ "async" , name ] , admin
+ *               | [ "async" , name ] , admin | "client" , name , resp
  *               | ( "snapshot" | "diverge" | "flip" | "repair" ) , servers ;
  *   admin       = "transfer" , server | "readmit" , server
  *               | "member" , ( "add" , server , [ "learner" ] | "remove" , server , [ "force" ]
  *                   | ( "promote" | "demote" | "move" ) , server
  *                   | "replace" , server , "by" , server | "set" , servers ) ;
+ *   resp        = "connect" , [ "via" , server ] , [ "count" , number ] , [ "buffer" , number ]
+ *               | "send" , text , { text } | "split" , number
+ *               | "read" , ( "all" | "none" | number ) | "shutdown" | "close" | "reset" ;
  *   command     = ( "set" , text , text | "cas" , text , text , text
  *                 | ( "get" | "incr" | "del" | "do" ) , text ) , [ "via" , server ] ;
  *
@@ -80,6 +83,8 @@
  *               | "unrecognised" , servers , [ "on" , servers ]
  *               | ( "diverged" | "disputed" ) , servers
  *               | "agree" | "linearizable" | "available" | "replied"
+ *               | "client" , name , ( ( "replies" | "errors" | "pushes" ) , comparison
+ *                                   | "reply" , text | "open" | "closed" )
  *               | ( "messages" | "bytes" ) , arrow , kind , comparison ;
  *   comparison  = ( ">=" | "<=" | "=" | "<" | ">" ) , number ;
  *
@@ -316,10 +321,10 @@ static bool head_heartbeat(struct line_reader *reader, u64 *ns)
 
 static enum head_result parse_head(struct parser *parser)
 {
-    static const char *const words[] = {"cluster",   "spares",           "design",    "seed",
-                                        "seeds",     "election-timeout", "heartbeat", "latency",
-                                        "disk-sync", "option",           "log",       "term",
-                                        "founded",   "feature",          "paper",     "mistake"};
+    static const char *const words[] = {
+        "cluster",   "spares",  "design",    "seed",    "seeds", "election-timeout",
+        "heartbeat", "latency", "disk-sync", "option",  "log",   "term",
+        "founded",   "feature", "paper",     "mistake", "port"};
     struct line_reader *reader = &parser->reader;
     struct scenario *scenario = reader->scenario;
     size_t which = 0;
@@ -378,7 +383,7 @@ static enum head_result parse_head(struct parser *parser)
         done = take_text(reader, "the name of a mistake", &scenario->mistake);
         break;
     default:
-        UNREACHABLE();
+        done = scenario->has_port = true;
     }
     return done && take_end(reader) ? HEAD_DONE : HEAD_FAILED;
 }

@@ -415,6 +415,7 @@ static const struct step_rule step_rules[] = {
     {"do", STATEMENT_COMMAND, parse_command},
     {"async", STATEMENT_ASYNC, parse_async},
     {"pipe", STATEMENT_PIPE, parse_async},
+    {"client", STATEMENT_CLIENT, parse_client},
     {"load", STATEMENT_LOAD, parse_load},
     {"leases", STATEMENT_LEASES, parse_leases},
     {"transfer", STATEMENT_TRANSFER, parse_server},

@@ -83,4 +83,10 @@ WARN_UNUSED bool parse_step(struct line_reader *reader, struct statement *statem
 WARN_UNUSED bool parse_judgement(struct line_reader *reader, struct statement *statement);
 WARN_UNUSED bool parse_expectation(struct line_reader *reader, struct expectation *expectation);
 
+/* ---- scenario_clients.c ---- */
+
+WARN_UNUSED bool take_client_name(struct line_reader *reader, const char **name);
+/* Parses what follows `client`. */
+WARN_UNUSED bool parse_client(struct line_reader *reader, struct statement *statement);
+
 #endif

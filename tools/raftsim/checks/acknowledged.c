@@ -125,6 +125,16 @@ static struct applied_entry *line_at(struct acknowledged *acknowledged, u64 inde
     return &acknowledged->line[index];
 }
 
+static bool came_through_port(const struct cluster *cluster, const u8 *command, size_t size)
+{
+    const struct acknowledged *self = &cluster->checks.acknowledged;
+    if (cluster->ports == NULL || self->sent_capacity == 0)
+        return false;
+    const struct sent_command *sent =
+        sent_slot(self->sent, self->sent_capacity, acknowledged_crc(cluster, command, size));
+    return sent->sent > 0 && sent->connection == ACKNOWLEDGED_PORT;
+}
+
 /* The first machine to be given this entry. */
 static void extend(struct sim_server *server, const struct machine_context *context,
                    const u8 *command, size_t size)
@@ -136,6 +146,8 @@ static void extend(struct sim_server *server, const struct machine_context *cont
     acknowledged->passed = u64_max(acknowledged->passed, id.index);
     if (cluster->config.guest != NULL)
         answer.number = guest_witness(cluster, context, command, size, &answer.refused);
+    else if (came_through_port(cluster, command, size))
+        cluster->config.port->applied(cluster, id.index, command, size);
     else
         answer = oracle_apply(server, context, command, size);
     if (cluster->config.guest == NULL)
@@ -487,7 +499,7 @@ static void keeps_values(struct cluster *cluster, const struct sim_server *serve
                          (const char *)item->key);
     }
     u64 keys = kv_key_count(server->server->machine);
-    if (keys != model->present)
+    if (keys != model->present && cluster->ports == NULL)
         cluster_fail(cluster, lost, cluster_set_of(server->id),
                      "server %u has applied all through entry " U64 " and has " U64
                      " keys, and the writes up to there make %u",

@@ -99,6 +99,9 @@ struct machine *acknowledged_watch(struct sim_server *server, struct machine *ma
  * opaque and have no clock, so all of their bytes count. */
 u32 acknowledged_crc(const struct cluster *cluster, const u8 *command, size_t size);
 
+/* The connection of all writes that come through a client port. The model does not see those. */
+enum { ACKNOWLEDGED_PORT = 0 };
+
 /* A client's write reaches a server's mailbox: its command of that number, on that connection.
  * Returns its checksum. */
 u32 acknowledged_sent(struct cluster *cluster, const struct command *command, u64 connection,

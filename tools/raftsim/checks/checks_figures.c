@@ -178,12 +178,23 @@ static void look_at_lead(struct cluster *cluster, const struct sim_server *serve
     look_at_flights(cluster, server, &lead->leadership);
 }
 
+/* Commands that the client port's flow control has admitted are not charged. */
+static u64 charge_of(const struct mail *mail)
+{
+    if (mail->kind != MAIL_COMMANDS)
+        return mail_is_message(mail) ? mail->size : 0;
+    u64 admitted = 0;
+    for (const struct command *each = mail->as.commands.first; each != NULL; each = each->next)
+        admitted += each->is_windowed ? COMMAND_SIZE + each->body.size : 0;
+    return mail->size - (admitted > 0 ? admitted + sizeof(*mail) : 0);
+}
+
 static void look_at_mailbox(struct cluster *cluster, const struct sim_server *server,
                             const struct mailbox *mailbox)
 {
     u64 bytes = 0;
     for (const struct mail *mail = mailbox->pile.first; mail != NULL; mail = mail->next)
-        bytes += mail_is_message(mail) || mail->kind == MAIL_COMMANDS ? mail->size : 0;
+        bytes += charge_of(mail);
     if (mailbox->peer_bytes + mailbox->client_bytes != bytes)
         wrong_count(cluster, server, "in its mailbox", mailbox->peer_bytes + mailbox->client_bytes,
                     bytes);

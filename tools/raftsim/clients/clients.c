@@ -450,6 +450,8 @@ void clients_server_down(struct sim_server *server, bool closed)
 {
     struct cluster *cluster = server->cluster;
     close_connections(server);
+    if (cluster->ports != NULL)
+        cluster->config.port->down(server, closed);
     if (!closed)
         return;
     for (struct client *client = cluster->clients; client != NULL; client = client->next) {

@@ -156,12 +156,16 @@ const char *chaos_kind_word(enum chaos_kind kind);
 
 /* ---- a whole run: load and chaos, then healing, progress and judgement ---- */
 
+/* Whether a run tests the client port (port/port.h), in place of all faults and workloads. */
+enum chaos_port { CHAOS_PORT_BY_SEED, CHAOS_PORT_ALWAYS, CHAOS_PORT_NEVER };
+
 struct chaos_options {
     u32 servers;
     u64 duration_ns; /* of the faults */
     u64 seed;
     u64 load_per_second;
     enum cluster_design design;
+    enum chaos_port port;
     const struct guest *guest; /* the machine (guest.h), borrowed; NULL: the key-value store */
     const bool *left_out;      /* faults of the plan by number; NULL: none */
     u32 left_out_count;

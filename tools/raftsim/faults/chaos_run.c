@@ -6,6 +6,7 @@
 #include "tools/raftsim/faults/flip.h"
 
 enum { KEYS = 8, CLIENTS = 6, PIPING_CLIENTS = 3, PIPELINE = 8, SEARCHED_ONE_IN = 16 };
+enum { PORT_ONE_IN = 7 /* prime, so that the other shares by seed stay as they are */ };
 
 /* The hardware and the build that a seed runs on. */
 static void vary(struct cluster_config *config, struct rng *rng)
@@ -136,6 +137,13 @@ static void demand_progress(struct cluster *cluster)
         checks_rest(cluster);
 }
 
+static bool tests_port(const struct chaos_options *options)
+{
+    if (options->port != CHAOS_PORT_BY_SEED)
+        return options->port == CHAOS_PORT_ALWAYS;
+    return options->guest == NULL && options->seed % PORT_ONE_IN == 0;
+}
+
 /* The configuration and the plan of a run: all that its seed decides beforehand. */
 static void prepare(const struct chaos_options *options, struct cluster_config *config,
                     struct chaos_plan *plan)
@@ -164,6 +172,8 @@ static void prepare(const struct chaos_options *options, struct cluster_config *
     u64 spares = scope.members ? rng_range(&rng, 3, 12) : 1;
     config->spares = (u32)u64_min(spares, CLUSTER_SERVERS_MAX - options->servers);
     chaos_plan_init(plan, rng_next(&rng), options->duration_ns, &scope);
+    if (tests_port(options))
+        port_chaos_prepare(config, plan);
     for (u32 i = 0; i < plan->count && i < options->left_out_count; i++)
         plan->faults[i].left_out = options->left_out[i];
 }
@@ -284,6 +294,37 @@ static void see(void *context)
     looking->look->see(looking->look->context, looking->cluster);
 }
 
+/* Returns the number of operations. */
+static u64 run_workloads(struct cluster *cluster, const struct chaos_options *options,
+                         struct chaos_plan *plan)
+{
+    chaos_settings_init(cluster);
+    chaos_size_disks(cluster, plan, load_of(options) * options->duration_ns / NS_PER_S);
+    cluster_load(cluster, load_of(options), options->duration_ns + 2 * NS_PER_S, CLIENTS, KEYS);
+    load_with_pipelines(options, cluster);
+    if (options->guest == NULL) {
+        load_with_leases(options, cluster);
+        load_with_scripts(options, cluster);
+        load_with_consumers(options, cluster);
+    }
+    sim_archiver_start(cluster, options->duration_ns + 2 * NS_PER_S);
+    cluster->checks.healthy.enabled = true;
+    cluster->skips_search = options->seed % SEARCHED_ONE_IN != 0;
+    if (chaos_plan_end_ns(plan) > options->duration_ns) /* a trickle outlasts the long fault */
+        cluster_load(cluster, 4, chaos_plan_end_ns(plan) + 2 * NS_PER_S, 2, KEYS);
+    struct chaos_backup backup;
+    chaos_backup_init(&backup, cluster, options->duration_ns);
+    chaos_carry_out(cluster, plan);
+    chaos_majority_first(cluster);
+    settle_and_check(options, cluster);
+    if (options->look.see != NULL && options->look.time_ns == 0)
+        options->look.see(options->look.context, cluster);
+    inject_last_fault(options, cluster, &backup);
+    chaos_backup_deinit(&backup);
+    u64 told = cluster->checks.acknowledged.count + cluster->guest.read_count;
+    return options->guest != NULL ? told : cluster->checks.oracle.ledger.count;
+}
+
 void chaos_run(const struct chaos_options *options, struct chaos_result *result)
 {
     struct cluster_config config;
@@ -296,43 +337,20 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
     struct cluster *cluster = NULL;
     struct error error = {0};
     ASSERT(cluster_create(&config, &cluster, &error) == ERROR_NONE);
-    chaos_settings_init(cluster);
-    chaos_size_disks(cluster, &plan, load_of(options) * options->duration_ns / NS_PER_S);
     struct looking looking = {&options->look, cluster};
     if (options->look.see != NULL && options->look.time_ns != 0)
         cluster_at(cluster, options->look.time_ns, see, &looking);
-    cluster_load(cluster, load_of(options), options->duration_ns + 2 * NS_PER_S, CLIENTS, KEYS);
-    load_with_pipelines(options, cluster);
-    if (options->guest == NULL) {
-        load_with_leases(options, cluster);
-        load_with_scripts(options, cluster);
-        load_with_consumers(options, cluster);
-    }
-    sim_archiver_start(cluster, options->duration_ns + 2 * NS_PER_S);
-    cluster->checks.healthy.enabled = true;
-    cluster->skips_search = options->seed % SEARCHED_ONE_IN != 0;
-    if (chaos_plan_end_ns(&plan) > options->duration_ns) /* a trickle outlasts the long fault */
-        cluster_load(cluster, 4, chaos_plan_end_ns(&plan) + 2 * NS_PER_S, 2, KEYS);
-    struct chaos_backup backup;
-    chaos_backup_init(&backup, cluster, options->duration_ns);
-    chaos_carry_out(cluster, &plan);
-    chaos_majority_first(cluster);
-    settle_and_check(options, cluster);
-    if (options->look.see != NULL && options->look.time_ns == 0)
-        see(&looking);
-    inject_last_fault(options, cluster, &backup);
-    u64 told = cluster->checks.acknowledged.count + cluster->guest.read_count;
-    *result = (struct chaos_result){
-        .held = !cluster->failed,
-        .failure = cluster->failure,
-        .faults = plan.count,
-        .events = cluster_event_count(cluster),
-        .virtual_ns = cluster_now_ns(cluster),
-        .operations = options->guest != NULL ? told : cluster->checks.oracle.ledger.count,
-        .digest = cluster_guest_digest(cluster)};
+    u64 operations = config.port != NULL ? port_chaos_run(cluster, options, &plan)
+                                         : run_workloads(cluster, options, &plan);
+    *result = (struct chaos_result){.held = !cluster->failed,
+                                    .failure = cluster->failure,
+                                    .faults = plan.count,
+                                    .events = cluster_event_count(cluster),
+                                    .virtual_ns = cluster_now_ns(cluster),
+                                    .operations = operations,
+                                    .digest = cluster_guest_digest(cluster)};
     if (cluster->failed && options->complaints != NULL)
         tell_failure(options, cluster, &plan);
-    chaos_backup_deinit(&backup);
     cluster_destroy(cluster);
     chaos_plan_deinit(&plan);
 }

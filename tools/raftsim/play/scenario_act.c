@@ -423,6 +423,20 @@ static void act_as_client(struct player *player, const struct statement *stateme
         act_command(player, statement, wait);
 }
 
+static void act_on_port(struct player *player, const struct statement *statement)
+{
+    struct server_list via = statement->who;
+    cluster_set set = 0;
+    if (statement->resp.action == CLIENT_ACTION_CONNECT && server_list_is_empty(&via))
+        via.words = SERVERS_LEADER;
+    if (!player_resolve(player, statement, &via, &set))
+        return;
+    const char *why =
+        player->port->act(player->cluster, statement->client, only_one(set), &statement->resp);
+    if (why != NULL)
+        player_fail(player, statement, "action", 0, "%s", why);
+}
+
 /* ---- all ---- */
 
 void player_act(struct player *player, const struct statement *statement, bool wait)
@@ -474,6 +488,9 @@ void player_act(struct player *player, const struct statement *statement, bool w
     case STATEMENT_LOAD:
     case STATEMENT_LEASES:
         act_as_client(player, statement, wait);
+        break;
+    case STATEMENT_CLIENT:
+        act_on_port(player, statement);
         break;
     default: /* the other actions name servers */
         act_on_servers(player, statement);

@@ -453,6 +453,35 @@ static bool judge_available(struct player *player, struct buffer *why)
     return result == AVAILABILITY_SERVED;
 }
 
+/* It must hold for every client of that name. */
+static bool judge_client(struct player *player, const struct expectation *expectation,
+                         struct buffer *why)
+{
+    struct port_client_state state;
+    enum client_fact fact = expectation->fact;
+    bool holds = true;
+    u32 nth = 0;
+    for (; holds && player->port->look(player->cluster, expectation->client, nth, &state); nth++) {
+        u64 count = fact == FACT_REPLIES  ? state.replies
+                    : fact == FACT_ERRORS ? state.errors
+                                          : state.pushes;
+        holds = fact == FACT_REPLY  ? strcmp(state.reply, expectation->text) == 0
+                : fact > FACT_REPLY ? state.is_closed == (fact == FACT_CLOSED)
+                                    : compares(expectation->comparison, count, expectation->number);
+    }
+    if (nth == 0) {
+        cluster_fail(player->cluster, "expectation", 0, "client %s has not connected",
+                     expectation->client);
+        return false;
+    }
+    buffer_append_format(why,
+                         "the client is %s, with %" PRIu64 " replies, %" PRIu64
+                         " errors and %" PRIu64 " pushes; its last reply is \"%s\"",
+                         state.is_closed ? "closed" : "open", state.replies, state.errors,
+                         state.pushes, state.reply);
+    return holds;
+}
+
 static bool judge(struct player *player, const struct expectation *expectation, struct buffer *why)
 {
     switch (expectation->kind) {
@@ -491,6 +520,8 @@ static bool judge(struct player *player, const struct expectation *expectation, 
         return cluster_is_linearizable(player->cluster, why);
     case EXPECT_AVAILABLE:
         return judge_available(player, why);
+    case EXPECT_CLIENT:
+        return judge_client(player, expectation, why);
     case EXPECT_REPLIED:
         buffer_append_string(why, "every command has its reply");
         return bounded_commands_await(player->cluster);

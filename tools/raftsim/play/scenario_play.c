@@ -245,6 +245,28 @@ static void look(void *context)
 /* From the next level on, servers register in the log. */
 enum { PAPER_FEATURE = FEATURE_SESSIONS - 1 };
 
+static enum error_code take_options(const struct scenario *scenario, struct cluster_config *config,
+                                    struct error *error)
+{
+    for (const struct scenario_option *option = scenario->options; option != NULL;
+         option = option->next) {
+        enum error_code code = ERROR_NONE;
+        if (config->port == NULL ||
+            !config->port->check_setting(option->key, option->value, &code, error))
+            code = cluster_option_check(option->key, option->value, error);
+        if (code == ERROR_NONE && config->option_count == CLUSTER_OPTIONS_MAX)
+            code = error_set(error, ERROR_FORMAT, "too many options, expected at most %d",
+                             CLUSTER_OPTIONS_MAX);
+        if (code != ERROR_NONE) {
+            error_add(error, "%s:%u", scenario->file, option->line);
+            return error->code = ERROR_FORMAT;
+        }
+        config->options[config->option_count++] =
+            (struct cluster_option){.key = option->key, .value = option->value};
+    }
+    return ERROR_NONE;
+}
+
 static enum error_code set_up(const struct scenario *scenario, const struct play_options *options,
                               struct cluster_config *config, struct error *error)
 {
@@ -281,19 +303,12 @@ static enum error_code set_up(const struct scenario *scenario, const struct play
     config->trace_context = options->trace != NULL ? options->trace_context : options->look.context;
     config->story = options->story;
     config->story_context = options->story_context;
-    for (const struct scenario_option *option = scenario->options; option != NULL;
-         option = option->next) {
-        enum error_code code = cluster_option_check(option->key, option->value, error);
-        if (code == ERROR_NONE && config->option_count == CLUSTER_OPTIONS_MAX)
-            code = error_set(error, ERROR_FORMAT, "too many options, expected at most %d",
-                             CLUSTER_OPTIONS_MAX);
-        if (code != ERROR_NONE) {
-            error_add(error, "%s:%u", scenario->file, option->line);
-            return error->code = ERROR_FORMAT;
-        }
-        config->options[config->option_count++] =
-            (struct cluster_option){.key = option->key, .value = option->value};
-    }
+    config->port = scenario->has_port ? options->port : NULL;
+    if (scenario->has_port && config->port == NULL)
+        return error_set(error, ERROR_FORMAT,
+                         "%s: port needs raftsim play, with the key-value store", scenario->file);
+    if (take_options(scenario, config, error) != ERROR_NONE)
+        return error->code;
     for (u32 i = 0; i < SERVERS_MAX; i++)
         config->initial[i + 1] = (struct cluster_initial){
             .log_terms = scenario->starts[i].terms,
@@ -314,6 +329,7 @@ enum error_code player_create(const struct scenario *scenario, const struct play
     struct player *player = sim_alloc_zero(1, sizeof(*player));
     player->scenario = scenario;
     player->error = error;
+    player->port = config.port;
     player->look = &options->look;
     if (cluster_create(&config, &player->cluster, error) != ERROR_NONE) {
         error_add(error, "%s:1", scenario->file);

@@ -21,9 +21,10 @@ struct play_options {
     void (*story)(void *context, const char *line, size_t size);
     void *trace_context;
     void *story_context;
-    FILE *complaints;          /* where a failure is told at length; NULL: nowhere */
-    const char *replay;        /* the command line that repeats this play, told with it */
-    const struct guest *guest; /* the machine (guest.h); NULL: the key-value store */
+    FILE *complaints;            /* where a failure is told at length; NULL: nowhere */
+    const char *replay;          /* the command line that repeats this play, told with it */
+    const struct guest *guest;   /* the machine (guest.h); NULL: the key-value store */
+    const struct port_ops *port; /* for a header with `port`; NULL: that is an error */
     struct cluster_look look;
     bool skip_protobuf;          /* faster, and the run is the same */
     bool omits_mistake;          /* even if the header plants one */

@@ -6,6 +6,7 @@
 #define MAILRAFT_SIM_SCENARIO_PLAYER_H
 
 #include "tools/raftsim/play/scenario_play.h"
+#include "tools/raftsim/port/port.h"
 
 /* Where things stood when an expectation last held. */
 struct player_mark {
@@ -17,8 +18,9 @@ struct player_mark {
 struct player {
     const struct scenario *scenario;
     struct cluster *cluster;
-    struct client *waiter; /* of the commands that are waited for */
-    struct client *reader; /* of `expect value` */
+    const struct port_ops *port; /* NULL: the scenario has no client port */
+    struct client *waiter;       /* of the commands that are waited for */
+    struct client *reader;       /* of `expect value` */
     struct player_mark mark;
     u64 last_action_ns;  /* of the latest `at` or `after` */
     struct error *error; /* set: the scenario cannot be played on */

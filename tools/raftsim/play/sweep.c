@@ -25,7 +25,8 @@ struct told {
     u64 virtual_ns;
     u64 operations;
     u64 digest;
-    char failure[200]; /* the property and the start of the message */
+    char property[SWEEP_CHECK_SIZE];
+    char text[200]; /* the start of the message */
 };
 
 struct job {
@@ -105,10 +106,12 @@ static _Noreturn void work(const struct sweep_options *options, u32 number, int 
         told.virtual_ns = result.virtual_ns;
         told.operations = result.operations;
         told.digest = result.digest;
-        if (!result.held)
-            (void)snprintf(
-                told.failure, sizeof(told.failure), "%.40s: %.*s", result.failure.property,
-                (int)u64_min(150, strcspn(result.failure.text, "\n")), result.failure.text);
+        if (!result.held) {
+            (void)snprintf(told.property, sizeof(told.property), "%s", result.failure.property);
+            (void)snprintf(told.text, sizeof(told.text), ": %.*s",
+                           (int)u64_min(190, strcspn(result.failure.text, "\n")),
+                           result.failure.text);
+        }
         tell(pipe, &told);
         if (seed > UINT64_MAX - options->jobs)
             break;
@@ -147,6 +150,9 @@ void sweep_replay_line(const struct chaos_options *chaos, char *line, size_t siz
                         chaos->guest != NULL ? chaos->guest->words : "",
                         play_design_word(chaos->design), chaos->servers,
                         chaos->duration_ns / NS_PER_S, chaos->load_per_second, chaos->seed);
+    if (chaos->port != CHAOS_PORT_BY_SEED && used < (int)size)
+        used += snprintf(line + used, size - (size_t)used, " --port %s",
+                         chaos->port == CHAOS_PORT_ALWAYS ? "always" : "never");
     const char *before = " --without ";
     for (u32 i = 0; i < chaos->left_out_count && used < (int)size; i++) {
         if (!chaos->left_out[i])
@@ -186,12 +192,25 @@ static void show(const struct chaos_options *chaos)
                      WTERMSIG(status), line);
 }
 
-static void failed(const struct sweep_options *options, struct sweep_result *result, u64 seed,
-                   u32 faults, const char *why)
+static void count_failure(struct sweep_result *result, u64 seed, const char *property)
 {
     result->failures++;
+    for (struct sweep_check *check = result->checks; check < result->checks + SWEEP_CHECKS_MAX;
+         check++) {
+        if (check->failures > 0 && strcmp(check->name, property) != 0)
+            continue;
+        (void)snprintf(check->name, sizeof(check->name), "%s", property);
+        check->seed = check->failures++ == 0 ? seed : u64_min(check->seed, seed);
+        return;
+    }
+}
+
+static void failed(const struct sweep_options *options, struct sweep_result *result, u64 seed,
+                   u32 faults, const char *property, const char *text)
+{
+    count_failure(result, seed, property);
     if (result->failures > 1) {
-        (void)printf("seed %" PRIu64 " FAILED: %s\n", seed, why);
+        (void)printf("seed %" PRIu64 " FAILED: %s%s\n", seed, property, text);
         return;
     }
     result->first_failed = seed;
@@ -231,7 +250,8 @@ static void job_ended(const struct sweep_options *options, struct job *job, u32 
     /* It died in the middle of a seed: that one has failed, and the others are still to be run. */
     job->busy = false;
     result->seeds++;
-    failed(options, result, job->seed, plan_length(&options->chaos, job->seed), "broken invariant");
+    failed(options, result, job->seed, plan_length(&options->chaos, job->seed), "broken invariant",
+           "");
     if (!options->keep_going || job->seed + options->jobs > options->seed_last)
         return;
     struct sweep_options rest = *options;
@@ -260,7 +280,7 @@ static void take(const struct sweep_options *options, struct job *job, const str
     result->virtual_ns += told->virtual_ns;
     result->operations += told->operations;
     if (!told->held)
-        failed(options, result, told->seed, told->faults, told->failure);
+        failed(options, result, told->seed, told->faults, told->property, told->text);
     else if (options->played != NULL)
         note_held(options, told);
 }

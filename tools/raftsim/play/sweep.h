@@ -21,6 +21,8 @@ struct sweep_options {
     void (*played)(const char *what, u64 digest); /* a seed has held; NULL: nobody asks */
 };
 
+enum { SWEEP_CHECKS_MAX = 64, SWEEP_CHECK_SIZE = 64 };
+
 struct sweep_result {
     u64 seeds; /* run to their end */
     u64 failures;
@@ -30,6 +32,11 @@ struct sweep_result {
     u64 virtual_ns;
     u64 operations;
     u64 wall_ns;
+    struct sweep_check {
+        char name[SWEEP_CHECK_SIZE];
+        u64 failures;
+        u64 seed;               /* the lowest that failed */
+    } checks[SWEEP_CHECKS_MAX]; /* those that failed, until one without failures */
 };
 
 /* Runs all seeds. Failures are told on stdout, the first one shrunk. SIGINT and SIGTERM end it, and

@@ -36,3 +36,10 @@ u64 clock_thread_ns(void)
 {
     return clock_monotonic_ns();
 }
+
+/* Linked with the settings of a simulated client port, which never apply a `fault` line. */
+void clock_spoil(const struct clock_fault *fault)
+{
+    (void)fault;
+    UNREACHABLE();
+}

@@ -88,6 +88,8 @@ enum error_code cluster_create(const struct cluster_config *config, struct clust
     checks_init(made);
     guest_judge_init(made);
     members_init(made);
+    if (config->port != NULL)
+        config->port->create(made);
     for (server_id id = 1; id <= config->servers; id++)
         server_boot(&made->servers[id]);
     world_at(&made->world, 0, judge_timer, made, 0);
@@ -102,6 +104,8 @@ void cluster_destroy(struct cluster *cluster)
     world_enter(&cluster->world);
     cluster->world.ended = NULL;
     servers_deinit(cluster);
+    if (cluster->ports != NULL)
+        cluster->config.port->destroy(cluster);
     timed_deinit(cluster);
     consumers_deinit(cluster);
     caches_deinit(cluster);

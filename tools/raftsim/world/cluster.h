@@ -30,6 +30,7 @@ struct client;
 struct costs;
 struct guest;
 struct history;
+struct port_ops;
 
 /* ---- the head of a scenario ---- */
 
@@ -120,6 +121,7 @@ struct cluster_config {
     u32 option_count;
     struct cluster_initial initial[CLUSTER_SERVERS_MAX + 1]; /* by id */
     const struct guest *guest;   /* the machine, borrowed; NULL: the key-value store */
+    const struct port_ops *port; /* runs the client port (port/port.h); NULL: there is none */
     const struct design *code;   /* runs in place of the design (variants.h); may be NULL */
     struct recording *recording; /* for that code's probes (live/probe.h); may be NULL */
 

@@ -32,6 +32,7 @@
 #include "tools/lib/history/history.h"
 #include "tools/raftsim/checks/checks.h"
 #include "tools/raftsim/play/story.h"
+#include "tools/raftsim/port/port.h"
 #include "tools/raftsim/world/cluster.h"
 #include "tools/raftsim/world/costs.h"
 #include "tools/raftsim/world/disk.h"
@@ -387,6 +388,7 @@ struct cluster {
     struct caches *caches; /* may be NULL */
     struct long_command long_command;
     struct consumers *consumers; /* NULL: no client blocks */
+    struct ports *ports;         /* NULL: the client port is not simulated */
     struct history history;
     u64 history_clock; /* events of clients so far */
     bool timers_on;

@@ -15,7 +15,8 @@ enum { SMALL_BYTES = 1024 * 1024 };
 struct header {
     struct memory_link link; /* next NULL: the world's own, in no ring */
     struct process *process;
-    u64 size; /* with the header */
+    u64 size : 63; /* with the header */
+    bool is_metered : 1;
 } __attribute__((aligned(16)));
 
 /* What malloc's failure leads to in production: the process ends there and then. */
@@ -33,7 +34,9 @@ static void *charge(struct header *header, size_t size)
     struct world *world = world_current();
     struct process *process = world != NULL ? world->process : NULL;
     header->process = process;
-    header->size = sizeof(*header) + size;
+    header->size = (sizeof(*header) + size) & INT64_MAX;
+    header->is_metered = process != NULL && world->running != NULL &&
+                         world->running->process == process && world->running->is_metered;
     if (process == NULL) {
         header->link.next = NULL;
         return header + 1;
@@ -44,11 +47,25 @@ static void *charge(struct header *header, size_t size)
     ring->next->previous = &header->link;
     ring->next = &header->link;
     process->memory_count++;
+    if (header->is_metered) {
+        process->metered_bytes += size;
+        process->metered_peak = u64_max(process->metered_peak, process->metered_bytes);
+    }
     return header + 1;
+}
+
+void memory_unmeter(void *pointer)
+{
+    struct header *header = pointer != NULL ? (struct header *)pointer - 1 : NULL;
+    if (header == NULL || !header->is_metered)
+        return;
+    header->process->metered_bytes -= header->size - sizeof(*header);
+    header->is_metered = false;
 }
 
 static void discharge(struct header *header)
 {
+    memory_unmeter(header + 1);
     if (header->link.next == NULL)
         return;
     header->link.next->previous = header->link.previous;

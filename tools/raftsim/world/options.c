@@ -137,14 +137,18 @@ enum error_code options_of(const struct cluster_config *config, struct server_op
     options->election_timeout_ns_min = config->election_timeout.min_ns;
     options->election_timeout_ns_max = config->election_timeout.max_ns;
     options->heartbeat_ns = config->heartbeat_ns;
-    options->answer_bytes_max = 64 * KIB;
+    options->answer_bytes_max = config->port != NULL ? 32 * MIB : 64 * KIB;
     options->paper_only = config->paper;
     options->paper_strict = config->paper_strict;
     const struct server_options header = *options;
     for (u32 i = 0; i < config->option_count; i++) {
-        if (option_set(options, config->options[i].key, config->options[i].value, error) !=
-            ERROR_NONE)
-            return error->code;
+        const struct cluster_option *option = &config->options[i];
+        enum error_code code = ERROR_NONE;
+        if (config->port == NULL ||
+            !config->port->check_setting(option->key, option->value, &code, error))
+            code = option_set(options, option->key, option->value, error);
+        if (code != ERROR_NONE)
+            return code;
     }
     return check_timers(&header, options, error);
 }

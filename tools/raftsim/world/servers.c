@@ -231,6 +231,9 @@ static void run_server(struct sim_server *server)
     struct machine *machine = acknowledged_watch(server, guest_machine(server));
     subscriber_attach(server, machine);
     consumers_attach(server, machine);
+    const struct port_ops *port = cluster->config.port;
+    if (port != NULL)
+        port->attach(server, machine, &world);
     if (server_create(&options, &world, machine, &made, &server->stop_reason) != ERROR_NONE)
         return;
     options_reload(&made->options, &server->options); /* they may have changed during startup */
@@ -244,6 +247,8 @@ static void run_server(struct sim_server *server)
     readers_start(server);
     network_server_up(server);
     clients_server_resumed(server);
+    if (port != NULL)
+        port->open(server);
     checks_no_error(cluster, server, ERROR_NONE);
     checks_no_error(cluster, server, server_run(made, &server->transport, &server->stop_reason));
     sim_server_remember(server);
@@ -253,6 +258,8 @@ static void run_server(struct sim_server *server)
     network_server_down(server, true);
     server_close(made);
     readers_stop(server);
+    if (port != NULL)
+        port->stop(server);
     server_destroy(made);
 }
 
@@ -276,6 +283,8 @@ static void server_main(void *argument)
     if (code == ERROR_NONE) {
         run_server(server);
         subscriber_detach(server);
+        if (server->cluster->ports != NULL)
+            server->cluster->config.port->detach(server);
     }
     /* The coroutine cannot end the process that it lives in: what is left of it is checked. */
     world_at(world, world->now_ns, process_is_over, server, server->incarnation);
@@ -375,7 +384,10 @@ static void tell_to_stop(void *object, u64 incarnation)
     if (server->incarnation != incarnation || server->process == NULL || server->told_to_stop)
         return;
     server->told_to_stop = true;
-    post_bare(server, MAIL_STOP);
+    if (server->cluster->ports != NULL)
+        server->cluster->config.port->drain(server);
+    else
+        post_bare(server, MAIL_STOP);
 }
 
 static void hand_over_answer(struct command_sink *sink, struct command *command, const u8 *data,

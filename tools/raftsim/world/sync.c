@@ -10,6 +10,7 @@
 
 #include <string.h>
 
+#include "common/clock.h"
 #include "tools/raftsim/world/world.h"
 
 /* ---- queues of waiting coroutines: first in slot 0, last in slot 1 ---- */
@@ -71,23 +72,40 @@ void mutex_deinit(struct mutex *mutex)
     ASSERT(mutex->owner == NULL && mutex->as.coroutine[0] == NULL);
 }
 
-SYNC_UNCHECKED void mutex_lock(struct mutex *mutex)
+static struct coroutine *running(void)
 {
-    ASSERT(mutex->owner != thread_self());
-    while (mutex->owner != NULL) {
-        struct world *world = world_current();
-        ASSERT(world != NULL && world->running != NULL);
-        queue_put(mutex->as.coroutine, mutex, world->running);
-        (void)coroutine_wait(world, TIME_NEVER);
-    }
-    mutex->owner = thread_self();
+    struct world *world = world_current();
+    return world != NULL ? world->running : NULL;
 }
 
+static bool lock_until(struct mutex *mutex, u64 deadline_ns)
+{
+    struct coroutine *self = running();
+    ASSERT(mutex->owner != thread_self());
+    while (mutex->owner != NULL) {
+        ASSERT(self != NULL);
+        queue_put(mutex->as.coroutine, mutex, self);
+        if (!coroutine_wait(world_current(), deadline_ns) && self->waiting_for == mutex) {
+            queue_remove(mutex->as.coroutine, self);
+            return false;
+        }
+    }
+    mutex->owner = thread_self();
+    if (self != NULL)
+        self->locks++;
+    return true;
+}
+
+SYNC_UNCHECKED void mutex_lock(struct mutex *mutex)
+{
+    (void)lock_until(mutex, TIME_NEVER);
+}
+
+/* Only a client port gives up: the other threads would have nothing else to do. */
 SYNC_UNCHECKED bool mutex_lock_for(struct mutex *mutex, u64 patience_ns)
 {
-    (void)patience_ns;
-    mutex_lock(mutex);
-    return true;
+    bool gives_up = running() != NULL && running()->preempt != NULL;
+    return lock_until(mutex, gives_up ? clock_monotonic_ns() + patience_ns : TIME_NEVER);
 }
 
 SYNC_UNCHECKED void mutex_unlock(struct mutex *mutex)
@@ -95,6 +113,10 @@ SYNC_UNCHECKED void mutex_unlock(struct mutex *mutex)
     ASSERT(mutex->owner == thread_self());
     mutex->owner = NULL;
     queue_wake_one(mutex->as.coroutine);
+    struct coroutine *self = running();
+    if (self != NULL && --self->locks == 0 && self->preempt != NULL && self->is_metered &&
+        self->waiting_for == NULL)
+        self->preempt();
 }
 
 void mutex_assert_held(struct mutex *mutex)

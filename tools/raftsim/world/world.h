@@ -81,6 +81,8 @@ struct process {
     struct skewed_clock *clock;
     struct memory_link memory;    /* head of a ring: everything it has allocated */
     u64 memory_count;             /* allocations alive */
+    u64 metered_bytes;            /* in those that a metered coroutine has made */
+    u64 metered_peak;             /* of that; its reader resets it */
     struct coroutine *coroutines; /* alive, newest first */
     struct coroutine *held_first; /* ready, but it is paused */
     struct coroutine *held_last;
@@ -102,6 +104,9 @@ void process_pause(struct process *process, bool paused);
 /* Counts one use by the coroutine that runs; returns whether there was nothing left for it. What
  * the world itself does in a process's name does not count. */
 bool process_lacks(enum resource resource);
+
+/* Takes a result of memory_alloc out of its process's metered_bytes. NULL is a no-op. */
+void memory_unmeter(void *pointer);
 
 /* What follows is done in this world and in the name of `process` (memory, clock); NULL: of the
  * world itself. Returns which process was current, to be given back; the world stays the thread's.
@@ -128,6 +133,9 @@ struct coroutine {
     struct coroutine *wait_previous;
     void *waiting_for;        /* that condition or mutex; NULL: none */
     struct coroutine *joiner; /* waits for its end */
+    bool is_metered;          /* its allocations count in process.metered_bytes */
+    u32 locks;                /* that it holds */
+    void (*preempt)(void);    /* may sleep when it has released its last lock; NULL: never */
     bool detached;            /* nobody joins: freed when it ends */
     void (*run)(void *argument);
     void *argument;

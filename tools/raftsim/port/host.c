@@ -1,0 +1,255 @@
+/* host.c - starts, drains and stops a port in the order of server/library/life.c. See host.h. */
+#include "tools/raftsim/port/host.h"
+
+#include "common/clock.h"
+#include "common/memory.h"
+#include "server/kv/acl/kv_users.h"
+#include "tools/raftsim/port/client.h"
+
+/* ---- settings ---- */
+
+static bool is_setting(const struct config_key *key)
+{
+    static const char *const others[] = {"watch-history-bytes", "stop-timeout", "stop-grace",
+                                         "requirepass"};
+    for (size_t i = 0; key != NULL && i < ARRAY_LENGTH(others); i++) {
+        if (strcmp(key->name, others[i]) == 0)
+            return true;
+    }
+    size_t first = offsetof(struct settings_values, clients);
+    return key != NULL && key->offset >= first &&
+           key->offset < first + sizeof(struct clients_options);
+}
+
+static bool check_setting(const char *key, const char *value, enum error_code *code,
+                          struct error *error)
+{
+    if (!is_setting(config_find(settings_table(), key)))
+        return false;
+    struct settings_values values = {0};
+    *code = config_set(settings_table(), &values, key, value, false, error);
+    config_deinit(settings_table(), &values);
+    return true;
+}
+
+static void load_settings(const struct cluster_config *config, struct settings *settings)
+{
+    struct error error;
+    settings_init(settings);
+    for (u32 i = 0; i < config->option_count; i++) {
+        const struct cluster_option *option = &config->options[i];
+        if (is_setting(config_find(settings_table(), option->key)))
+            ASSERT(config_set(settings_table(), &settings->values, option->key, option->value,
+                              false, &error) == ERROR_NONE);
+    }
+}
+
+/* ---- the cluster ---- */
+
+static void create(struct cluster *cluster)
+{
+    struct ports *ports = cluster->ports = sim_alloc_zero(1, sizeof(*ports));
+    struct settings settings;
+    ports->cluster = cluster;
+    rng_init(&ports->rng, world_stream(&cluster->world, "ports", 0));
+    load_settings(&cluster->config, &settings);
+    ports->values = settings.values;
+    settings_deinit(&settings);
+}
+
+static void destroy(struct cluster *cluster)
+{
+    struct ports *ports = cluster->ports;
+    resp_clients_destroy(ports);
+    workload_destroy(ports->workload);
+    for (struct sim_port *port = ports->newest, *older; port != NULL; port = older) {
+        older = port->older;
+        port_links_deinit(port);
+        sim_free(port->sockets);
+        sim_free(port);
+    }
+    sim_free(ports->sockets);
+    sim_free(ports);
+}
+
+u64 ports_healthy_since_ns(const struct ports *ports)
+{
+    const struct cluster *cluster = ports->cluster;
+    const struct healthy *healthy = &cluster->checks.healthy;
+    if (ports->workload == NULL || !healthy_is_complete(cluster))
+        return TIME_NEVER;
+    u64 since_ns = healthy->since_ns;
+    for (server_id id = 1; id <= cluster->count; id++)
+        since_ns = u64_max(since_ns, healthy->members[id].serving_ns);
+    return since_ns;
+}
+
+/* ---- what the server reports ---- */
+
+static struct sim_port *port_of(const struct sim_server *server)
+{
+    return server->cluster->ports->current[server->id];
+}
+
+static void tell_event(void *context, const struct mailraft_event *event)
+{
+    struct sim_port *port = context;
+    if (port->inner.tell != NULL)
+        port->inner.tell(port->inner.tell_context, event);
+    if (port->clients != NULL)
+        clients_tell_event(port->clients, event);
+}
+
+static void follow_members(void *context, const struct configuration *configuration)
+{
+    struct sim_port *port = context;
+    port->inner.follow_members(port->inner.follow_context, configuration);
+    if (port->clients != NULL)
+        clients_follow_members(port->clients, configuration);
+}
+
+static void tell_stall(void *context)
+{
+    struct sim_port *port = context;
+    port->has_stalled = true;
+    clients_wake(port->clients);
+}
+
+/* ---- one life ---- */
+
+static void attach(struct sim_server *server, struct machine *machine, struct server_world *world)
+{
+    struct ports *ports = server->cluster->ports;
+    struct sim_port *port = sim_alloc_zero(1, sizeof(*port));
+    port->ports = ports;
+    port->server = server;
+    port->older = ports->newest;
+    port->is_up = true;
+    ports->newest = ports->current[server->id] = port;
+    port->settings = memory_alloc(sizeof(*port->settings));
+    load_settings(&server->cluster->config, port->settings);
+    port->settings->values.server = server->options;
+    if (ports->values.watch_history_bytes > 0)
+        port->history = kv_history_create(ports->values.watch_history_bytes);
+    port->users = kv_users_board_create();
+    kv_keep_history(machine, port->history);
+    kv_show_users(machine, port->users);
+    kv_show_quota(machine, &port->quota);
+    kv_show(machine, &port->store);
+    publications_init(&port->publications, UINT32_MAX); /* the events that fill it cannot wait */
+    port->inner = *world;
+    world->tell = tell_event;
+    world->follow_members = follow_members;
+    world->tell_context = world->follow_context = port;
+}
+
+static void open_port(struct sim_server *server)
+{
+    static const struct watcher_ops watcher_ops = {.stall = tell_stall};
+    struct sim_port *port = port_of(server);
+    struct server *live = port->live = server->server;
+    struct clients_options options;
+    settings_clients_options(port->settings, &options);
+    options.self = server->id;
+    options.configuration =
+        live->raft.configuration.count > 0 ? &live->raft.configuration : &server->initial_members;
+    options.listen_address = "127.0.0.1:6379";
+    options.history = port->history;
+    options.users = port->users;
+    options.quota = &port->quota;
+    options.store = &port->store;
+    options.keyspace_from = live->raft.log.last_index;
+    options.publish = port_links_publish;
+    options.is_congested = port_links_are_congested;
+    options.is_connected = port_links_are_connected;
+    options.publish_context = options.judge_context = port;
+    options.publications = &port->publications;
+    options.liveness = &live->liveness;
+    port->store.report = &server->report;
+    struct error error;
+    if (clients_create(&options, meter_slot(port), &server->report, &port->clients, &error) !=
+            ERROR_NONE ||
+        watcher_start(&port->watcher, &live->liveness, &server->report, &watcher_ops, port,
+                      &error) != ERROR_NONE)
+        PORT_FAIL(port, "action", "server %u cannot open its port: %s", server->id, error.text);
+}
+
+static void stop_input(struct sim_port *port)
+{
+    if (port->clients != NULL)
+        clients_stop(port->clients);
+    port->is_stopping = true;
+}
+
+static void run_drain(void *argument)
+{
+    struct sim_port *port = argument;
+    const struct settings_values *values = &port->ports->values;
+    clients_drain(port->clients, u64_min(values->stop_grace, values->stop_timeout / 2),
+                  clock_monotonic_ns() + values->stop_timeout);
+    if (port->ports->workload != NULL)
+        deadlines_check_drained(port);
+    stop_input(port);
+    (void)mail_post(server_slot(port->live), mail_create(MAIL_STOP));
+}
+
+static void drain(struct sim_server *server)
+{
+    struct sim_port *port = port_of(server);
+    if (server->server == NULL || port->clients == NULL)
+        return;
+    port->is_draining = true;
+    port->drainer = (struct thread){
+        .as.coroutine = coroutine_start(server->process, run_drain, port), .started = true};
+}
+
+static void stop(struct sim_server *server)
+{
+    struct sim_port *port = port_of(server);
+    server_fail_waiting(port->live);
+    thread_join(&port->drainer);
+    watcher_stop(&port->watcher);
+    stop_input(port);
+}
+
+static void detach(struct sim_server *server)
+{
+    struct sim_port *port = port_of(server);
+    struct clients *clients = port->clients;
+    port->clients = NULL;
+    if (clients != NULL)
+        clients_destroy(clients);
+    if (port->socket_count > 0)
+        PORT_FAIL(port, "port: closed connections are freed",
+                  "server %u has stopped without closing %u sockets", server->id,
+                  port->socket_count);
+    if (port->history != NULL)
+        kv_history_destroy(port->history);
+    kv_users_board_destroy(port->users);
+    publications_deinit(&port->publications);
+    settings_deinit(port->settings);
+    memory_free(port->settings);
+}
+
+static void down(struct sim_server *server, bool closed)
+{
+    struct sim_port *port = port_of(server);
+    if (port == NULL)
+        return;
+    port->is_up = false;
+    port->clients = NULL;
+    sim_sockets_drop(port, closed);
+}
+
+const struct port_ops port_ops = {.check_setting = check_setting,
+                                  .create = create,
+                                  .destroy = destroy,
+                                  .attach = attach,
+                                  .open = open_port,
+                                  .stop = stop,
+                                  .detach = detach,
+                                  .drain = drain,
+                                  .down = down,
+                                  .applied = witness_port_applied,
+                                  .act = script_client_act,
+                                  .look = script_client_look};

@@ -1,0 +1,139 @@
+/* host.h - what surrounds a client port in raftd: settings, the server, peers and a watchdog.
+ *
+ * Only the port's public headers are used, here and in the whole folder. */
+#ifndef MAILRAFT_SIM_PORT_HOST_H
+#define MAILRAFT_SIM_PORT_HOST_H
+
+#include <inttypes.h>
+
+#include "server/kv/kv.h"
+#include "server/library/watcher.h"
+#include "server/settings/settings.h"
+#include "tools/raftsim/port/port.h"
+#include "tools/raftsim/port/socket.h"
+#include "tools/raftsim/world/inside.h"
+
+struct resp_client;
+struct workload;
+
+/* One direction between two ports, for published messages. */
+struct port_link {
+    struct parcel *first; /* in flight */
+    struct parcel *last;
+    u64 bytes;
+    u64 lost_ns;         /* when a message was last lost and no gap has followed; 0: none */
+    u64 paused_until_ns; /* the receiver has asked for a pause */
+};
+
+/* One life of one server's port. The pointers to the server's memory dangle once `is_up` is off. */
+struct sim_port {
+    struct ports *ports;
+    struct sim_server *server;
+    struct sim_port *older; /* in ports.newest */
+    bool is_up;
+
+    struct settings *settings;
+    struct server_world inner; /* the callbacks that the simulator had set */
+    struct server *live;
+    struct clients *clients; /* NULL: not open */
+    struct kv_history *history;
+    struct kv_users_board *users;
+    struct kv_quota_view quota;
+    struct kv_view store;
+    struct publications publications;
+    struct watcher watcher;
+    struct thread drainer;
+    bool is_draining;
+    bool has_been_disturbed; /* its host has had a fault during the drain */
+    bool is_stopping;        /* its input has ended */
+
+    /* socket.c, poller.c */
+    struct sim_socket **sockets; /* not closed by the port, oldest first */
+    u64 socket_capacity;
+    u32 socket_count;
+    u32 unaccepted;
+    bool is_listening;
+    u32 listener_interest;
+    void *listener_tag;
+    struct coroutine *sleeper; /* in poller_wait; NULL: the port's thread is busy */
+    u64 sleeps_until_ns;       /* by the server's clock */
+    bool is_woken;
+    bool is_probed; /* this round was caused by probe_wakeups */
+    u64 full_ns;    /* when it last had more than max-clients connections */
+
+    /* meter.c */
+    struct mail_slot slot;
+    struct command_sink_ops sink_ops;
+    struct command_sink sink;
+    struct command_sink *inner_sink; /* the port's own; NULL: it has submitted nothing yet */
+    u64 flying_bytes[2];             /* of commands that the server has: others, writes */
+    u64 largest_command;
+    bool has_stalled; /* at any time in this life */
+    u64 short_ns;     /* when the account was last above half of its limit */
+    u64 limit_ns;     /* and near the limit */
+
+    struct port_link links[CLUSTER_SERVERS_MAX + 1]; /* by receiver */
+    u64 isolated_ns;                                 /* since when it has no link; 0: it has */
+};
+
+/* All ports of a cluster, and their clients. */
+struct ports {
+    struct cluster *cluster;
+    struct rng rng;
+    struct settings_values values; /* only for the numbers that the checks need */
+    struct sim_port *current[CLUSTER_SERVERS_MAX + 1]; /* by server; NULL: it has never run */
+    struct sim_port *newest;
+    struct sim_socket **sockets; /* by number, from 1 */
+    u64 socket_capacity;
+    u32 socket_count;
+    struct resp_client *clients; /* newest first */
+    struct workload *workload;   /* NULL: a scenario scripts the clients */
+};
+
+static inline u64 ports_now_ns(const struct ports *ports)
+{
+    return ports->cluster->world.now_ns;
+}
+
+static inline struct ports *ports_current(void)
+{
+    return CONTAINER_OF(world_current(), struct cluster, world)->ports;
+}
+
+/* The port of the server whose thread is running. */
+static inline struct sim_port *sim_port_running(void)
+{
+    return ports_current()->current[world_current()->process->server];
+}
+
+/* Since when all servers have been free of faults; TIME_NEVER: they are not, or this is a scenario,
+ * which states its own expectations. */
+u64 ports_healthy_since_ns(const struct ports *ports);
+
+#define PORT_FAIL(port, property, ...) \
+    cluster_fail((port)->ports->cluster, property, cluster_set_of((port)->server->id), __VA_ARGS__)
+
+/* ---- meter.c ---- */
+
+/* The slot to give to the port, which leads to its server's. */
+struct mail_slot *meter_slot(struct sim_port *port);
+/* Notes how full the account is. */
+void meter_sample(struct sim_port *port);
+/* The port's thread has ended a round. `sleeps`: nothing is left for it to do. */
+void meter_check(struct sim_port *port, bool sleeps);
+
+/* ---- poller.c ---- */
+
+/* The port has sent a reply or submitted a command. */
+void sim_poller_note_work(struct sim_port *port, const char *what);
+/* May schedule a check that the port is not asleep with work to do. */
+void sim_poller_probe_soon(struct sim_port *port);
+
+/* ---- links.c: as the members of struct clients_options; the context is a struct sim_port ---- */
+
+u32 port_links_publish(void *context, const struct publication *publication);
+bool port_links_are_congested(void *context);
+bool port_links_are_connected(void *context, server_id peer);
+void port_links_deinit(struct sim_port *port);
+
+#endif

@@ -1,0 +1,170 @@
+/* pushes.c - checks messages, keyspace events and invalidations. */
+#include "tools/raftsim/port/workload.h"
+
+enum { MESSAGE_OVERHEAD = 96 /* bytes around a message's text, at most */ };
+
+static const char in_order[] = "port: messages arrive once, in order";
+static const char invalidated[] = "port: no missed invalidation";
+
+static bool has_received(const struct actor *actor, u32 id)
+{
+    return id < actor->received_capacity && actor->received[id] != 0;
+}
+
+/* The request whose reply tells whether the message was published. */
+static const struct request *deciding(const struct request *request)
+{
+    return request->exec != NULL ? request->exec : request;
+}
+
+/* ---- messages ---- */
+
+static void check_message_order(struct actor *actor, struct request *request)
+{
+    if (request->index != 0) {
+        if (request->index < actor->last_event_index)
+            actor_fail(actor, request, in_order, "a message arrived after one of a later entry");
+        actor->last_event_index = request->index;
+        return;
+    }
+    u32 publisher = request->actor->client.socket.number;
+    actor->last_message =
+        sim_grow(actor->last_message, &actor->last_message_capacity, publisher, sizeof(u32));
+    if (request->id < actor->last_message[publisher])
+        actor_fail(actor, request, in_order, "a message arrived after its publisher's next one");
+    actor->last_message[publisher] = request->id;
+    if (request->guard != NULL && request->guard->index == 0)
+        request->guard->is_overtaken = true;
+}
+
+static void take_message(struct actor *actor, const struct resp_value *channel,
+                         const struct resp_value *text)
+{
+    bool is_event = resp_begins(channel, "__keyspace@0__:");
+    const struct resp_value *marked = is_event ? channel : text;
+    struct request *request = request_find(actor->workload, marked->text, marked->size);
+    u8 topic = is_event ? TOPIC_EVENTS : resp_is(channel, "c-large") ? TOPIC_LARGE : TOPIC_SMALL;
+    bool is_right =
+        request != NULL && request->topic == topic && (actor->topics & topic) != 0 &&
+        (is_event ? resp_is(text, "set") && request->index != 0 : request_has_value(request, text));
+    if (!is_right || !actor->is_subscribed) {
+        actor_fail(actor, request, "port: only published messages arrive",
+                   "a message on %.*s was not published, or not subscribed to", (int)channel->size,
+                   (const char *)channel->text);
+        return;
+    }
+    if (has_received(actor, request->id))
+        actor_fail(actor, request, in_order, "a message arrived twice");
+    actor->received = sim_grow(actor->received, &actor->received_capacity, request->id, 1);
+    actor->received[request->id] = 1;
+    request->is_delivered = true;
+    request_check_ban(request);
+    check_message_order(actor, request);
+}
+
+static bool is_missing(const struct actor *actor, const struct request *request)
+{
+    return (request->topic & actor->topics) != 0 && !has_received(actor, request->id);
+}
+
+u64 pushes_backlog(const struct actor *actor)
+{
+    const struct workload *workload = actor->workload;
+    u64 bytes = 0;
+    for (u32 id = 1; actor->topics != 0 && id <= workload->request_count; id++) {
+        const struct request *request = workload->requests[id];
+        u64 settled_ns = deciding(request)->settled_ns;
+        if (is_missing(actor, request) &&
+            (settled_ns == 0 || settled_ns + PATIENCE_NS >= actor->opened_ns))
+            bytes += (request->topic == TOPIC_EVENTS ? 0 : request->size) + (u64)MESSAGE_OVERHEAD;
+    }
+    return bytes;
+}
+
+static void check_messages(struct actor *actor, u64 due_ns)
+{
+    const struct workload *workload = actor->workload;
+    for (; actor->checked_id < workload->request_count; actor->checked_id++) {
+        const struct request *request = workload->requests[actor->checked_id + 1];
+        const struct request *sender = deciding(request);
+        if (!is_missing(actor, request))
+            continue;
+        if (sender->settled_ns == 0 || sender->settled_ns > due_ns)
+            return;
+        if (sender->has_succeeded && !sender->is_aborted)
+            actor_fail(actor, request, "port: no missed message",
+                       "a subscriber lacks a message that was acknowledged %" PRIu64 " ms ago",
+                       (actor_now_ns(actor) - sender->settled_ns) / NS_PER_MS);
+    }
+}
+
+/* ---- invalidations ---- */
+
+static void take_invalidation(struct actor *actor, struct resp_cursor keys)
+{
+    struct resp_value head = resp_next(&keys);
+    if (!actor->tracks)
+        actor_fail(actor, NULL, "port: only published messages arrive",
+                   "a client without tracking got an invalidation");
+    if (head.is_null)
+        memset(actor->cache, 0, sizeof(actor->cache));
+    for (struct resp_value key; (key = resp_next(&keys)).type != 0;) {
+        if (key.size == 2 && key.text[0] == 'r' && (u32)(key.text[1] - '0') < REGISTERS)
+            actor->cache[key.text[1] - '0'].is_valid = false;
+    }
+}
+
+void pushes_check_cache(const struct actor *actor, u8 key, u64 index, const char *when)
+{
+    for (u8 each = 0; actor->tracks && each < REGISTERS; each++) {
+        const struct cached *cached = &actor->cache[each];
+        if (!cached->is_valid || (key != REGISTERS && key != each))
+            continue;
+        u64 replaced = witness_replaced_index(actor->workload, each, cached->write);
+        if (replaced != 0 && replaced <= index && actor_is_covered(actor))
+            actor_fail(actor, NULL, invalidated,
+                       "r%u changed at index %" PRIu64 ", and no invalidation came before %s", each,
+                       replaced, when);
+    }
+}
+
+static void check_invalidations(const struct actor *actor, u64 due_ns)
+{
+    for (u8 key = 0; key < REGISTERS; key++) {
+        const struct request *write = actor->workload->registers[0][key].current;
+        while (write != NULL && write->applied_ns > due_ns)
+            write = write->result;
+        if (write != NULL && actor->cache[key].since_ns <= due_ns)
+            pushes_check_cache(actor, key, write->index, "the deadline");
+    }
+}
+
+/* ---- both ---- */
+
+void pushes_take(struct actor *actor, struct resp_cursor push)
+{
+    struct resp_value head = resp_next(&push);
+    struct resp_value kind = resp_next(&push);
+    if (head.type != (actor->protocol == 3 ? '>' : '*'))
+        actor_fail(actor, NULL, "port: one reply per command", "a push has the wrong protocol");
+    if (resp_is(&kind, "invalidate")) {
+        take_invalidation(actor, push);
+        return;
+    }
+    if (resp_is(&kind, "pmessage"))
+        (void)resp_next(&push);
+    struct resp_value channel = resp_next(&push);
+    struct resp_value text = resp_next(&push);
+    take_message(actor, &channel, &text);
+}
+
+void pushes_check_due(struct actor *actor)
+{
+    u64 now_ns = actor_now_ns(actor);
+    if (now_ns < actor->lagged_ns + PATIENCE_NS || !actor_is_covered(actor))
+        return;
+    if (actor->is_subscribed)
+        check_messages(actor, now_ns - PATIENCE_NS);
+    if (actor->tracks)
+        check_invalidations(actor, now_ns - PATIENCE_NS / 2);
+}

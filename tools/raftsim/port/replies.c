@@ -1,0 +1,308 @@
+/* replies.c - checks each reply against the oldest request that has none. */
+#include "tools/raftsim/port/roles.h"
+
+static const char one_reply[] = "port: one reply per command";
+
+static bool contains(const struct resp_value *value, const char *text)
+{
+    return memmem(value->text, value->size, text, strlen(text)) != NULL;
+}
+
+static int shown(const struct resp_value *value)
+{
+    const u8 *end = memchr(value->text, '\n', u64_min(value->size, 100));
+    return (int)(end != NULL ? (size_t)(end - value->text) : u64_min(value->size, 100));
+}
+
+/* ---- errors ---- */
+
+static bool is_excused(const struct request *request, const struct resp_value *error)
+{
+    const struct actor *actor = request->actor;
+    const struct sim_port *port = actor->client.socket.port;
+    if (resp_begins(error, "ERR max number of clients"))
+        return port->full_ns >= actor->opened_ns ||
+               port->socket_count > port->ports->values.clients.connections_max;
+    if (resp_begins(error, "BUSY unread replies"))
+        return !actor->is_light && port->limit_ns >= request->created_ns;
+    bool is_denial = resp_begins(error, "NOAUTH") || resp_begins(error, "NOPERM") ||
+                     resp_begins(error, "WRONGPASS");
+    if (is_denial && request->ban == BAN_DENIED)
+        return true;
+    return is_denial && actor->user != NULL && actor->user->revoking_ns != 0;
+}
+
+/* go-redis sends a whole pipeline again after -CLUSTERDOWN. */
+static void ban_pipeline(const struct request *refused)
+{
+    for (struct request *later = refused->next; later != NULL && later->packet == refused->packet;
+         later = later->next)
+        request_ban(later, BAN_PIPELINE);
+}
+
+static void take_error(struct request *request, const struct resp_value *error)
+{
+    struct actor *actor = request->actor;
+    /* The reply to a write can be dropped for lack of memory, too. Its connection then ends. */
+    bool is_definite = !resp_begins(error, "TIMEOUT") &&
+                       (!resp_begins(error, "BUSY unread replies") || request->kind == REQUEST_GET);
+    if (actor_is_covered(actor) && !is_excused(request, error))
+        actor_fail(actor, request,
+                   request->kind == REQUEST_LOGIN ? "port: a new user can log in"
+                                                  : "port: no error without faults",
+                   "the reply is -%.*s", shown(error), (const char *)error->text);
+    if (is_definite)
+        request_ban(request, BAN_REJECTED);
+    else
+        witness_abandon(request);
+    if (resp_begins(error, "CLUSTERDOWN"))
+        ban_pipeline(request);
+    if (resp_begins(error, "ERR max number of clients"))
+        actor->is_ending = true;
+    /* Its later commands would not do what they say. */
+    if (request->kind == REQUEST_LOGIN)
+        actor->leaves_ns = 0;
+}
+
+/* ---- values ---- */
+
+static bool is_ok(const struct resp_value *value)
+{
+    return value->type == '+' && resp_is(value, "OK");
+}
+
+static bool is_value(const struct actor *actor, const struct request *write,
+                     const struct resp_value *value)
+{
+    return request_has_value(write, value) &&
+           (!value->is_null || (value->type == '_') == (actor->protocol == 3));
+}
+
+static bool is_element(const struct request *request, struct resp_value head,
+                       struct resp_cursor *reply)
+{
+    if (head.type != '*' || head.number != 2)
+        return false;
+    (void)resp_next(reply);
+    struct resp_value element = resp_next(reply);
+    return request->result != NULL && request_has_value(request->result, &element);
+}
+
+/* Whether the next value is what the witness has found for an applied command. */
+static bool is_result(const struct request *request, struct resp_cursor *reply)
+{
+    struct resp_value value = resp_next(reply);
+    switch ((int)request->kind) {
+    case REQUEST_GET:
+    case REQUEST_SWAP:
+        return is_value(request->actor, request->result, &value);
+    case REQUEST_SET_THEN_FAIL:
+        return value.type == '-' && contains(&value, "upstream");
+    case REQUEST_PUSH:
+        return value.type == ':' && value.number == request->length;
+    case REQUEST_POP:
+        return is_element(request, value, reply);
+    case REQUEST_PUBLISH:
+        return value.type == ':';
+    default:
+        return is_ok(&value);
+    }
+}
+
+static bool is_transaction(const struct request *exec, struct resp_cursor *reply)
+{
+    struct resp_value head = resp_next(reply);
+    if (exec->is_aborted || head.is_null)
+        return exec->is_aborted && head.is_null;
+    bool fits = head.type == '*';
+    for (const struct request *each = exec->first; fits && each != exec; each = each->next)
+        fits = is_result(each, reply);
+    return fits && reply->at == reply->end;
+}
+
+static void note_served(struct request *request)
+{
+    struct actor *actor = request->actor;
+    const struct sim_port *port = actor->client.socket.port;
+    if (actor->is_served)
+        return;
+    actor->is_served = true;
+    u32 served = 0;
+    for (const struct actor *each = actor->workload->active; each != NULL; each = each->next_active)
+        served += each->is_served && each->client.socket.port == port &&
+                  each->client.socket.closer == CLOSED_BY_NOBODY;
+    if (served > port->ports->values.clients.connections_max)
+        actor_fail(actor, request, "port: max-clients holds", "%u clients are being served",
+                   served);
+}
+
+static bool take_write(struct request *request, struct resp_cursor *reply)
+{
+    witness_complete_write(request);
+    note_served(request);
+    if (request->kind == REQUEST_EXEC)
+        return is_transaction(request, reply);
+    if (request->kind == REQUEST_SET && request->database == 0)
+        pushes_check_cache(request->actor, request->key, request->index, "its own write's reply");
+    return is_result(request, reply);
+}
+
+static bool take_read(struct request *request, const struct resp_value *value)
+{
+    struct actor *actor = request->actor;
+    const struct request *write =
+        value->type == '$' && !value->is_null
+            ? request_find(actor->workload, value->text, u64_min(value->size, TOKEN_SIZE))
+            : NULL;
+    if (!is_value(actor, write, value))
+        return false;
+    if (request->ban == BAN_DENIED)
+        request_check_ban(request);
+    witness_complete_read(request, write);
+    note_served(request);
+    if (actor->tracks)
+        actor->cache[request->key] = (struct cached){true, write, actor_now_ns(actor)};
+    return true;
+}
+
+static bool take_timeout(struct request *request)
+{
+    const struct actor *actor = request->actor;
+    u64 waited_ns = actor_now_ns(actor) - request->created_ns;
+    if (request->timeout_ns == 0 ||
+        (actor_is_covered(actor) && waited_ns + NS_PER_MS < request->timeout_ns))
+        actor_fail(actor, request, "port: blocked clients wait",
+                   "a blocking pop timed out after %" PRIu64 " ms", waited_ns / NS_PER_MS);
+    request_ban(request, BAN_REJECTED);
+    return true;
+}
+
+static bool take_kill(const struct request *request, const struct resp_value *value)
+{
+    const struct sim_socket *victim = &request->victim->client.socket;
+    if (value->type == ':' && victim->closer == CLOSED_BY_NOBODY &&
+        victim->port == request->actor->client.socket.port)
+        actor_fail(request->actor, request, "port: killed clients are closed",
+                   "client %u is still connected after CLIENT KILL", victim->number);
+    return value->type == ':';
+}
+
+static bool take_subscription(struct request *request, struct resp_cursor reply)
+{
+    struct actor *actor = request->actor;
+    struct resp_value head = resp_next(&reply);
+    struct resp_value kind = resp_next(&reply);
+    actor->is_subscribed = request->kind == REQUEST_SUBSCRIBE;
+    actor->checked_id = actor->workload->request_count;
+    if (!actor->is_subscribed)
+        actor->topics = 0;
+    return head.type == (actor->protocol == 3 ? '>' : '*') && contains(&kind, "subscribe") &&
+           contains(&kind, "unsubscribe") != actor->is_subscribed;
+}
+
+static bool take_user(const struct request *request, const struct resp_value *value)
+{
+    struct actor *actor = request->actor;
+    if (request->kind == REQUEST_REVOKE_USER)
+        request->user->revoked_ns = actor_now_ns(actor);
+    struct actor *login = actor_start(actor->workload, ROLE_LOGIN, SERVER_NONE);
+    if (login != NULL)
+        login->user = request->user;
+    return is_ok(value) || value->type == ':';
+}
+
+/* Returns whether the reply, which is no unexpected error, has the request's form. */
+static bool take_success(struct request *request, struct resp_cursor reply)
+{
+    struct actor *actor = request->actor;
+    struct resp_value value = resp_next(&(struct resp_cursor){reply.at, reply.end});
+    if (request->exec != NULL)
+        return value.type == '+' && resp_is(&value, "QUEUED");
+    switch (request->kind) {
+    case REQUEST_OK:
+    case REQUEST_LOGIN:
+        return is_ok(&value);
+    case REQUEST_ERROR:
+        request_ban(request, BAN_REJECTED);
+        return value.type == '-';
+    case REQUEST_HELLO:
+        actor->protocol = 3;
+        return value.type == '%';
+    case REQUEST_ECHO:
+        return request_has_value(request, &value);
+    case REQUEST_ROLE:
+        return value.type == '*';
+    case REQUEST_BARRIER:
+        pushes_check_cache(actor, REGISTERS, request->floor, "the reply to RAFT.BARRIER");
+        return value.type == ':' || is_ok(&value);
+    case REQUEST_GET:
+        return take_read(request, &value);
+    case REQUEST_POP:
+        return value.is_null ? take_timeout(request) : take_write(request, &reply);
+    case REQUEST_SET:
+    case REQUEST_SWAP:
+    case REQUEST_SET_THEN_FAIL:
+    case REQUEST_TOUCH:
+    case REQUEST_PUSH:
+    case REQUEST_EXEC:
+        return take_write(request, &reply);
+    case REQUEST_PUBLISH:
+        request_check_ban(request);
+        return value.type == ':';
+    case REQUEST_SUBSCRIBE:
+    case REQUEST_UNSUBSCRIBE:
+        return take_subscription(request, reply);
+    case REQUEST_KILL:
+        return take_kill(request, &value);
+    case REQUEST_CREATE_USER:
+    case REQUEST_REVOKE_USER:
+        return take_user(request, &value);
+    }
+    UNREACHABLE();
+}
+
+/* ---- the stream ---- */
+
+static struct request *take_pending(struct actor *actor)
+{
+    struct request *request = actor->pending;
+    for (; request != NULL && request->is_muted; request = request->next) {
+        request->settled_ns = actor_now_ns(actor);
+        witness_abandon(request);
+    }
+    actor->pending = request != NULL ? request->next : NULL;
+    actor->progress_ns = actor_now_ns(actor);
+    return request;
+}
+
+void replies_take(struct resp_client *client, struct resp_cursor reply)
+{
+    struct actor *actor = CONTAINER_OF(client, struct actor, client);
+    if (resp_is_push(reply)) {
+        pushes_take(actor, reply);
+        return;
+    }
+    struct resp_value head = resp_next(&(struct resp_cursor){reply.at, reply.end});
+    struct request *request = take_pending(actor);
+    if (head.type == '-' && resp_begins(&head, "ERR max number of clients") && request == NULL) {
+        actor->is_ending = true;
+        return;
+    }
+    if (request == NULL || request->ban == BAN_AFTER_END) {
+        actor_fail(actor, request, one_reply, "no command awaits the reply %c%.*s", head.type,
+                   shown(&head), (const char *)head.text);
+        return;
+    }
+    request->settled_ns = actor_now_ns(actor);
+    bool is_expected = request->kind == REQUEST_ERROR
+                           ? resp_begins(&head, request->error)
+                           : request->kind == REQUEST_SET_THEN_FAIL && contains(&head, "upstream");
+    if (head.type == '-' && !is_expected)
+        take_error(request, &head);
+    else if (take_success(request, reply))
+        request->has_succeeded = true;
+    else
+        actor_fail(actor, request, one_reply, "the reply %c%.*s does not fit its command",
+                   head.type, (int)u64_min((u64)shown(&head), head.type == '$' ? TOKEN_SIZE : 100),
+                   (const char *)head.text);
+}

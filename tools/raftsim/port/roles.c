@@ -1,0 +1,378 @@
+/* roles.c - see roles.h. */
+#include "tools/raftsim/port/roles.h"
+
+#include "tools/raftsim/port/commands.h"
+
+static u64 draw(struct actor *actor, u64 low, u64 high)
+{
+    return rng_range(&actor->rng, low, high);
+}
+
+static bool spend(u64 *budget, u64 bytes)
+{
+    bool has = *budget >= bytes;
+    *budget -= has ? bytes : 0;
+    return has;
+}
+
+static void pause_reading(struct actor *actor, u64 ms)
+{
+    actor->is_slow = true;
+    actor->client.reads_from_ns = actor_now_ns(actor) + ms * NS_PER_MS;
+}
+
+static void read_slowly(struct actor *actor, u64 bytes_per_s)
+{
+    actor->is_slow = true;
+    actor->client.read_bytes_per_s = bytes_per_s;
+}
+
+static void use_resp3(struct actor *actor)
+{
+    (void)request_send(actor, REQUEST_HELLO, 0, "HELLO 3");
+}
+
+/* ---- ordinary clients ---- */
+
+static void work(struct actor *actor)
+{
+    if (actor->turn == 0 && draw(actor, 0, 2) == 0)
+        use_resp3(actor);
+    for (u64 count = draw(actor, 0, 1) == 0 ? 1 : draw(actor, 2, 6); count > 0; count--)
+        send_mixed(actor);
+}
+
+/* Some pipelines have only one kind of command, so that nothing but a limit interrupts them. */
+static void pipe_deeply(struct actor *actor)
+{
+    u64 count = draw(actor, 0, 7) == 0 ? draw(actor, 1000, 1400) : draw(actor, 20, 150);
+    u64 kind = draw(actor, count >= 1000 ? 0 : 1, count >= 1000 ? 1 : 4);
+    if (!spend(&actor->workload->pipeline_budget, count))
+        return;
+    if (draw(actor, 0, 2) == 0)
+        pause_reading(actor, draw(actor, 10, 300));
+    for (; count > 0; count--) {
+        u8 key = (u8)draw(actor, 0, SMALL_REGISTERS - 1);
+        if (kind == 0)
+            (void)send_set(actor, key, 0);
+        else if (kind == 1)
+            (void)send_get(actor, key);
+        else
+            send_mixed(actor);
+    }
+    actor->leaves_ns = actor_now_ns(actor) + draw(actor, 0, 100) * NS_PER_MS;
+}
+
+static void produce(struct actor *actor)
+{
+    u64 kind = draw(actor, 0, 2);
+    if (kind == 0)
+        send_select(actor, 0);
+    struct request *multi = kind == 1 ? send_multi(actor) : NULL;
+    (void)send_push(actor);
+    if (multi != NULL)
+        (void)send_exec(multi);
+    actor->is_leaving = true;
+    actor->client.reads_from_ns = TIME_NEVER;
+    actor->client.ending = ENDING_CLOSE;
+}
+
+static void consume(struct actor *actor)
+{
+    bool is_pipelined = draw(actor, 0, 2) == 0;
+    if (is_pipelined)
+        (void)send_set(actor, 0, 0);
+    (void)send_pop(actor);
+    if (is_pipelined)
+        (void)send_set(actor, 1, 0);
+}
+
+static void sleep_long(struct actor *actor)
+{
+    if (actor->turn == 0) {
+        (void)send_get(actor, 0);
+        actor->leaves_ns += 5 * NS_PER_S;
+    }
+}
+
+/* ---- large values ---- */
+
+static u32 large_size(struct actor *actor)
+{
+    return (u32)draw(actor, actor->workload->large_bytes / 2, actor->workload->large_bytes);
+}
+
+static void upload(struct actor *actor)
+{
+    struct workload *workload = actor->workload;
+    u32 size = large_size(actor);
+    u64 kind = draw(actor, 0, 5);
+    if (kind == 0 && spend(&workload->read_budget, INPUT_BYTES_MAX)) {
+        u32 excess = (draw(actor, 0, 1) == 0 ? VALUE_BYTES_MAX : INPUT_BYTES_MAX) + 1;
+        request_send(actor, REQUEST_ERROR, excess, "SET r0 $")->error = "ERR";
+    } else if (kind == 1 && spend(&workload->read_budget, 2 * (u64)size)) {
+        (void)request_send(actor, REQUEST_ECHO, size, "ECHO $");
+    } else if (kind == 2 && spend(&workload->write_budget, size)) {
+        (void)send_swap(actor, REGISTER_LARGE, size);
+    } else if (kind == 3) {
+        for (u64 count = draw(actor, 1, 16); count > 0; count--) {
+            if (spend(&workload->write_budget, PAGE_BYTES))
+                (void)send_set(actor, REGISTER_PAGE, PAGE_BYTES);
+        }
+    }
+    (void)send_get(actor, 0);
+}
+
+/* Reads of a large value, between which a small one changes. */
+static void fetch_large(struct actor *actor, u64 count)
+{
+    struct workload *workload = actor->workload;
+    bool is_mixed = draw(actor, 0, 3) == 0;
+    for (; count > 0 && spend(&workload->read_budget, workload->large_bytes); count--) {
+        (void)send_get(actor, REGISTER_LARGE);
+        if (is_mixed)
+            send_mixed(actor);
+    }
+}
+
+static void hog(struct actor *actor)
+{
+    fetch_large(actor, draw(actor, 1, 4));
+    pause_reading(actor, 0);
+    actor->client.reads_from_ns = TIME_NEVER;
+    actor->is_leaving = true;
+    actor->leaves_ns += 2 * NS_PER_S;
+}
+
+static void download(struct actor *actor)
+{
+    if (draw(actor, 0, 2) == 0) {
+        pause_reading(actor, draw(actor, 10, 400));
+        fetch_large(actor, draw(actor, 2, 6));
+    } else {
+        read_slowly(actor, draw(actor, 170, 260) * KIB);
+        fetch_large(actor, 1);
+    }
+}
+
+static void browse(struct actor *actor)
+{
+    if (spend(&actor->workload->read_budget, PAGE_BYTES / 8))
+        (void)send_get(actor, REGISTER_PAGE);
+}
+
+/* One transaction that is larger than the change history. */
+static void load(struct actor *actor)
+{
+    enum { COUNT = 300, SIZE = 1000 };
+    if (actor->turn > 0 || !spend(&actor->workload->write_budget, COUNT * SIZE))
+        return;
+    struct request *multi = send_multi(actor);
+    (void)send_event(actor);
+    for (u32 i = 0; i < COUNT; i++)
+        (void)request_send(actor, REQUEST_TOUCH, SIZE, "SET b%u $", i);
+    (void)send_exec(multi);
+}
+
+/* ---- pushes ---- */
+
+static void subscribe(struct actor *actor)
+{
+    static const u8 topics[] = {TOPIC_SMALL, TOPIC_SMALL | TOPIC_LARGE, TOPIC_EVENTS};
+    if (actor->turn == 0) {
+        if (draw(actor, 0, 1) == 0)
+            use_resp3(actor);
+        send_subscribe(actor, topics[draw(actor, 0, ARRAY_LENGTH(topics) - 1)]);
+        actor->leaves_ns += 2 * NS_PER_S;
+    } else if (actor->is_subscribed && draw(actor, 0, 39) == 0) {
+        (void)request_send(actor, REQUEST_UNSUBSCRIBE, 0, "%s",
+                           actor->topics == TOPIC_SMALL ? "UNSUBSCRIBE" : "PUNSUBSCRIBE");
+    } else if (draw(actor, 0, 19) == 0) {
+        pause_reading(actor, draw(actor, 10, 600));
+    } else if (actor->protocol == 3) {
+        send_mixed(actor);
+    }
+}
+
+static void listen_to_large(struct actor *actor)
+{
+    if (actor->turn == 0)
+        send_subscribe(actor, TOPIC_LARGE);
+}
+
+static void broadcast(struct actor *actor)
+{
+    struct workload *workload = actor->workload;
+    u32 size = large_size(actor);
+    if (actor->turn == 0) {
+        u64 count = draw(actor, 0, 1) == 0 ? draw(actor, 20, 32) : 2;
+        bool is_affordable = spend(&workload->read_budget, count * workload->large_bytes / 2);
+        for (; is_affordable && count > 0; count--)
+            (void)actor_start(workload, ROLE_LISTENER, actor->client.socket.port->server->id);
+        actor->leaves_ns = is_affordable ? actor->leaves_ns + NS_PER_S / 2 : 0;
+        (void)send_get(actor, 0);
+    } else if (actor->turn == 2 && spend(&workload->write_budget, size / 2)) {
+        (void)send_publish(actor, TOPIC_LARGE, size);
+        (void)send_publish(actor, TOPIC_SMALL, 0);
+    }
+}
+
+static void begin_tracking(struct actor *actor)
+{
+    use_resp3(actor);
+    (void)send_ok(actor, draw(actor, 0, 3) == 0 ? "CLIENT TRACKING on BCAST PREFIX r"
+                                                : "CLIENT TRACKING on");
+    actor->tracks = true;
+}
+
+/* Like a real cache, it reads only what it lacks. */
+static void fill_cache(struct actor *actor)
+{
+    if (actor->turn == 0)
+        begin_tracking(actor);
+    u8 key = (u8)draw(actor, 0, SMALL_REGISTERS - 1);
+    u64 kind = draw(actor, 0, 7);
+    if (kind == 0)
+        (void)send_set(actor, key, 0);
+    else if (kind == 1)
+        (void)request_send(actor, REQUEST_BARRIER, 0, "RAFT.BARRIER");
+    for (key = 0; kind > 1 && key < SMALL_REGISTERS; key++) {
+        if (!actor->cache[key].is_valid)
+            (void)send_get(actor, key);
+    }
+}
+
+/* Small replies first, so that the port underestimates the large ones. */
+static void fill_cache_deeply(struct actor *actor)
+{
+    if (actor->turn == 0) {
+        fill_cache(actor);
+    } else if (actor->turn == 1 && spend(&actor->workload->pipeline_budget, 100)) {
+        for (u32 i = 0; i < 100; i++)
+            (void)send_get(actor, (u8)(i % SMALL_REGISTERS));
+        for (u32 i = 0; i < 4; i++) {
+            if (spend(&actor->workload->read_budget, actor->workload->large_bytes))
+                (void)send_get(actor, REGISTER_LARGE);
+        }
+        pause_reading(actor, draw(actor, 100, 600));
+    }
+}
+
+/* ---- users ---- */
+
+static void administer(struct actor *actor)
+{
+    static const char *const revocations[] = {"resetpass", "resetkeys", ""};
+    struct workload *workload = actor->workload;
+    struct request *last = actor->last;
+    if (actor->turn == 0) {
+        struct port_user *user = sim_alloc_zero(1, sizeof(*user));
+        cluster_keep(workload->ports->cluster, user);
+        user->number = ++workload->user_count;
+        request_send(actor, REQUEST_CREATE_USER, 0, "ACL SETUSER u%u on >p%u ~r[0-3] +\\@all",
+                     user->number, user->number)
+            ->user = user;
+    } else if (last->kind == REQUEST_CREATE_USER && last->has_succeeded) {
+        u64 kind = draw(actor, 0, ARRAY_LENGTH(revocations) - 1);
+        last->user->revoking_ns = actor_now_ns(actor);
+        last->user->keeps_connections = kind == 0;
+        request_send(actor, REQUEST_REVOKE_USER, 0, "ACL %s u%u %s",
+                     kind == 2 ? "DELUSER" : "SETUSER", last->user->number, revocations[kind])
+            ->user = last->user;
+    }
+}
+
+static bool is_revoked(const struct actor *actor)
+{
+    const struct port_user *user = actor->user;
+    if (user->revoked_ns == 0)
+        return false;
+    return actor->opened_ns >= user->revoked_ns ||
+           (!user->keeps_connections && actor_is_covered(actor) &&
+            actor_now_ns(actor) > user->revoked_ns + PATIENCE_NS / 4);
+}
+
+static void act_as_user(struct actor *actor)
+{
+    if (actor->turn == 0) {
+        (void)request_send(actor, REQUEST_LOGIN, 0, "AUTH u%u p%u", actor->user->number,
+                           actor->user->number);
+        return;
+    }
+    u8 key = (u8)draw(actor, 0, 4);
+    struct request *request =
+        draw(actor, 0, 1) == 0 ? send_set(actor, key, 0) : send_get(actor, key);
+    if (key == 4 || is_revoked(actor))
+        request->ban = BAN_DENIED;
+}
+
+static void kill_another(struct actor *actor)
+{
+    struct actor *victim = NULL;
+    u64 seen = 0;
+    for (struct actor *each = actor->workload->active; each != NULL; each = each->next_active) {
+        const struct sim_socket *socket = &each->client.socket;
+        if (each != actor && socket->port == actor->client.socket.port && socket->is_accepted &&
+            !each->client.is_closed && draw(actor, 0, seen++) == 0)
+            victim = each;
+    }
+    if (victim == NULL || actor->turn > 1)
+        return;
+    victim->may_be_killed = true;
+    request_send(actor, REQUEST_KILL, 0, "CLIENT KILL ADDR 127.0.0.1:%u",
+                 victim->client.socket.number)
+        ->victim = victim;
+}
+
+/* ---- clients that break the rules ---- */
+
+static void misbehave(struct actor *actor)
+{
+    static const char *const garbage[] = {"*2\r\n$3\r\nGET\r\n:1\r\n", "*1\r\n$x\r\n", "*x\r\n",
+                                          "GET \"r0\n", "*1\r\n$-1\r\n"};
+    struct buffer *unsent = &actor->client.unsent;
+    u64 kind = draw(actor, 0, 2);
+    if (kind == 0 && actor->workload->has_password) {
+        request_send(actor, REQUEST_ERROR, 0, "AUTH wrong")->error = "WRONGPASS";
+        send_set(actor, 0, 0)->ban = BAN_DENIED;
+        send_get(actor, 0)->ban = BAN_DENIED;
+        actor->is_slow = true; /* it is closed after client-stall-timeout */
+        actor->leaves_ns = 0;
+        return;
+    }
+    if (actor->workload->has_password)
+        (void)send_ok(actor, "AUTH " PASSWORD);
+    work(actor);
+    actor->is_leaving = true;
+    if (kind == 1) {
+        buffer_append_string(unsent, "*3\r\n$3\r\nSET\r\n$2\r\nr0\r\n$20\r\nhalf");
+        actor->is_stuck = actor->is_slow = true;
+        actor->leaves_ns += 2 * actor->workload->ports->values.clients.stall_ns_max;
+        return;
+    }
+    buffer_append_string(unsent, garbage[draw(actor, 0, ARRAY_LENGTH(garbage) - 1)]);
+    request_send(actor, REQUEST_ERROR, 0, "SET r0 $")->error = "ERR Protocol error";
+    actor->is_ending = true;
+    (void)send_set(actor, 0, 0);
+}
+
+const struct actor_role roles[ROLE_COUNT] = {
+    [ROLE_WORKER] = {"worker", work, 6, 300, true},
+    [ROLE_PIPER] = {"pipelining client", pipe_deeply, 2, 300, false},
+    [ROLE_UPLOADER] = {"uploader", upload, 2, 900, false},
+    [ROLE_HOG] = {"absent reader", hog, 3, 300, false},
+    [ROLE_DOWNLOADER] = {"slow reader", download, 2, 900, false},
+    [ROLE_BROWSER] = {"page reader", browse, 2, 400, true},
+    [ROLE_PRODUCER] = {"producer", produce, 2, 300, true},
+    [ROLE_CONSUMER] = {"consumer", consume, 3, 100, true},
+    [ROLE_SUBSCRIBER] = {"subscriber", subscribe, 3, 400, false},
+    [ROLE_BROADCASTER] = {"broadcaster", broadcast, 1, 100, false},
+    [ROLE_CACHE] = {"cache", fill_cache, 3, 300, true},
+    [ROLE_BUSY_CACHE] = {"pipelining cache", fill_cache_deeply, 1, 100, false},
+    [ROLE_LOADER] = {"bulk loader", load, 1, 900, false},
+    [ROLE_ADMIN] = {"administrator", administer, 1, 900, true},
+    [ROLE_KILLER] = {"killer", kill_another, 1, 500, true},
+    [ROLE_BROKEN] = {"broken client", misbehave, 2, 300, true},
+    [ROLE_SLEEPER] = {"idle client", sleep_long, 2, 900, true},
+    [ROLE_LISTENER] = {"listener", listen_to_large, 0, 900, false},
+    [ROLE_LOGIN] = {"user", act_as_user, 0, 200, true}};

@@ -1,0 +1,53 @@
+/* roles.h - how actors behave. Each run enables its own subset of the roles.
+ *
+ * An actor takes a turn when all its requests have their replies, and a pause has passed. */
+#ifndef MAILRAFT_SIM_PORT_ROLES_H
+#define MAILRAFT_SIM_PORT_ROLES_H
+
+#include "tools/raftsim/port/workload.h"
+
+#define PASSWORD "secret"
+
+struct actor_role {
+    const char *name;
+    void (*turn)(struct actor *actor);
+    u32 weight; /* among the enabled roles; 0: only other actors start it */
+    u32 pause_ms_max;
+    bool is_light;
+};
+
+enum role_id {
+    ROLE_WORKER,
+    ROLE_PIPER,
+    ROLE_UPLOADER,
+    ROLE_HOG,
+    ROLE_DOWNLOADER,
+    ROLE_BROWSER,
+    ROLE_PRODUCER,
+    ROLE_CONSUMER,
+    ROLE_SUBSCRIBER,
+    ROLE_BROADCASTER,
+    ROLE_CACHE,
+    ROLE_BUSY_CACHE,
+    ROLE_LOADER,
+    ROLE_ADMIN,
+    ROLE_KILLER,
+    ROLE_BROKEN,
+    ROLE_SLEEPER,
+    ROLE_LISTENER,
+    ROLE_LOGIN,
+    ROLE_COUNT
+};
+
+extern const struct actor_role roles[ROLE_COUNT];
+
+/* ---- actors.c ---- */
+
+/* Connects an actor; `server` SERVER_NONE: to any. Returns NULL if that server does not listen. */
+struct actor *actor_start(struct workload *workload, enum role_id role, server_id server);
+/* Connects an actor with one of the run's roles. */
+void actor_start_any(struct workload *workload);
+/* Periodically: makes it leave if its time is up. */
+void actor_tick(struct actor *actor);
+
+#endif

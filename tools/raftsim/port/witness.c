@@ -1,0 +1,185 @@
+/* witness.c - decides whether the actors' history is linearizable, with the log as a witness.
+ *
+ * The argument is that of checks/ledger.h. A write stands at its log index, and a read at the
+ * earliest index that has its value and respects real time and its connection's order. The model
+ * applies each request as its client sent it, not as the port encoded it. */
+#include "server/kv/kv_transaction.h"
+#include "tools/raftsim/port/workload.h"
+
+static const char linearizability[] = "port: linearizability";
+static const char order[] = "port: connection order";
+
+/* ---- the log ---- */
+
+static void write_register(struct workload *workload, struct request *request)
+{
+    struct model_register *model = &workload->registers[request->database][request->key];
+    if (model->current != NULL)
+        model->current->replaced_index = request->index;
+    else
+        model->first = request;
+    request->result = model->current;
+    model->current = request;
+}
+
+static void push(struct workload *workload, struct request *request)
+{
+    struct model_queue *queue = &workload->queues[request->key];
+    if (queue->length == 0)
+        queue->filled_ns = ports_now_ns(workload->ports);
+    *(queue->length > 0 ? &queue->tail->behind : &queue->head) = request;
+    queue->tail = request;
+    request->length = ++queue->length;
+}
+
+static void pop(struct workload *workload, struct request *request)
+{
+    struct model_queue *queue = &workload->queues[request->key];
+    const struct actor *actor = request->actor;
+    request->result = queue->head;
+    queue->head = queue->head->behind;
+    queue->length--;
+    if (request->settled_ns != 0 && actor->client.is_closed && actor_is_covered(actor) &&
+        actor_now_ns(actor) > request->settled_ns + PATIENCE_NS / 4)
+        actor_fail(actor, request, "port: no pop for a client that has left",
+                   "an element was popped %" PRIu64 " ms after the client closed",
+                   (actor_now_ns(actor) - request->settled_ns) / NS_PER_MS);
+}
+
+static void execute(struct workload *workload, struct request *request, u64 index)
+{
+    enum request_kind kind = request->kind;
+    request->index = index;
+    request->applied_ns = ports_now_ns(workload->ports);
+    if (kind == REQUEST_SET || kind == REQUEST_SWAP || kind == REQUEST_SET_THEN_FAIL)
+        write_register(workload, request);
+    else if (kind == REQUEST_GET)
+        request->result = workload->registers[request->database][request->key].current;
+    else if (kind == REQUEST_PUSH)
+        push(workload, request);
+    else if (kind == REQUEST_POP)
+        pop(workload, request);
+}
+
+static void execute_transaction(struct workload *workload, struct request *exec, u64 index,
+                                const u8 *command, size_t size)
+{
+    u32 count = 0;
+    struct kv_argument part;
+    if (kv_transaction_is(command, size)) {
+        for (size_t at = kv_transaction_first(command, size);
+             kv_transaction_next(command, size, &at, &part);)
+            count++;
+    }
+    u32 queued = 0;
+    exec->is_aborted = exec->guard != NULL && exec->guard->index != 0;
+    for (struct request *each = exec->first; each != exec; each = each->next, queued++) {
+        if (!exec->is_aborted)
+            execute(workload, each, index);
+    }
+    if (count != queued)
+        actor_fail(exec->actor, exec, "port: transactions are whole",
+                   "%u of %u queued commands were logged as a transaction", count, queued);
+}
+
+static void check_order(struct request *request)
+{
+    struct actor *actor = request->actor;
+    if (request->id < actor->effect_id)
+        actor_fail(actor, request, order, "a write took effect after request %u, which followed it",
+                   actor->effect_id);
+    actor->effect_id = request->id;
+    if (request->end > actor->client.socket.read_before_reset)
+        actor_fail(actor, request, "port: nothing runs after the end",
+                   "a command was executed that the port read after the connection was reset");
+}
+
+void witness_port_applied(struct cluster *cluster, u64 index, const u8 *command, size_t size)
+{
+    struct workload *workload = cluster->ports->workload;
+    struct request *request = workload != NULL ? request_find(workload, command, size) : NULL;
+    if (request == NULL ||
+        (request->kind == REQUEST_POP && workload->queues[request->key].length == 0))
+        return;
+    if (request->exec != NULL)
+        request = request->exec;
+    if (request->index != 0) {
+        actor_fail(request->actor, request, "port: applied once",
+                   "entries %" PRIu64 " and %" PRIu64 " have the same command", request->index,
+                   index);
+        return;
+    }
+    if (request->kind == REQUEST_EXEC)
+        execute_transaction(workload, request, index, command, size);
+    execute(workload, request, index);
+    if (!request->is_aborted)
+        request_check_ban(request);
+    check_order(request);
+    if (request->settled_ns != 0)
+        witness_abandon(request);
+}
+
+/* ---- replies ---- */
+
+static void complete(struct request *request, u64 index)
+{
+    struct actor *actor = request->actor;
+    actor->floor = u64_max(actor->floor, index);
+    actor->workload->floor = u64_max(actor->workload->floor, index);
+    actor->effect_id = (u32)u64_max(actor->effect_id, request->id);
+}
+
+void witness_abandon(struct request *request)
+{
+    request->actor->floor = u64_max(request->actor->floor, request->index);
+}
+
+void witness_complete_write(struct request *request)
+{
+    const struct actor *actor = request->actor;
+    if (request->index == 0)
+        actor_fail(actor, request, linearizability, "a write succeeded that no server has applied");
+    else if (request->index <= actor->floor)
+        actor_fail(actor, request, order,
+                   "an earlier command of the connection saw this write, at index %" PRIu64,
+                   request->index);
+    else if (request->is_overtaken)
+        actor_fail(actor, request, order, "a later PUBLISH was delivered before this write");
+    complete(request, request->index);
+}
+
+static u64 replaced_index(const struct model_register *model, const struct request *write)
+{
+    if (write != NULL)
+        return write->replaced_index;
+    return model->first != NULL ? model->first->index : 0;
+}
+
+u64 witness_replaced_index(const struct workload *workload, u8 key, const struct request *write)
+{
+    return replaced_index(&workload->registers[0][key], write);
+}
+
+void witness_complete_read(struct request *request, const struct request *write)
+{
+    const struct actor *actor = request->actor;
+    const struct model_register *model =
+        &actor->workload->registers[request->database][request->key];
+    bool is_known = write == NULL || (write->index != 0 && write->key == request->key &&
+                                      write->database == request->database &&
+                                      (write == model->current || write->replaced_index != 0));
+    if (!is_known) {
+        actor_fail(actor, request, linearizability,
+                   "a read returned the value of request %u, which never was in that key",
+                   write->id);
+        return;
+    }
+    u64 replaced = replaced_index(model, write);
+    u64 index = u64_max(u64_max(request->floor, actor->floor), write != NULL ? write->index : 0);
+    if (replaced != 0 && index >= replaced)
+        actor_fail(actor, request, actor->floor >= replaced ? order : linearizability,
+                   "a read returned a value that was replaced at index %" PRIu64
+                   ", but must see index %" PRIu64,
+                   replaced, index);
+    complete(request, index);
+}

@@ -1,0 +1,266 @@
+/* workload.h - the clients of a chaos run that tests the port, and what they may expect.
+ *
+ * An *actor* is one connection, which plays a role (roles.c) and knows what each of its requests
+ * must be answered. Every write and every message carries its request's number as a *token*. So the
+ * witness recognises it in the log, and a reader knows who wrote a value, whatever the port does
+ * in between.
+ *
+ * Safety is always checked. Errors, closes and delays count only for a *covered* actor: one that
+ * connected after all servers were last free of faults. */
+#ifndef MAILRAFT_SIM_PORT_WORKLOAD_H
+#define MAILRAFT_SIM_PORT_WORKLOAD_H
+
+#include "tools/raftsim/port/client.h"
+
+/* The longest that a client which keeps up waits for anything, without faults. */
+#define PATIENCE_NS NS_PER_S
+
+/* Keys. Registers are strings, and exist in two databases. Queues are lists in database 0. */
+enum {
+    SMALL_REGISTERS = 8,
+    REGISTER_PAGE = SMALL_REGISTERS, /* has PAGE_BYTES */
+    REGISTER_LARGE,                  /* has up to workload.large_bytes */
+    REGISTERS,
+    DATABASES = 2,
+    QUEUES = 2,
+    TOKEN_SIZE = 11, /* "~#0000002a#" */
+    PAGE_BYTES = 30 * 1024,
+    FILLER_SIZE = 4093
+};
+
+/* Bits, since a pattern covers several. */
+enum { TOPIC_SMALL = 1, TOPIC_LARGE = 2, TOPIC_EVENTS = 4 };
+
+enum request_kind {
+    REQUEST_OK,    /* a command of the connection that replies OK */
+    REQUEST_ERROR, /* one that must fail with `error` */
+    REQUEST_HELLO, /* switches to RESP3 */
+    REQUEST_LOGIN, /* as the actor's user */
+    REQUEST_ECHO,  /* of its token and `size` bytes */
+    REQUEST_ROLE,  /* the server thread answers it outside the log */
+    REQUEST_BARRIER,
+    REQUEST_GET,
+    REQUEST_SET,
+    REQUEST_SWAP,          /* sets a register, and replies with the previous value */
+    REQUEST_SET_THEN_FAIL, /* a script whose error imitates the server's */
+    REQUEST_TOUCH,         /* sets a key that no actor reads */
+    REQUEST_PUSH,
+    REQUEST_POP,
+    REQUEST_PUBLISH,
+    REQUEST_SUBSCRIBE,
+    REQUEST_UNSUBSCRIBE,
+    REQUEST_EXEC,
+    REQUEST_KILL,
+    REQUEST_CREATE_USER,
+    REQUEST_REVOKE_USER
+};
+
+/* Why a request must have no effect. */
+enum request_ban {
+    BAN_NONE,
+    BAN_REJECTED,
+    BAN_PIPELINE,
+    BAN_DENIED,
+    BAN_UNANSWERED,
+    BAN_AFTER_END
+};
+
+struct port_user {
+    u32 number;
+    u64 revoking_ns;        /* when its rights began to be withdrawn; 0: they have not */
+    u64 revoked_ns;         /* when that was acknowledged */
+    bool keeps_connections; /* only its password is withdrawn */
+};
+
+struct request {
+    struct request *next; /* of its actor */
+    struct actor *actor;
+    u32 id;
+    enum request_kind kind;
+    char name[16]; /* of its command */
+    u8 database;
+    u8 key;   /* a register or a queue */
+    u8 topic; /* that its message goes to; 0: it has none */
+    bool is_muted;
+    u32 size;              /* of its value, with the token */
+    u64 timeout_ns;        /* POP; 0: none */
+    const char *error;     /* ERROR: how the reply begins */
+    struct request *exec;  /* of its transaction; NULL: it is in none */
+    struct request *first; /* EXEC: the first queued request */
+    struct request *guard; /* EXEC: changes a watched key. PUBLISH: the write before it. */
+    struct actor *victim;  /* KILL */
+    struct port_user *user;
+
+    u64 created_ns;
+    u64 floor;      /* the latest log index that a completed request had seen by then */
+    u64 end;        /* its offset in the actor's stream */
+    u64 packet;     /* the offset after the write that completed it; 0: it is not written yet */
+    u64 settled_ns; /* when its reply came or no longer could; 0: it is pending */
+    bool has_succeeded;
+    bool is_delivered; /* as a message */
+    bool is_overtaken; /* by a message that its connection published later */
+    enum request_ban ban;
+
+    /* Set by the witness. */
+    u64 index; /* of its entry; 0: it has not been applied */
+    u64 applied_ns;
+    u64 replaced_index;     /* of the next write to its register; 0: there is none */
+    struct request *result; /* the write whose value it got or popped; NULL: none */
+    u32 length;             /* PUSH: of the queue afterwards */
+    bool is_aborted;        /* EXEC */
+    struct request *behind; /* PUSH: in its queue */
+};
+
+struct actor_role;
+
+struct actor {
+    struct resp_client client;
+    struct workload *workload;
+    struct actor *next_active;
+    const struct actor_role *role;
+    struct rng rng;
+    u64 opened_ns;
+    u64 leaves_ns;
+    u32 turn;         /* counts its role's turns */
+    u64 next_turn_ns; /* 0: it waits for replies */
+    bool is_leaving;
+    bool is_impatient; /* it leaves without waiting for its replies */
+    u8 protocol;
+    u8 database;
+    bool is_light;  /* it holds little memory, so it is neither evicted nor kept waiting for it */
+    bool is_slow;   /* it has been slow to read or write, so it may be taken for stalled */
+    bool is_stuck;  /* it has sent half a command, and sends no more */
+    bool is_ending; /* it has sent QUIT or garbage */
+    bool may_be_killed;
+    bool is_served; /* it has had a reply from the store */
+    bool close_is_judged;
+    bool is_owed_replies; /* the port has closed it in order, so after all replies */
+    u64 closed_ns;        /* at its own end; 0: it is open */
+    struct port_user *user;
+
+    struct request *first;
+    struct request *last;
+    struct request *pending;   /* the oldest without a reply */
+    struct request *unwritten; /* the oldest that is not completely written */
+    struct request *last_write;
+    u64 seen_written;
+    u64 progress_ns; /* when its oldest pending request last came closer to its reply */
+    u64 lagged_ns;   /* when it last left bytes unread */
+    u64 floor;       /* the latest log index that its requests have seen */
+    u32 effect_id;   /* its newest request that is known to have taken effect */
+
+    u8 topics;          /* subscribed to, from when the request is sent */
+    bool is_subscribed; /* confirmed */
+    u32 checked_id;     /* messages of later requests have yet to be checked */
+    u8 *received;       /* by request ID */
+    u64 received_capacity;
+    u32 *last_message; /* by publisher: the ID of its latest message */
+    u64 last_message_capacity;
+    u64 last_event_index;
+
+    bool tracks;
+    struct cached {
+        bool is_valid;
+        const struct request *write; /* NULL: the key was missing */
+        u64 since_ns;
+    } cache[REGISTERS];
+};
+
+struct workload {
+    struct ports *ports;
+    struct rng rng;
+    u8 filler[FILLER_SIZE];    /* values repeat it after their token */
+    struct request **requests; /* by ID, from 1 */
+    u64 request_capacity;
+    u32 request_count;
+    struct actor *active; /* not yet closed at both ends and checked */
+    u64 floor;
+
+    /* Drawn for the run. */
+    u32 roles; /* a bit for each one that is enabled */
+    u32 large_bytes;
+    server_id favourite; /* gets most connections */
+    u64 arrival_ns;      /* mean time between two */
+    u64 until_ns;
+    u64 stores_from_ns;  /* the next attempt to store the large registers */
+    u64 write_budget;    /* bytes of large values that may still be stored, and read: */
+    u64 read_budget;     /* they keep a run short */
+    u64 pipeline_budget; /* commands in deep pipelines */
+    bool has_password;
+    bool has_failing_scripts;
+    u32 user_count;
+
+    /* The witness's model. */
+    struct model_register {
+        struct request *first;
+        struct request *current;
+    } registers[DATABASES][REGISTERS];
+    struct model_queue {
+        struct request *head;
+        struct request *tail;
+        u32 length;
+        u64 filled_ns; /* since when it has not been empty */
+    } queues[QUEUES];
+};
+
+static inline u64 actor_now_ns(const struct actor *actor)
+{
+    return ports_now_ns(actor->workload->ports);
+}
+
+static inline bool actor_is_covered(const struct actor *actor)
+{
+    return actor->opened_ns >= ports_healthy_since_ns(actor->workload->ports);
+}
+
+/* Fails the run. `request` may be NULL. */
+void actor_fail(const struct actor *actor, const struct request *request, const char *property,
+                const char *format, ...) PRINTF_LIKE(4, 5);
+
+/* ---- requests.c ---- */
+
+/* Queues a command. Its words are separated by spaces; `$` is the request's value of `size` bytes,
+ * `@` is its token, `_` is a space within a word, and a backslash escapes those two. */
+struct request *request_send(struct actor *actor, enum request_kind kind, u32 size,
+                             const char *format, ...) PRINTF_LIKE(4, 5);
+/* The request of the first token in these bytes, or NULL. */
+struct request *request_find(const struct workload *workload, const u8 *bytes, size_t size);
+/* Whether `value` is that request's value, or a null if `request` is NULL. */
+bool request_has_value(const struct request *request, const struct resp_value *value);
+/* From now on it must have no effect, and fails if it has had one. */
+void request_ban(struct request *request, enum request_ban ban);
+/* It has had an effect. */
+void request_check_ban(const struct request *request);
+
+/* ---- witness.c ---- */
+
+/* These check that the request's position in the log fits the history, when its reply arrives. */
+void witness_complete_write(struct request *request);
+void witness_complete_read(struct request *request, const struct request *write);
+/* No reply tells what became of it. */
+void witness_abandon(struct request *request);
+/* The index at which `write` was replaced in database 0; NULL is the missing key. 0: it was not.
+ */
+u64 witness_replaced_index(const struct workload *workload, u8 key, const struct request *write);
+
+/* ---- replies.c, pushes.c ---- */
+
+void replies_take(struct resp_client *client, struct resp_cursor reply);
+void pushes_take(struct actor *actor, struct resp_cursor push);
+/* Checks that the actor has every message and invalidation that is due by now. */
+void pushes_check_due(struct actor *actor);
+/* Fails if its cache has a value that was replaced at or before `index`; `key` REGISTERS: any. */
+void pushes_check_cache(const struct actor *actor, u8 key, u64 index, const char *when);
+/* Bytes of the messages that have been published for it, and that it has not read. */
+u64 pushes_backlog(const struct actor *actor);
+
+/* ---- deadlines.c ---- */
+
+/* Checks a close by the port, once, and settles the requests of a closed client. */
+void deadlines_note_close(struct actor *actor);
+/* Periodically. Returns false once nothing more can become due for the actor. */
+bool deadlines_check(struct actor *actor);
+/* Periodically: which servers are isolated, or disturbed in their drain. */
+void deadlines_note_faults(struct workload *workload);
+
+#endif
