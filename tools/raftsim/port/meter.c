@@ -202,19 +202,19 @@ void meter_check(struct sim_port *port, bool sleeps)
 {
     if (port->clients == NULL)
         return;
-    u64 slack = SCRATCH_BYTES + (u64)port->socket_count * CONNECTION_SLACK +
+    u64 slack = (u64)port->socket_count * CONNECTION_SLACK +
                 (port->has_stalled || port->is_draining ? UNSUBMITTED_BYTES : 0);
     u64 account = clients_memory(port->clients);
     u64 held = port->server->process->metered_bytes;
     u64 flying = port->flying_bytes[0] + port->flying_bytes[1];
     u64 limit = port->ports->values.clients.memory_bytes_max;
     meter_sample(port);
-    check_peak(port, slack);
+    check_peak(port, slack + SCRATCH_BYTES);
     if (!sleeps || port->is_stopping)
         return;
     /* The port stops counting a command that it has given up during a stall. */
-    if (held + (port->has_stalled ? 0 : flying) > account + slack ||
-        account > held + flying + (u64)port->socket_count * CONNECTION_SLACK + CONNECTION_FLOOR)
+    if (held + (port->has_stalled ? 0 : flying) > account + slack + SCRATCH_BYTES ||
+        account > held + flying + slack + CONNECTION_FLOOR)
         PORT_FAIL(port, "port: the account is what is held",
                   "the account of server %u has %" PRIu64 " bytes, but its %u connections hold "
                   "%" PRIu64 ", and %" PRIu64 " are in flight",
