@@ -141,6 +141,17 @@ static void check_wait(const struct actor *actor, u64 healthy_ns)
 
 /* ---- clients that must be closed ---- */
 
+/* Whether it does not read, and its last write has been waiting behind the replies for too long. */
+static bool holds_up_write(const struct actor *actor)
+{
+    const struct request *last = actor->last;
+    const struct sim_socket *socket = &actor->client.socket;
+    u64 since_ns = u64_max(actor->progress_ns, socket->port->short_ns);
+    return actor->client.reads_from_ns == TIME_NEVER && last != NULL && last->kind == REQUEST_SET &&
+           last->index == 0 && last->end <= socket->in.read &&
+           actor_now_ns(actor) > since_ns + 2 * options_for(actor)->stall_ns_max + PATIENCE_NS / 2;
+}
+
 static void check_must_close(const struct actor *actor)
 {
     u64 idle_ns = actor_now_ns(actor) - u64_max(actor->progress_ns, actor->lagged_ns);
@@ -148,6 +159,11 @@ static void check_must_close(const struct actor *actor)
         idle_ns > 2 * options_for(actor)->stall_ns_max + PATIENCE_NS / 2)
         actor_fail(actor, NULL, "port: stalled clients are closed",
                    "half a command has been waiting for %" PRIu64 " ms", idle_ns / NS_PER_MS);
+    if (holds_up_write(actor))
+        actor_fail(actor, actor->last, "port: stalled clients are closed",
+                   "a client reads nothing while its next command waits");
+    if (actor->is_subscribed && actor->client.reads_from_ns == TIME_NEVER)
+        pushes_check_limit(actor);
     if (actor->is_ending && idle_ns > PATIENCE_NS &&
         (actor->pending == NULL || actor->pending->ban == BAN_AFTER_END))
         actor_fail(actor, NULL, freed, "the connection is open after QUIT or a protocol error");
@@ -156,8 +172,8 @@ static void check_must_close(const struct actor *actor)
 static bool is_idle(const struct actor *actor, u64 for_ns)
 {
     const struct sim_socket *socket = &actor->client.socket;
-    return actor->pending == NULL && !actor->is_stuck && !actor->is_slow && actor->topics == 0 &&
-           !actor->tracks && socket->closer == CLOSED_BY_NOBODY && socket->is_accepted &&
+    return actor->pending == NULL && !actor->is_stuck && !actor->is_slow &&
+           socket->closer == CLOSED_BY_NOBODY && socket->is_accepted &&
            actor_now_ns(actor) > actor->progress_ns + for_ns;
 }
 
@@ -166,8 +182,9 @@ static void check_shed(const struct actor *actor)
     const struct sim_port *port = actor->client.socket.port;
     const struct server_options *server = &port->server->options;
     u64 limit_ns = 3 * server->election_timeout_ns_max + server->leader_wait_ns + PATIENCE_NS / 2;
-    if (options_for(actor)->sheds_clients && actor->is_served && port->isolated_ns != 0 &&
-        actor_now_ns(actor) > port->isolated_ns + limit_ns && is_idle(actor, PATIENCE_NS / 2))
+    if (options_for(actor)->sheds_clients && (actor->is_served || actor->is_subscribed) &&
+        port->isolated_ns != 0 && actor_now_ns(actor) > port->isolated_ns + limit_ns &&
+        is_idle(actor, PATIENCE_NS / 2))
         actor_fail(actor, NULL, "port: isolated servers shed clients",
                    "a data connection is open after %" PRIu64 " ms of isolation",
                    (actor_now_ns(actor) - port->isolated_ns) / NS_PER_MS);
@@ -195,7 +212,8 @@ void deadlines_check_drained(struct sim_port *port)
     const struct workload *workload = port->ports->workload;
     for (const struct actor *actor = workload->active; actor != NULL; actor = actor->next_active) {
         if (actor->client.socket.port == port && !actor->client.is_closed &&
-            !port->has_been_disturbed && is_idle(actor, PATIENCE_NS))
+            !port->has_been_disturbed && actor->topics == 0 && !actor->tracks &&
+            is_idle(actor, PATIENCE_NS))
             actor_fail(actor, NULL, "port: a drain closes idle clients",
                        "the drain has ended with an idle connection open");
     }

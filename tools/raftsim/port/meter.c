@@ -137,6 +137,7 @@ static void take(struct sim_port *port, struct command *command)
     port->largest_command = u64_max(port->largest_command, size_of(command));
     memory_unmeter(command->block);
     memory_unmeter(command->body.block);
+    port->has_written |= command->class == COMMAND_WRITE;
     if (command->class == COMMAND_WRITE)
         (void)acknowledged_sent(port->ports->cluster, command, ACKNOWLEDGED_PORT, 0);
 }
@@ -204,6 +205,9 @@ void meter_check(struct sim_port *port, bool sleeps)
         return;
     u64 slack = (u64)port->socket_count * CONNECTION_SLACK +
                 (port->has_stalled || port->is_draining ? UNSUBMITTED_BYTES : 0);
+    /* The block that writes share is the port's until it submits one of them. */
+    u64 scratch = SCRATCH_BYTES + (port->has_written ? 0 : UNSUBMITTED_BYTES);
+    port->has_written = false;
     u64 account = clients_memory(port->clients);
     u64 held = port->server->process->metered_bytes;
     u64 flying = port->flying_bytes[0] + port->flying_bytes[1];
@@ -213,7 +217,7 @@ void meter_check(struct sim_port *port, bool sleeps)
     if (!sleeps || port->is_stopping)
         return;
     /* The port stops counting a command that it has given up during a stall. */
-    if (held + (port->has_stalled ? 0 : flying) > account + slack + SCRATCH_BYTES ||
+    if (held + (port->has_stalled ? 0 : flying) > account + slack + scratch ||
         account > held + flying + slack + CONNECTION_FLOOR)
         PORT_FAIL(port, "port: the account is what is held",
                   "the account of server %u has %" PRIu64 " bytes, but its %u connections hold "

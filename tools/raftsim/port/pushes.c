@@ -98,6 +98,26 @@ static void check_messages(struct actor *actor, u64 due_ns)
     }
 }
 
+void pushes_check_limit(const struct actor *actor)
+{
+    const struct workload *workload = actor->workload;
+    u64 due_ns = actor_now_ns(actor) - PATIENCE_NS / 2;
+    u64 bytes = 0;
+    u64 largest = 0;
+    for (u32 id = actor->checked_id + 1; id <= workload->request_count; id++) {
+        const struct request *request = workload->requests[id];
+        if (request->kind == REQUEST_PUBLISH && request->exec == NULL && request->has_succeeded &&
+            request->settled_ns < due_ns && is_missing(actor, request)) {
+            bytes += request->size;
+            largest = u64_max(largest, request->size);
+        }
+    }
+    if (bytes > workload->ports->values.clients.output_bytes_max + 2 * largest +
+                    actor->client.socket.out.capacity)
+        actor_fail(actor, NULL, "port: stalled clients are closed",
+                   "a subscriber has left %" PRIu64 " bytes of messages unread", bytes);
+}
+
 /* ---- invalidations ---- */
 
 static void take_invalidation(struct actor *actor, struct resp_cursor keys)

@@ -26,7 +26,7 @@ static bool is_excused(const struct request *request, const struct resp_value *e
     if (resp_begins(error, "BUSY unread replies"))
         return !actor->is_light && port->limit_ns >= request->created_ns;
     bool is_denial = resp_begins(error, "NOAUTH") || resp_begins(error, "NOPERM") ||
-                     resp_begins(error, "WRONGPASS");
+                     resp_begins(error, "WRONGPASS") || resp_begins(error, "EXECABORT");
     if (is_denial && request->ban == BAN_DENIED)
         return true;
     return is_denial && actor->user != NULL && actor->user->revoking_ns != 0;

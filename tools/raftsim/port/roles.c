@@ -138,6 +138,7 @@ static void fetch_large(struct actor *actor, u64 count)
 static void hog(struct actor *actor)
 {
     fetch_large(actor, draw(actor, 1, 4));
+    (void)send_set(actor, 0, 0);
     pause_reading(actor, 0);
     actor->client.reads_from_ns = TIME_NEVER;
     actor->is_leaving = true;
@@ -194,10 +195,16 @@ static void subscribe(struct actor *actor)
     }
 }
 
+/* One in eight stops reading. */
 static void listen_to_large(struct actor *actor)
 {
-    if (actor->turn == 0)
+    if (actor->turn == 0) {
         send_subscribe(actor, TOPIC_LARGE);
+        actor->leaves_ns += NS_PER_S;
+    } else if (actor->turn == 1 && draw(actor, 0, 7) == 0) {
+        pause_reading(actor, 0);
+        actor->client.reads_from_ns = TIME_NEVER;
+    }
 }
 
 static void broadcast(struct actor *actor)
@@ -205,14 +212,16 @@ static void broadcast(struct actor *actor)
     struct workload *workload = actor->workload;
     u32 size = large_size(actor);
     if (actor->turn == 0) {
-        u64 count = draw(actor, 0, 1) == 0 ? draw(actor, 20, 32) : 2;
+        u64 count = draw(actor, 0, 1) == 0 ? draw(actor, 20, 32) : 4;
         bool is_affordable = spend(&workload->read_budget, count * workload->large_bytes / 2);
         for (; is_affordable && count > 0; count--)
             (void)actor_start(workload, ROLE_LISTENER, actor->client.socket.port->server->id);
         actor->leaves_ns = is_affordable ? actor->leaves_ns + NS_PER_S / 2 : 0;
         (void)send_get(actor, 0);
     } else if (actor->turn == 2 && spend(&workload->write_budget, size / 2)) {
-        (void)send_publish(actor, TOPIC_LARGE, size);
+        u32 count = draw(actor, 0, 1) == 0 ? 1 : 24;
+        for (u32 i = 0; i < count; i++)
+            (void)send_publish(actor, TOPIC_LARGE, size / count);
         (void)send_publish(actor, TOPIC_SMALL, 0);
     }
 }
@@ -220,8 +229,11 @@ static void broadcast(struct actor *actor)
 static void begin_tracking(struct actor *actor)
 {
     use_resp3(actor);
-    (void)send_ok(actor, draw(actor, 0, 3) == 0 ? "CLIENT TRACKING on BCAST PREFIX r"
-                                                : "CLIENT TRACKING on");
+    u64 mode = draw(actor, 0, actor->is_light ? 3 : 2);
+    actor->opts_in = mode == 3;
+    (void)send_ok(actor, mode == 0        ? "CLIENT TRACKING on BCAST PREFIX r"
+                         : actor->opts_in ? "CLIENT TRACKING on OPTIN"
+                                          : "CLIENT TRACKING on");
     actor->tracks = true;
 }
 
@@ -237,8 +249,11 @@ static void fill_cache(struct actor *actor)
     else if (kind == 1)
         (void)request_send(actor, REQUEST_BARRIER, 0, "RAFT.BARRIER");
     for (key = 0; kind > 1 && key < SMALL_REGISTERS; key++) {
-        if (!actor->cache[key].is_valid)
-            (void)send_get(actor, key);
+        if (actor->cache[key].is_valid)
+            continue;
+        if (actor->opts_in)
+            (void)send_ok(actor, "CLIENT CACHING yes");
+        (void)send_get(actor, key);
     }
 }
 
@@ -269,8 +284,9 @@ static void administer(struct actor *actor)
         struct port_user *user = sim_alloc_zero(1, sizeof(*user));
         cluster_keep(workload->ports->cluster, user);
         user->number = ++workload->user_count;
-        request_send(actor, REQUEST_CREATE_USER, 0, "ACL SETUSER u%u on >p%u ~r[0-3] +\\@all",
-                     user->number, user->number)
+        request_send(actor, REQUEST_CREATE_USER, 0,
+                     "ACL SETUSER u%u on >p%u ~r[0-3] +\\@all -getset resetchannels", user->number,
+                     user->number)
             ->user = user;
     } else if (last->kind == REQUEST_CREATE_USER && last->has_succeeded) {
         u64 kind = draw(actor, 0, ARRAY_LENGTH(revocations) - 1);
@@ -299,11 +315,17 @@ static void act_as_user(struct actor *actor)
                            actor->user->number);
         return;
     }
-    u8 key = (u8)draw(actor, 0, 4);
-    struct request *request =
-        draw(actor, 0, 1) == 0 ? send_set(actor, key, 0) : send_get(actor, key);
-    if (key == 4 || is_revoked(actor))
+    u8 key = (u8)draw(actor, 0, 4); /* the last one is not the user's */
+    u64 kind = draw(actor, 0, 7);
+    struct request *multi = kind == 2 ? send_multi(actor) : NULL;
+    struct request *request = kind == 0   ? send_publish(actor, TOPIC_SMALL, 0)
+                              : kind == 1 ? send_swap(actor, key, 2 * KIB)
+                              : kind < 5  ? send_set(actor, key, 0)
+                                          : send_get(actor, key);
+    if (kind < 2 || key == 4 || is_revoked(actor))
         request->ban = BAN_DENIED;
+    if (multi != NULL)
+        send_exec(multi)->ban = request->ban;
 }
 
 static void kill_another(struct actor *actor)
@@ -374,5 +396,5 @@ const struct actor_role roles[ROLE_COUNT] = {
     [ROLE_KILLER] = {"killer", kill_another, 1, 500, true},
     [ROLE_BROKEN] = {"broken client", misbehave, 2, 300, true},
     [ROLE_SLEEPER] = {"idle client", sleep_long, 2, 900, true},
-    [ROLE_LISTENER] = {"listener", listen_to_large, 0, 900, false},
+    [ROLE_LISTENER] = {"listener", listen_to_large, 0, 60, false},
     [ROLE_LOGIN] = {"user", act_as_user, 0, 200, true}};

@@ -159,6 +159,7 @@ struct actor {
     u64 last_event_index;
 
     bool tracks;
+    bool opts_in; /* it announces each read that it caches */
     struct cached {
         bool is_valid;
         const struct request *write; /* NULL: the key was missing */
@@ -249,6 +250,8 @@ void replies_take(struct resp_client *client, struct resp_cursor reply);
 void pushes_take(struct actor *actor, struct resp_cursor push);
 /* Checks that the actor has every message and invalidation that is due by now. */
 void pushes_check_due(struct actor *actor);
+/* Checks that a subscriber that does not read is closed at client-output-bytes. */
+void pushes_check_limit(const struct actor *actor);
 /* Fails if its cache has a value that was replaced at or before `index`; `key` REGISTERS: any. */
 void pushes_check_cache(const struct actor *actor, u8 key, u64 index, const char *when);
 /* Bytes of the messages that have been published for it, and that it has not read. */
