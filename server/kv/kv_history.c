@@ -12,7 +12,8 @@
 enum {
     CHUNK_BYTES =
         128 * 1024, /* of changes, and of blocks that they share, before the next begins */
-    ALIGNMENT = 8
+    ALIGNMENT = 8,
+    UNREAD_FACTOR = 8
 };
 
 struct change_head {
@@ -117,11 +118,12 @@ static void forget_first_locked(struct kv_history *history)
     release(chunk);
 }
 
-/* Compacts the oldest chunks, except the one that is being written. Unread ones may take as much
- * again as the limit, and two of the largest entries: one to be read while the next is applied. */
+/* Compacts the oldest chunks, except the one that is being written. A pile can be applied before
+ * any reader wakes, so unread chunks may take several times the limit, and two of the largest
+ * entries. */
 static void trim_locked(struct kv_history *history)
 {
-    u64 unread_max = 2 * (history->bytes_max + history->largest_bytes);
+    u64 unread_max = UNREAD_FACTOR * history->bytes_max + 2 * history->largest_bytes;
     while (history->bytes > history->bytes_max && history->end - history->first > 1 &&
            ((*slot_of(history, history->first))->last_revision <= history->read_through ||
             history->bytes > unread_max))

@@ -72,8 +72,8 @@ void kv_history_begin(struct kv_history *history, u64 revision);
 void kv_history_track_expiry(struct kv_history *history, bool on);
 
 /* Changes after this revision have not been read yet, so they are kept beyond the limit: up to
- * twice the limit plus two entries. Earlier ones are compacted now. UINT64_MAX, as at first: all
- * are. */
+ * eight times the limit plus two entries. Earlier ones are compacted now. UINT64_MAX, as at first:
+ * all are. */
 void kv_history_hold(struct kv_history *history, u64 read_through);
 /* Whether changes are kept only because of that. */
 bool kv_history_is_overfull(const struct kv_history *history);

@@ -232,13 +232,13 @@ static inline void replies_begin_refusing(struct replies *replies, enum command_
 /* ---- replies_server.c: what the server thread delivers. These return enum connection_notice. */
 
 /* Thread: any. */
-u32 replies_take(struct replies *replies, const struct command *command,
-                 const struct slot_reply *reply);
-u32 replies_take_status(struct replies *replies, u64 number, const struct server_status *status);
+u32 replies_deliver(struct replies *replies, const struct command *command,
+                    const struct slot_reply *reply);
+u32 replies_deliver_status(struct replies *replies, u64 number, const struct server_status *status);
 /* The same for `first` and the commands after it that have the same owner. Each takes the next
  * `answer_size` bytes of `*values`, which advances. Stores their number. */
-u32 replies_take_all(struct replies *replies, const struct command *first, const u8 **values,
-                     u32 *count);
+u32 replies_deliver_all(struct replies *replies, const struct command *first, const u8 **values,
+                        u32 *count);
 
 /* What the port replies by itself while the server thread has stalled. */
 struct stall_replies {

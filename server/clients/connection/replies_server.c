@@ -245,8 +245,8 @@ static u32 take_locked(struct replies *replies, const struct command *command,
                                            : notice_locked(replies);
 }
 
-u32 replies_take(struct replies *replies, const struct command *command,
-                 const struct slot_reply *reply)
+u32 replies_deliver(struct replies *replies, const struct command *command,
+                    const struct slot_reply *reply)
 {
     mutex_lock(&replies->lock);
     u32 notice = take_locked(replies, command, reply);
@@ -255,8 +255,8 @@ u32 replies_take(struct replies *replies, const struct command *command,
     return notice;
 }
 
-u32 replies_take_all(struct replies *replies, const struct command *first, const u8 **values,
-                     u32 *count)
+u32 replies_deliver_all(struct replies *replies, const struct command *first, const u8 **values,
+                        u32 *count)
 {
     u32 notice = NOTICE_NONE;
     *count = 0;
@@ -273,7 +273,7 @@ u32 replies_take_all(struct replies *replies, const struct command *first, const
     return notice;
 }
 
-u32 replies_take_status(struct replies *replies, u64 number, const struct server_status *status)
+u32 replies_deliver_status(struct replies *replies, u64 number, const struct server_status *status)
 {
     u32 notice = NOTICE_NONE;
     mutex_lock(&replies->lock);

@@ -17,8 +17,8 @@ enum {
 };
 
 #define PROGRESS_NS NS_PER_S
-/* A blocked client counts as reading for this long after its socket last had room. */
-#define READING_NS (250 * NS_PER_MS)
+/* A client that does not keep up holds the history for this long. */
+#define CATCH_UP_NS (250 * NS_PER_MS)
 
 struct watch {
     struct connection *connection;
@@ -27,6 +27,7 @@ struct watch {
     enum watch_list list;
     struct kv_mark mark;
     u64 revision;       /* changes through this one were sent or are not wanted */
+    u64 behind_ns;      /* since when it has not been idle */
     bool state_wanted;  /* another chunk of the state must be requested */
     bool state_asked;   /* that request is in flight */
     u64 state_cursor;   /* of the next chunk */
@@ -132,6 +133,7 @@ bool watch_begin(struct watches *watches, struct connection *connection,
     struct watch *watch = memory_alloc_zero(1, sizeof(*watch) + request->prefix->size);
     watch->connection = connection;
     watch->mark = mark;
+    watch->behind_ns = clock.now_ns;
     watch->revision = request->revision;
     watch->progress = request->with_progress;
     watch->database = connection->database;
@@ -448,6 +450,8 @@ static void look_around(struct watches *watches, struct watch_clock clock)
     u64 through = kv_history_through(watches->history);
     if (through != watches->through) {
         watches->through = through;
+        for (struct watch *idle = watches->first[WATCH_IDLE]; idle != NULL; idle = idle->next)
+            idle->behind_ns = clock.now_ns;
         all_are_ready(watches, WATCH_IDLE);
     }
     if (watches->first[WATCH_BLOCKED] != NULL && clock.now_ns >= watches->look_ns) {
@@ -483,7 +487,7 @@ u64 watch_read_through(const struct watches *watches, u64 now_ns)
     u64 through = UINT64_MAX;
     for (u32 list = 0; list < WATCH_LISTS; list++)
         for (const struct watch *watch = watches->first[list]; watch != NULL; watch = watch->next)
-            if (list != WATCH_BLOCKED || now_ns - watch->connection->drained_ns < READING_NS)
+            if (list != WATCH_BLOCKED || now_ns - watch->behind_ns < CATCH_UP_NS)
                 through = u64_min(through, watch->revision);
     return through;
 }

@@ -82,7 +82,7 @@ void watch_note_room(struct watches *watches, struct connection *connection);
  * output and then calls watch_end_slice, so that the time for sending counts too. */
 bool watch_work(struct watches *watches, struct watch_clock clock, bool idle);
 void watch_end_slice(struct watches *watches);
-/* The revision through which all watches have come whose clients read; UINT64_MAX: none does. */
+/* The revision through which all watches have come that keep up; UINT64_MAX: none does. */
 u64 watch_read_through(const struct watches *watches, u64 now_ns);
 /* Time until watch_work is due without an event; -1: never. */
 int watch_timeout_ms(const struct watches *watches, struct watch_clock clock);

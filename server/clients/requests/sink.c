@@ -57,7 +57,7 @@ static void deliver(struct clients *clients, struct command *command, const u8 *
     if (command->is_applied)
         replies_hold(&connection->replies, command->slot, command->wait_index);
     u32 notice =
-        replies_take(&connection->replies, command, &(struct slot_reply){answer, size, outcome});
+        replies_deliver(&connection->replies, command, &(struct slot_reply){answer, size, outcome});
     memory_free(redacted);
     clients_notice(clients, connection, notice);
     connection_release(connection, 1);
@@ -90,7 +90,7 @@ static void sink_answer_all(struct command_sink *sink, struct command_list *comm
     while (commands->first != NULL) {
         struct connection *connection = commands->first->owner;
         u32 count;
-        u32 notice = replies_take_all(&connection->replies, commands->first, &answers, &count);
+        u32 notice = replies_deliver_all(&connection->replies, commands->first, &answers, &count);
         clients_notice(clients, connection, notice & ~(u32)NOTICE_DIRTY);
         if (notice & NOTICE_DIRTY) {
             connection_hold(connection, 1);
@@ -183,7 +183,7 @@ static void sink_tell_status(struct command_sink *sink, struct command *command,
     struct connection *connection = command->owner;
     clients_note_answer(clients_of(sink), command, false);
     clients_notice(clients_of(sink), connection,
-                   replies_take_status(&connection->replies, command->slot, status));
+                   replies_deliver_status(&connection->replies, command->slot, status));
     connection_release(connection, 1);
     command_destroy(command);
 }

@@ -13,8 +13,9 @@ from mailraft.harness import resp
 from mailraft.stress.overload import plan as plans
 from mailraft.stress.overload.client import OK, STREAM, Client, bulk, command, listed
 from mailraft.stress.overload.command import judge
-from mailraft.stress.overload.loads import KINDS, MIB, Bulk, Costly, Dice, Pops, value
-from mailraft.stress.overload.plan import Link, Plan
+from mailraft.stress.overload.loads import MIB, Bulk, Costly, Dice, Pops, value
+from mailraft.stress.overload.plan import KINDS, Link, Plan
+from mailraft.stress.overload.push_loads import Notifications, Tracking
 from mailraft.stress.overload.systems import Mailraft, Redis
 
 RAFTSTRESS = os.path.join(TOP, "tools", "raftstress")
@@ -59,14 +60,15 @@ def test_seeds_repeat_and_cover_every_choice():
     assert all(load.connections > 0 and load.count > 0 for load in loads)
     assert len({(type(load), load.at) for load in loads}) == 3 * len(KINDS)
     assert {plan.design for plan in drawn} == set(plans.ALL_DESIGNS)
-    assert len({(bool(plan.slow_link), bool(plan.clock_offsets_ms)) for plan in drawn}) == 4
+    assert len({(bool(plan.slow_link), bool(plan.clock_offsets_ms), plan.small_buffers) for plan in drawn}) == 8
     for memory in plans.MEMORIES:
         assert max(load.size for plan in drawn if plan.memory == memory for load in plan.loads) == 32 * MIB
 
 
 def test_redis_passes_every_kind_of_load(tmp_path):
     dice = Dice(Random(1), 4 * MIB)
-    status, lines = judge(Redis(Plan(tuple(kind.draw(dice) for kind in KINDS)), str(tmp_path), 60))
+    plan = Plan(tuple(kind.draw(dice) for kind in KINDS), small_buffers=True)
+    status, lines = judge(Redis(plan, str(tmp_path), 60))
     assert status == 0, lines
 
 
@@ -89,6 +91,22 @@ def test_interference_is_detected(load, before, words, expected, tmp_path, monke
     monkeypatch.setattr(type(load), before, interfere)
     status, lines = judge(system)
     assert status == 1 and expected in "\n".join(lines), lines
+
+
+@pytest.mark.parametrize("load, words, expected", [
+    (Notifications(1, 5, 100), ["SET", "notifications:9", 1], "notifications: subscriber: after 0 of 5 replies"),
+    (Tracking(1, 1, 100, read_rate=MIB), ["SET", "tracking:flag:0", 1, "GET"], None),
+    (Tracking(1, 1, 100), ["PING"], "tracking: GET: after 1001 of 1001 replies: no progress")],
+    ids=["wrong-event", "invalidated", "never-invalidated"])
+def test_pushes_are_checked(load, words, expected, tmp_path, monkeypatch):
+    system, work = Redis(Plan((load,)), str(tmp_path), 60 if load.read_rate else 3), type(load).work
+
+    def interfere(self):
+        ask(system, *words)
+        return work(self)
+    monkeypatch.setattr(type(load), "work", interfere)
+    status, lines = judge(system)
+    assert status == 1 and expected in "\n".join(lines) if expected else status == 0, lines
 
 
 def ask(system, *words, at=0):

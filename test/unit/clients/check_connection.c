@@ -113,12 +113,12 @@ static void server_answers(void)
     command_list_put(&list, command_add(&block, COMMAND_READ, (struct span){0}, &nobody));
     command_block_close(&block);
     if (count == 1 && rng_chance(&now.rng, 1, 2)) {
-        note(replies_take(&now.connection->replies, list.first,
-                          &(struct slot_reply){.value = answers, .size = used}));
+        note(replies_deliver(&now.connection->replies, list.first,
+                             &(struct slot_reply){.value = answers, .size = used}));
     } else {
         u32 answered;
         const u8 *at = answers;
-        note(replies_take_all(&now.connection->replies, list.first, &at, &answered));
+        note(replies_deliver_all(&now.connection->replies, list.first, &at, &answered));
         ck_assert_uint_eq(answered, count);
         ck_assert_ptr_eq(at, answers + used);
     }
@@ -308,15 +308,15 @@ START_TEST(connection__an_answer_while_the_port_looks_calls_it_again)
     begin(1);
     u64 read = give_slots(COMMAND_READ, 1);
     ck_assert(!replies_may_take(&now.connection->replies, TAKE_WRITE).count);
-    u32 notice = replies_take(&now.connection->replies, &(struct command){.slot = read},
-                              &(struct slot_reply){.value = (const u8 *)"+a\r\n", .size = 4});
+    u32 notice = replies_deliver(&now.connection->replies, &(struct command){.slot = read},
+                                 &(struct slot_reply){.value = (const u8 *)"+a\r\n", .size = 4});
     ck_assert_uint_eq(notice, NOTICE_PORT | NOTICE_DIRTY);
     replies_note_taken(&now.connection->replies);
     ck_assert(replies_end_wait(&now.connection->replies));
     read = give_slots(COMMAND_READ, 1);
     ck_assert(!replies_may_take(&now.connection->replies, TAKE_WRITE).count);
-    notice = replies_take(&now.connection->replies, &(struct command){.slot = read},
-                          &(struct slot_reply){.value = (const u8 *)"+b\r\n", .size = 4});
+    notice = replies_deliver(&now.connection->replies, &(struct command){.slot = read},
+                             &(struct slot_reply){.value = (const u8 *)"+b\r\n", .size = 4});
     ck_assert_uint_eq(notice, NOTICE_PORT); /* it is dirty still */
     connection_release(now.connection, 2);  /* of the two commands */
     end();

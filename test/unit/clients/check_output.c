@@ -103,4 +103,28 @@ START_TEST(output__what_is_sent_is_given_back)
 }
 END_TEST
 
+START_TEST(output__shares_a_large_message_and_counts_pushes_apart)
+{
+    static u8 text[5000];
+    struct account account = {0};
+    struct output outputs[2] = {0};
+    struct shared_bytes *shared = shared_bytes_create(&account, text, sizeof(text));
+    for (size_t i = 0; i < ARRAY_LENGTH(outputs); i++) {
+        output_append(&outputs[i], "+OK\r\n", 5);
+        for (int n = 0; n < 100; n++)
+            output_push(&outputs[i], ">", 1, shared);
+        output_audit(&outputs[i]);
+        ck_assert_uint_eq(outputs[i].size - outputs[i].pushed, 5);
+        ck_assert_uint_lt(outputs[i].memory, 100 * 200);
+    }
+    shared_bytes_release(shared);
+    output_drop(&outputs[0], outputs[0].size - 1);
+    output_audit(&outputs[0]);
+    output_deinit(&outputs[1]);
+    ck_assert_uint_eq(account.memory, sizeof(*shared) + sizeof(text));
+    output_drop(&outputs[0], 1);
+    ck_assert_uint_eq(account.memory, 0);
+}
+END_TEST
+
 UNIT_MAIN("output")

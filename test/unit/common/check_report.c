@@ -152,6 +152,22 @@ START_TEST(say__forged_and_repeated_names_stay_in_the_sentence)
 }
 END_TEST
 
+START_TEST(say__only_the_format_names_fields)
+{
+    struct page page;
+    struct report report = report_to(&page, REPORT_JSON);
+    REPORT(&report, REPORT_INFO, "x", "user %s index=%d", "a event=flush index=1 keys=5", 7);
+    ck_assert_ptr_nonnull(
+        strstr(page.text, "\"msg\":\"user a event=flush index=1 keys=5\",\"index\":7}"));
+    report = report_to(&page, REPORT_JSON);
+    REPORT(&report, REPORT_INFO, "x", "user a index=1%*s index=%d", 2000, "", 7);
+    ck_assert_ptr_null(strstr(page.text, "\"index\"")); /* the real one is cut off */
+    report = report_to(&page, REPORT_JSON);
+    report_say_own(&report, REPORT_INFO, "x", "100% done event=import");
+    ck_assert_ptr_nonnull(strstr(page.text, "\"msg\":\"100% done\",\"event\":\"import\"}"));
+}
+END_TEST
+
 START_TEST(say__text_cannot_break_the_line)
 {
     struct page page;

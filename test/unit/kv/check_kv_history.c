@@ -255,6 +255,35 @@ START_TEST(machine__notes_all_changes_and_nothing_else)
 }
 END_TEST
 
+static void note_mebibytes(struct kv_history *history, u64 revision, u32 count)
+{
+    char value[1024] = "";
+    memset(value, 'v', sizeof(value) - 1);
+    for (u32 i = 0; i < count * 1024; i++)
+        note(history, revision, "k", value);
+    kv_history_publish(history, revision);
+}
+
+START_TEST(kv_history__keeps_unread_entries_until_its_readers_have_had_their_turn)
+{
+    struct kv_history *history = kv_history_create(MIB);
+    kv_history_hold(history, 0);
+    note_mebibytes(history, 1, 20);
+    note_mebibytes(history, 2, 20);
+    ck_assert_uint_eq(kv_history_oldest(history), 0);
+    ck_assert(kv_history_is_overfull(history));
+    kv_history_hold(history, 1);
+    ck_assert_uint_eq(kv_history_oldest(history), 1);
+    kv_history_hold(history, 2);
+    ck_assert_uint_eq(kv_history_oldest(history), 2);
+    ck_assert(!kv_history_is_overfull(history));
+    for (u64 revision = 3; revision < 20; revision++) /* a reader that never comes pins nothing */
+        note_mebibytes(history, revision, 1);
+    ck_assert_uint_gt(kv_history_oldest(history), 5);
+    kv_history_destroy(history);
+}
+END_TEST
+
 /* Who said when a key ends, and which keys are new: for those who ask. */
 START_TEST(machine__notes_when_keys_end_if_that_is_wanted)
 {

@@ -165,6 +165,7 @@ static void open_port(struct sim_server *server)
     options.publish_context = options.judge_context = port;
     options.publications = &port->publications;
     options.liveness = &live->liveness;
+    options.is_audited = true;
     port->store.report = &server->report;
     struct error error;
     if (clients_create(&options, meter_slot(port), &server->report, &port->clients, &error) !=

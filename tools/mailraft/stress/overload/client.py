@@ -43,6 +43,7 @@ class Script:
     depth: int = 1  # requests sent before their replies are read, STREAM or ALL
     read_rate: int = 0  # bytes per second; 0 means unlimited. A limited reader also starts late.
     gate: Optional[threading.Barrier] = None  # wait here before sending the last byte of a batch
+    cached_key: bytes = b""  # is changed while a limited reader starts late, and must be invalidated
 
 
 def listed(name: str, exchanges: list[tuple[bytes, bytes]], depth: int = 1) -> Script:
@@ -56,8 +57,9 @@ class WrongReply(Exception):
 class Client:
     """One connection, opened on first use. After a failure, the next script opens a new one."""
 
-    def __init__(self, port: int, patience: float) -> None:
-        self.port, self.patience = port, patience
+    def __init__(self, port: int, patience: float, small_buffers: bool = False) -> None:
+        self.port, self.patience, self.small_buffers = port, patience, small_buffers
+        self.is_invalidated = False
         self.socket: Optional[socket.socket] = None
         self.replies = 0  # this and the next two describe the current script
         self.unexpected = 0
@@ -69,6 +71,8 @@ class Client:
         problems = []
         try:
             self.exchange(script)
+            while script.cached_key and not self.is_invalidated:
+                self.take_invalidation(script, self.input.readline(CHUNK_BYTES))
         except (OSError, WrongReply) as error:
             reason = f"no progress for {self.patience:g} s" if isinstance(error, socket.timeout) else error
             problems.append(f"after {self.replies} of {script.count} replies: {reason}")
@@ -89,9 +93,14 @@ class Client:
 
     def exchange(self, script: Script) -> None:
         if not self.socket:
-            self.socket = socket.create_connection(("127.0.0.1", self.port), self.patience)
+            self.socket = socket.socket()
+            self.socket.settimeout(self.patience)
             self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            if self.small_buffers:  # Linux sizes the server's send buffer by the segments that fit this window
+                self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)
+                self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 1400)
             self.input = io.BufferedReader(self.socket.makefile("rb", 0), CHUNK_BYTES)
+            self.socket.connect(("127.0.0.1", self.port))
         positions = range(script.count)
         if script.depth == STREAM:
             threading.Thread(target=send_quietly, args=(self.socket, map(script.request, positions)),
@@ -108,18 +117,33 @@ class Client:
                     send(self.socket, list(map(script.request, batch)))  # encoded first, to outpace the server
             self.receive(script, batch)
 
-    def dawdle(self) -> None:
+    def dawdle(self, script: Script) -> None:
         """Lets replies pile up. A write on another connection queues after them, so this adapts to the host's speed."""
         time.sleep(0.5)
         with resp.Connection(f"127.0.0.1:{self.port}", self.patience) as other:
-            other.say("INCR", "slow-readers")
+            other.say("INCR", script.cached_key or "slow-readers")
+
+    def take_invalidation(self, script: Script, first_line: bytes) -> None:
+        """A null stands for all keys."""
+        if not first_line:
+            raise ConnectionError("the server closed the connection")
+        head, keys = b">2\r\n" + bulk(b"invalidate"), array([bulk(script.cached_key)])
+        data = first_line + b"".join(self.input.readline(CHUNK_BYTES) for _ in range(3))
+        if data != head + b"_\r\n":
+            data += self.input.readline(CHUNK_BYTES) + self.input.readline(CHUNK_BYTES)
+            if data != head + keys:
+                raise WrongReply("a push: " + difference(head + keys, data))
+        self.is_invalidated = True
 
     def receive(self, script: Script, positions: range) -> None:
         unpaced = 0  # bytes read since the last pause
         if script.read_rate and not self.replies:
-            self.dawdle()
+            self.dawdle(script)
         for position in positions:
             expected, data = script.reply(position), self.input.readline(CHUNK_BYTES)
+            while script.cached_key and data.startswith(b">"):
+                self.take_invalidation(script, data)
+                data = self.input.readline(CHUNK_BYTES)
             if data.endswith(b"\n") and data != expected and (data[0] in b"-+:" or data in (NULL, b"*-1\r\n")):
                 if not self.unexpected:
                     self.first_unexpected = f"number {position + 1}: {difference(expected, data[:200])}"

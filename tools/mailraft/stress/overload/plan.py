@@ -3,8 +3,11 @@ import random
 from dataclasses import dataclass, replace
 
 from mailraft.harness.launcher import DESIGNS
-from mailraft.stress.overload.loads import KINDS, MIB, ROLES, Bulk, Costly, Dice, Garbage, Load, Pops, amount
+from mailraft.stress.overload.loads import MIB, ROLES, Bulk, Costly, Crowd, Dice, Garbage, Load, Pops, Reads, amount
+from mailraft.stress.overload.push_loads import Broadcast, Channels, Notifications, Tracking
 
+KINDS: tuple[type[Load], ...] = (Bulk, Crowd, Reads, Pops, Costly, Garbage, Channels, Broadcast, Notifications,
+                                 Tracking)
 GIB = 1 << 30
 ALL_DESIGNS = (*DESIGNS, "dispatch-mailbox", "mixed")
 # With less, the sizing guide asks for other settings, and values of 32 MiB are not allowed.
@@ -27,6 +30,7 @@ class Plan:
     design: str = "per-state"
     slow_link: tuple[int, Link] | None = None  # with the server's index in ROLES
     clock_offsets_ms: tuple[int, ...] = ()  # in the order of ROLES
+    small_buffers: bool = False  # of the heavy clients' sockets, at both ends
 
     def cluster_lines(self) -> list[str]:
         lines = [f"{len(ROLES)} servers with {amount(self.memory)} each, design {self.design}"]
@@ -35,6 +39,8 @@ class Plan:
             lines.append(f"links of {ROLES[at]}: {link.delay_ms} ms each way, {amount(link.rate)}/s")
         if self.clock_offsets_ms:
             lines.append("clock offsets: " + ", ".join(f"{offset:+} ms" for offset in self.clock_offsets_ms))
+        if self.small_buffers:
+            lines.append("small socket buffers")
         return lines
 
 
@@ -42,6 +48,8 @@ PROFILES = {
     "garbage": Plan((Garbage(1, 200, 8_000_000),)),
     "pipelines": Plan((Bulk(1, 2000, 100_000), Pops(1, 400, 100_000, read_rate=400 * MIB, batch=10)), memory=2 * GIB),
     "backlog": Plan((Costly(14, 500, 1500, at=1, kind="SINTERSTORE"),)),
+    "pushes": Plan((Broadcast(600, 1, 2_000_000), Notifications(2, 20_000, 1000, at=1),
+                    Tracking(1, 200, MIB, read_rate=400 * MIB, at=2))),
 }
 
 
@@ -57,4 +65,4 @@ def draw(seed: int) -> Plan:
         plan = replace(plan, slow_link=(source.randrange(len(ROLES)), link))
     if source.random() < 0.4:
         plan = replace(plan, clock_offsets_ms=tuple(source.randint(-50, 50) for _ in ROLES))
-    return plan
+    return replace(plan, small_buffers=source.random() < 0.3)

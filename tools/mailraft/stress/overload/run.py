@@ -48,7 +48,8 @@ class HeavyClients:
                 for load, texts in problems.items()}
 
     def client(self, load: Load, number: int) -> Client:
-        return self.clients.setdefault((load, number), Client(self.system.ports[load.at], self.system.patience))
+        return self.clients.setdefault((load, number), Client(self.system.ports[load.at], self.system.patience,
+                                                              self.system.plan.small_buffers))
 
     def close(self) -> None:
         for client in self.clients.values():
