@@ -105,7 +105,7 @@ static struct workload *workload_create(struct ports *ports, const struct chaos_
     if (rng_chance(rng, 1, 4)) /* memory is short for long only if these meet */
         workload->roles = (workload->roles & (u32)rng_next(rng)) | 1U << ROLE_HOG |
                           1U << ROLE_DOWNLOADER | 1U << ROLE_BROWSER;
-    workload->large_bytes = rng_chance(rng, 2, 3) ? VALUE_BYTES_MAX : 48 * KIB;
+    workload->large_bytes = rng_chance(rng, 2, 3) ? VALUE_BYTES_MAX : 140 * KIB;
     workload->favourite = (server_id)rng_range(rng, 1, cluster->config.servers);
     workload->arrival_ns = 20 * NS_PER_S / u64_max(options->load_per_second, 1);
     workload->until_ns = options->duration_ns;
@@ -133,9 +133,9 @@ static void tick(void *object, u64 unused)
     (void)unused;
     struct workload *workload = object;
     struct world *world = &workload->ports->cluster->world;
-    workload->write_budget += 3 * KIB;
-    workload->read_budget += 48 * KIB;
-    workload->pipeline_budget += 8;
+    workload->write_budget += 2 * KIB;
+    workload->read_budget += 32 * KIB;
+    workload->pipeline_budget += 5;
     deadlines_note_faults(workload);
     for (struct actor **link = &workload->active; *link != NULL;) {
         struct actor *actor = *link;

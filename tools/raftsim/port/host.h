@@ -68,10 +68,10 @@ struct sim_port {
     struct command_sink *inner_sink; /* the port's own; NULL: it has submitted nothing yet */
     u64 flying_bytes[2];             /* of commands that the server has: others, writes */
     u64 largest_command;
-    bool has_written; /* it has submitted a write in this round */
-    bool has_stalled; /* at any time in this life */
-    u64 short_ns;     /* when the account was last above half of its limit */
-    u64 limit_ns;     /* and near the limit */
+    bool may_have_refused; /* there has been a fault since it last submitted a write */
+    bool has_stalled;      /* at any time in this life */
+    u64 short_ns;          /* when the account was last above half of its limit */
+    u64 limit_ns;          /* and near the limit */
 
     struct port_link links[CLUSTER_SERVERS_MAX + 1]; /* by receiver */
     u64 isolated_ns;                                 /* since when it has no link; 0: it has */

@@ -137,7 +137,7 @@ static void take(struct sim_port *port, struct command *command)
     port->largest_command = u64_max(port->largest_command, size_of(command));
     memory_unmeter(command->block);
     memory_unmeter(command->body.block);
-    port->has_written |= command->class == COMMAND_WRITE;
+    port->may_have_refused &= command->class != COMMAND_WRITE;
     if (command->class == COMMAND_WRITE)
         (void)acknowledged_sent(port->ports->cluster, command, ACKNOWLEDGED_PORT, 0);
 }
@@ -205,9 +205,9 @@ void meter_check(struct sim_port *port, bool sleeps)
         return;
     u64 slack = (u64)port->socket_count * CONNECTION_SLACK +
                 (port->has_stalled || port->is_draining ? UNSUBMITTED_BYTES : 0);
-    /* The block that writes share is the port's until it submits one of them. */
-    u64 scratch = SCRATCH_BYTES + (port->has_written ? 0 : UNSUBMITTED_BYTES);
-    port->has_written = false;
+    /* A refused write can begin a shared block, which is the port's until it submits another. */
+    port->may_have_refused |= ports_healthy_since_ns(port->ports) == TIME_NEVER;
+    u64 scratch = SCRATCH_BYTES + (port->may_have_refused ? UNSUBMITTED_BYTES : 0);
     u64 account = clients_memory(port->clients);
     u64 held = port->server->process->metered_bytes;
     u64 flying = port->flying_bytes[0] + port->flying_bytes[1];

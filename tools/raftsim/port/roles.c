@@ -111,6 +111,7 @@ static void upload(struct actor *actor)
         u32 excess = (draw(actor, 0, 1) == 0 ? VALUE_BYTES_MAX : INPUT_BYTES_MAX) + 1;
         request_send(actor, REQUEST_ERROR, excess, "SET r0 $")->error = "ERR";
     } else if (kind == 1 && spend(&workload->read_budget, 2 * (u64)size)) {
+        (void)send_set(actor, 0, 0); /* the echo has to wait for its reply */
         (void)request_send(actor, REQUEST_ECHO, size, "ECHO $");
     } else if (kind == 2 && spend(&workload->write_budget, size)) {
         (void)send_swap(actor, REGISTER_LARGE, size);
@@ -166,8 +167,15 @@ static void browse(struct actor *actor)
 static void load(struct actor *actor)
 {
     enum { COUNT = 300, SIZE = 1000 };
-    if (actor->turn > 0 || !spend(&actor->workload->write_budget, COUNT * SIZE))
+    struct workload *workload = actor->workload;
+    if (workload->has_loaded || !actor_is_covered(actor))
         return;
+    if (actor->turn == 0) {
+        (void)actor_start(workload, ROLE_SUBSCRIBER, SERVER_NONE);
+        (void)actor_start(workload, ROLE_SUBSCRIBER, SERVER_NONE);
+        return;
+    }
+    workload->has_loaded = true;
     struct request *multi = send_multi(actor);
     (void)send_event(actor);
     for (u32 i = 0; i < COUNT; i++)
@@ -212,13 +220,16 @@ static void broadcast(struct actor *actor)
     struct workload *workload = actor->workload;
     u32 size = large_size(actor);
     if (actor->turn == 0) {
-        u64 count = draw(actor, 0, 1) == 0 ? draw(actor, 20, 32) : 4;
-        bool is_affordable = spend(&workload->read_budget, count * workload->large_bytes / 2);
+        bool is_crowd =
+            !workload->has_had_crowd && actor_is_covered(actor) && draw(actor, 0, 3) == 0;
+        u64 count = is_crowd ? draw(actor, 24, 32) : 4;
+        bool is_affordable = is_crowd || spend(&workload->read_budget, count * size);
+        workload->has_had_crowd |= is_crowd;
         for (; is_affordable && count > 0; count--)
             (void)actor_start(workload, ROLE_LISTENER, actor->client.socket.port->server->id);
         actor->leaves_ns = is_affordable ? actor->leaves_ns + NS_PER_S / 2 : 0;
         (void)send_get(actor, 0);
-    } else if (actor->turn == 2 && spend(&workload->write_budget, size / 2)) {
+    } else if (actor->turn == 2) {
         u32 count = draw(actor, 0, 1) == 0 ? 1 : 24;
         for (u32 i = 0; i < count; i++)
             (void)send_publish(actor, TOPIC_LARGE, size / count);

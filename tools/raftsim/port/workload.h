@@ -187,6 +187,8 @@ struct workload {
     u64 write_budget;    /* bytes of large values that may still be stored, and read: */
     u64 read_budget;     /* they keep a run short */
     u64 pipeline_budget; /* commands in deep pipelines */
+    bool has_loaded;     /* these two are costly, and happen once */
+    bool has_had_crowd;
     bool has_password;
     bool has_failing_scripts;
     u32 user_count;
