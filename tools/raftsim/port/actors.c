@@ -32,7 +32,8 @@ static void moved(struct resp_client *client)
     if (client->is_closed || actor->is_leaving || actor->is_ending || actor->pending != NULL ||
         now_ns >= actor->leaves_ns)
         return;
-    if (actor->next_turn_ns == 0)
+    bool has_just_logged_in = actor->role == &roles[ROLE_LOGIN] && actor->turn == 1;
+    if (actor->next_turn_ns == 0 && !has_just_logged_in)
         actor->next_turn_ns =
             now_ns + rng_range(&actor->rng, 1, actor->role->pause_ms_max * NS_PER_MS);
     if (now_ns < actor->next_turn_ns) {

@@ -137,6 +137,8 @@ static void tick(void *object, u64 unused)
     workload->read_budget += 32 * KIB;
     workload->pipeline_budget += 5;
     deadlines_note_faults(workload);
+    if (workload->ports->current[workload->favourite] != NULL)
+        sim_poller_probe_soon(workload->ports->current[workload->favourite]);
     for (struct actor **link = &workload->active; *link != NULL;) {
         struct actor *actor = *link;
         bool is_active = deadlines_check(actor);

@@ -160,6 +160,7 @@ void resp_client_close(struct resp_client *client, bool resets)
     if (client->is_closed)
         return;
     client->is_closed = true;
+    client->has_partial_reply = client->input.size > 0;
     sim_socket_close(&client->socket, resets);
     buffer_deinit(&client->unsent);
     buffer_deinit(&client->input);

@@ -51,9 +51,10 @@ struct resp_client {
 
     size_t unsent_start;
     u64 writes_from_ns;
-    struct buffer input; /* an incomplete value */
-    u64 timer_ns;        /* of its earliest pending event; 0: none */
-    bool is_closed;      /* by either side */
+    struct buffer input;    /* an incomplete value */
+    u64 timer_ns;           /* of its earliest pending event; 0: none */
+    bool has_partial_reply; /* it had one when it was closed */
+    bool is_closed;         /* by either side */
 };
 
 /* Returns false if the server does not listen. Otherwise ops->destroy is called at the end. */

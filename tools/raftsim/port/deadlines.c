@@ -40,8 +40,7 @@ static void judge_close(struct actor *actor)
     if (socket->closer != CLOSED_BY_PORT || socket->client_has_closed || may_be_cut_off(actor))
         return;
     /* Subscribers are cut off after a gap, and strangers if their login has failed. */
-    actor->is_owed_replies =
-        actor->topics == 0 && actor->is_served && (actor_is_covered(actor) || actor->is_light);
+    actor->is_owed_replies = actor->topics == 0 && actor->is_served;
     if (actor->is_ending || socket->in.is_ended || !actor_is_covered(actor))
         return;
     actor_fail(actor, actor->pending,
@@ -60,6 +59,9 @@ void deadlines_note_close(struct actor *actor)
     actor->closed_ns = actor_now_ns(actor);
     bool has_read_all = actor->is_owed_replies && socket->out.end_has_arrived &&
                         socket->out.read == socket->out.written;
+    if (has_read_all && actor->client.has_partial_reply)
+        actor_fail(actor, actor->pending, "port: orderly closes reply first",
+                   "the server closed the connection in the middle of a reply");
     for (struct request *each = actor->pending; each != NULL; each = each->next) {
         each->settled_ns = actor->closed_ns;
         if (!has_read_all || each->is_muted || each->exec != NULL)

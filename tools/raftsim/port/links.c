@@ -39,6 +39,7 @@ static void hand_over(struct sim_port *to, struct port_link *link, const struct 
     publication->counts = parcel->head.counts;
     publications_put(&to->publications, publication);
     (void)process_enter(world, before);
+    sim_poller_probe_soon(to);
 }
 
 static void arrive(void *object, u64 receiver)
