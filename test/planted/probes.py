@@ -30,10 +30,11 @@ def differ() -> Probe:
     return Probe("differ", ("differ", "--no-shrink", "--seeds", "1..200"), 2)
 
 
-def chaos(label: str, design: str, servers: int, seeds: int) -> Iterator[Probe]:
+def chaos(label: str, design: str, servers: int, seeds: int, *options: str) -> Iterator[Probe]:
     for first in range(1, seeds + 1, SEEDS_PER_PROBE):
         yield Probe(label, ("chaos", "--no-shrink", "--design", design, "--servers", str(servers), "--seconds", "20",
-                            "--seeds", f"{first}..{min(first + SEEDS_PER_PROBE - 1, seeds)}"), 5 + first / 1000)
+                            *options, "--seeds", f"{first}..{min(first + SEEDS_PER_PROBE - 1, seeds)}"),
+                    5 + first / 1000)
 
 
 class History:

@@ -76,14 +76,14 @@ def judge_of(where, words):
     or ("process", test)."""
     if words[:1] == ["simulator"] and all(word in DESIGNS for word in words[1:]):
         return ("simulator", tuple(words[1:]) or ("per-state",))
-    if words == ["chaos"]:
-        return ("chaos", ())
+    if words in (["chaos"], ["chaos", "port"]):
+        return ("chaos", tuple(words[1:]))
     if words[:1] == ["explore"] and len(words) <= 2:
         return ("explore", tuple(words[1:]))
     if len(words) == 2 and words[0] in ("unit", "process"):
         return (words[0], words[1])
-    raise EditError("%s: wanted: judge simulator [DESIGN...], or chaos, or explore [START], or unit PROGRAM, "
-                    "or process TEST" % where)
+    raise EditError("%s: wanted: judge simulator [DESIGN...], or chaos [port], or explore [START], "
+                    "or unit PROGRAM, or process TEST" % where)
 
 
 def extent(lines, function):
