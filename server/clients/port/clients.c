@@ -324,6 +324,7 @@ static void free_clients(struct clients *clients)
         resp_parser_deinit(clients->port->parser);
         memory_free(clients->port->parser);
     }
+    command_block_close(&clients->batch.block); /* of deferred reads that were refused */
     chunk_deinit(&clients->batch.reads);
     chunk_deinit(&clients->batch.writes);
     access_deinit(&clients->access);
