@@ -145,6 +145,10 @@ bool login_doubts_users(const struct clients *clients, const struct local_comman
     if (strcmp(local->name, "auth") == 0)
         return count == 2 ? access->is_open || rejects(access, &default_name, &arguments[1])
                           : rejects(access, &arguments[1], &arguments[2]);
+    if (strcmp(local->name, "client") == 0 && kv_word_is(&arguments[1], "kill"))
+        for (u32 i = 2; i + 1 < count; i += 2)
+            if (kv_word_is(&arguments[i], "user"))
+                return kv_users_find(access->users, &arguments[i + 1]) == NULL;
     for (u32 i = 2; strcmp(local->name, "hello") == 0 && i + 2 < count; i += 2)
         if (kv_word_is(&arguments[i], "auth"))
             return rejects(access, &arguments[i + 1], &arguments[i + 2]);

@@ -39,7 +39,7 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
  * message is delivered. */
 bool login_has_caught_up(struct clients *clients);
 
-/* Whether the command is a login that the local table rejects, or reads that table. */
+/* Whether the command reads the local table, or names a user or password that it lacks. */
 bool login_doubts_users(const struct clients *clients, const struct local_command *local,
                         const struct kv_argument *arguments, u32 count);
 
