@@ -348,7 +348,7 @@ install-library: library
 	    echo ".so man3/$$(basename "$$header" .h).3" >$(DESTDIR)$(PREFIX)/share/man/man3/$$name.3 || exit; \
 	done
 
-include $(addprefix tools/mk/,test.mk bench.mk docs.mk lint.mk package.mk)
+include $(addprefix tools/mk/,test.mk bench.mk docs.mk lint.mk package.mk primer.mk)
 
 .PHONY: clean
 clean: ## remove everything built
