@@ -17,3 +17,5 @@ $(PRIMER_OBJECTS) $(B)/test/unit/primer/check_primer.o lint analyze: | $(B)/prot
 # The suite supplies the clock, the network and the clients, and observes the syncs.
 $(B)/test/unit/check_primer: $(filter-out %/main.o %/network.o %/clients.o %/sockets.o,$(PRIMER_OBJECTS))
 LIBS_check_primer := -Wl,--wrap=clock_ms,--wrap=wait_until,--wrap=pthread_cond_signal,--wrap=fdatasync
+# test_primer.py links the suite with mutants.
+process-programs: $(if $(filter release,$(VARIANT)),$(B)/test/unit/primer/check_primer.o)
