@@ -45,6 +45,9 @@ MISTAKES = {
     "old-leader-resets-timer": Mistake(1, "voter-timer", "election timer", OLD_REQUEST,
                                        'if request["type"] != "vote": self.reset_election_timer()\n        '
                                        + OLD_REQUEST),
+    "newer-reply-resets-timer": Mistake(1, "kept-deadline", "election timer", 'self.observe_term(reply["term"])',
+                                        'reply["term"] > self.term and self.reset_election_timer(); '
+                                        'self.observe_term(reply["term"])'),
     "obeys-old-leader": Mistake(1, "old-leader", "newer term wins", OLD_REQUEST,
                                 'if request["term"] < self.term and request["type"] == "vote":'),
     "ignores-term-of-reply": Mistake(1, "old-leader", "newer term wins", 'self.observe_term(reply["term"])', "pass"),
@@ -142,7 +145,7 @@ NEED_A_REPORT = {"candidate-ignores-leader", "snapshot-keeps-newer-conflicts"}
 
 # In raft_per_state.py.
 PER_STATE_MISTAKES = {
-    "deadline-dies-with-the-loop": Mistake(2, "refused-vote", "election timer", "def follower(self):",
+    "deadline-dies-with-the-loop": Mistake(1, "kept-deadline", "election timer", "def follower(self):",
                                            "def follower(self):\n        self.reset_election_timer()"),
     "leader-lacks-the-term-rule": Mistake(1, "old-leader", "newer term wins",
                                           "(heartbeat_due)\n            if ", "(heartbeat_due)\n            if 0 and "),

@@ -1,4 +1,8 @@
-"""The staged tests of the election timer that need a log. A student sees a test's docstring as the hint."""
+"""Staged tests of the election timer. A student sees a test's docstring as the hint."""
+from __future__ import annotations
+
+from collections.abc import Callable
+
 from mailraft.lab.lockstep.checks import fail
 from mailraft.lab.lockstep.cluster import TICK_MS
 from mailraft.lab.lockstep.elections import SHORTER_THAN_ANY_TIMEOUT_MS, TIMEOUT_MS_MAX
@@ -6,6 +10,23 @@ from mailraft.lab.lockstep.stage import TIMER_MS_MAX, Stage
 
 # Two samples of this size from one distribution are in strict order once in 2.7 million times.
 SAMPLE_SIZE, ROUNDS_MAX = 12, 100
+
+
+def kept_deadline(stage: Stage) -> None:
+    """A candidate that learns of a newer term from a reply becomes a follower, but keeps its election deadline. If
+    each state is a loop, the deadline must therefore outlive the loop: it cannot be a local variable."""
+    stage.campaign(3, [1])
+    if not stage.uses_pre_vote:  # a pre-vote does not show when the timer starts
+        stage.say("server 3 campaigns again and again; every other time, server 2 refuses it in a newer term")
+        candidate_keeps_deadline(stage, reply_in_newer_term, "a reply of a newer term makes it a follower")
+
+
+def reply_in_newer_term(stage: Stage) -> None:
+    request = stage.take(3, 2)[-1:]
+    for _ in range(stage[3].term + 1 - stage[2].term):
+        stage.campaign(2, [1])
+    stage.lose_messages()
+    stage.request(request)
 
 
 def refused_vote(stage: Stage) -> None:
@@ -25,7 +46,7 @@ def refused_vote(stage: Stage) -> None:
              "requests of newer terms that it had to refuse")
     if not stage.uses_pre_vote:  # a pre-vote does not show when the timer starts
         stage.say("server 3 campaigns again and again; every other time, it refuses server 2 in a newer term")
-        candidate_keeps_deadline(stage)
+        candidate_keeps_deadline(stage, request_in_newer_term, "it refuses a vote of a newer term")
 
 
 def request_in_newer_term(stage: Stage) -> None:
@@ -35,28 +56,28 @@ def request_in_newer_term(stage: Stage) -> None:
     stage.deliver(stage.take(2, 3))
 
 
-def candidate_keeps_deadline(stage: Stage) -> None:
+def candidate_keeps_deadline(stage: Stage, interrupt: Callable[[Stage], None], event: str) -> None:
     """Timeouts are random, so this compares elections that a refusal interrupts with undisturbed ones."""
-    wait_ms = sorted(election_ms(stage) for _ in range(5))[2] - 2 * TICK_MS
+    wait_ms = sorted(election_ms(stage, interrupt) for _ in range(5))[2] - 2 * TICK_MS
     undisturbed: list[int] = []
     interrupted: list[int] = []
     for _ in range(ROUNDS_MAX):
         for sample, refusal_ms in ((undisturbed, 0), (interrupted, wait_ms)):
-            if (length_ms := election_ms(stage, refusal_ms)) > wait_ms:
+            if (length_ms := election_ms(stage, interrupt, refusal_ms)) > wait_ms:
                 sample.append(length_ms)
         if undisturbed and interrupted and min(interrupted) <= max(undisturbed):
             return
         if min(len(undisturbed), len(interrupted)) >= SAMPLE_SIZE:
             fail(3, "election timer", f"times out within {max(undisturbed)} ms as a candidate, but only after "
-                 f"{min(interrupted)} ms or more if it refuses a vote of a newer term after {wait_ms} ms")
+                 f"{min(interrupted)} ms or more if {event} after {wait_ms} ms")
 
 
-def election_ms(stage: Stage, refusal_ms: int = 0) -> int:
+def election_ms(stage: Stage, interrupt: Callable[[Stage], None], refusal_ms: int = 0) -> int:
     """The time until server 3, which has just started an election, starts the next one."""
     start_ms, term = stage[3].clock_ms, stage[3].term
     if not stage.advance(3, refusal_ms, lambda: stage[3].term > term):
         if refusal_ms:
-            request_in_newer_term(stage)
+            interrupt(stage)
         stage.time_out(3)
     return int(stage[3].clock_ms - start_ms)
 
