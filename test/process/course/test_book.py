@@ -1,8 +1,11 @@
 """The book: it is complete, works in a browser, and cannot be built with a stale reference."""
 import importlib.util
 import os
+import re
 import time
 import unittest
+from html import unescape
+from pathlib import Path
 
 import pytest
 
@@ -26,10 +29,20 @@ class Book(Case):
             self.assertLess(time.monotonic(), deadline, url)
             time.sleep(0.05)
 
+    def check_the_whole_primer_is_shown(self):
+        listed = re.findall(r'<code data-n="(\d+)"(?: id="(.*?)")?>(.*)', Path(self.out, "primer.html").read_text())
+        shown = {(int(number), anchor, unescape(re.sub("<.*?>", "", code))) for number, anchor, code in listed}
+        for path in Path(TOP, "tools/primer").iterdir():
+            for number, line in enumerate(path.read_text().splitlines(), 1):
+                anchor = f"primer-{path.stem}-L{number}" if path.suffix == ".c" else ""
+                if line and path.suffix not in (".md", ".target"):
+                    self.assertTrue((number, anchor, line) in shown, f"{path.name}:{number}")
+
     @unittest.skipUnless(browser.BROWSER, "chromium is missing: tools/setup look installs it")
     def test_read_on_a_phone(self):
         code, text = self.build()
         self.assertEqual(code, 0, text)
+        self.check_the_whole_primer_is_shown()
         with browser.Page("about:blank") as page:
             page.order("Emulation.setDeviceMetricsOverride", width=380, height=800, deviceScaleFactor=1, mobile=True)
             url, texts, timelines = "file://%s/index.html" % self.out, [], []
@@ -52,6 +65,7 @@ class Book(Case):
         mistakes = {"@function gone": "00-preface.md:3: server/ has no function gone()",
                     "See `renamed()`.": "has no function renamed()",
                     '@quote server/rules/README.md "Nowhere"': "there is no heading 'Nowhere'",
+                    '@primer rules.c "gone"': "rules.c has nothing left to show before 'gone'",
                     "@loops": "cannot understand '@loops'",
                     "@run README.md": "the scenario fails",
                     "[file](gone.c)": "gone.c leads to no file",

@@ -184,7 +184,7 @@ class Book:
             body = "<ul>%s</ul>" % "".join('<li><a href="%s">%s</a></li>' % (sheet.link(os.path.join(path, name)), escape(name))
                                            for name in sorted(os.listdir(path)) if not name.startswith((".", "__")))
         else:
-            body = sheet.document(path) if path.endswith(".md") else listing(path, anchors=True)
+            body = sheet.document(path) if path.endswith(".md") else listing(path, anchor="L")
         self.save(address, self.framed(sheet, path, '<p class="number">%s</p>%s' % (escape(path), body)))
 
     def write(self):

@@ -34,11 +34,12 @@ def coloured(code, language):
     return pygments.highlight(code, lexer, HtmlFormatter(nowrap=True))
 
 
-def listing(path, first=1, last=None, anchors=False):
+def listing(path, first=1, last=None, anchor=None):
+    """With an `anchor` such as "L", line 12 gets the ID "L12"."""
     code = "\n".join(read(path).split("\n")[first - 1:last])
     lines = coloured(code, path.rsplit(".", 1)[-1]).splitlines()
     return '<pre class="listing" tabindex="0">%s</pre>' % "".join(
-        '<code data-n="%d"%s>%s\n</code>' % (number, ' id="L%d"' % number if anchors else "", line)
+        '<code data-n="%d"%s>%s\n</code>' % (number, ' id="%s%d"' % (anchor, number) if anchor else "", line)
         for number, line in enumerate(lines, first))
 
 
@@ -46,8 +47,8 @@ def figure(body, caption, kind=""):
     return '<figure class="%s">%s<figcaption>%s</figcaption></figure>' % (kind, body, caption)
 
 
-def cited(sheet, path, first=1, last=None):
-    return figure(listing(path, first, last), '<a href="%s">%s</a>' % (sheet.link(path, "L%d" % first), path))
+def cited(sheet, path, first=1, last=None, anchor=None):
+    return figure(listing(path, first, last, anchor), '<a href="%s">%s</a>' % (sheet.link(path, "L%d" % first), path))
 
 
 class Inserts:
@@ -55,6 +56,7 @@ class Inserts:
         self.build, self.out = build, out
         self.source = Source(os.getcwd())
         self.rules = rules.find(self.source)
+        self.primer_shown = {}  # for each file of the primer, how many of its lines
 
     def expand(self, sheet, line):
         try:
@@ -118,6 +120,15 @@ class Inserts:
         except StopIteration:
             raise Mistake("%s has no lines from '%s' to '%s'" % (path, begin, end)) from None
         return cited(sheet, path, first + 1, last + 1)
+
+    def insert_primer(self, sheet, name, before=None):
+        path = "tools/primer/" + name
+        lines, shown = read(path).splitlines(), self.primer_shown.get(name, 0)
+        last = len(lines) if before is None else next((i for i in range(shown, len(lines)) if before in lines[i]), 0)
+        if last <= shown:
+            raise Mistake("%s has nothing left to show%s" % (path, " before '%s'" % before if before else ""))
+        self.primer_shown[name] = last
+        return cited(sheet, path, shown + 1, last, "primer-%s-L" % name[:-len(".c")] if name.endswith(".c") else None)
 
     def insert_function(self, sheet, name, path=None):
         function = self.find_function(name, path)
