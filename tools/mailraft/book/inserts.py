@@ -14,7 +14,8 @@ from pygments.lexers import get_lexer_by_name
 from mailraft.compare import drawing, flow, page, pages, prose, rules, size, slides
 from mailraft.compare.source import Source
 
-LANGUAGES = {"c": "c", "h": "c", "py": "python", "python": "python", "go": "go", "js": "js", "sh": "sh", "edit": "diff"}
+LANGUAGES = {"c": "c", "h": "c", "py": "python", "python": "python", "go": "go", "js": "js", "sh": "sh", "edit": "diff",
+             "proto": "protobuf"}
 
 
 class Mistake(Exception):
