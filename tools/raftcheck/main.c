@@ -1,6 +1,6 @@
 /* main.c - says whether a recorded history is linearizable.
  *
- * Reads JSON lines (tools/lib/history/history_json.h) or EDN (history_edn.h), judges them
+ * Reads JSON lines (tools/lib/history/history_json.h) or Jepsen's (history_edn.h), judges them
  * (tools/lib/history/linearizability.h) and prints the verdict: exit 0 linearizable, 1 not, with
  * the smallest contradicting part found, 2 gave up at a limit. Other exits as in sysexits.h. One
  * thread.
@@ -64,9 +64,11 @@ static const struct argp_option option_table[] = {
     {"progress", KEY_PROGRESS, NULL, 0, "report progress even if standard error is not a terminal",
      0},
     {"format", KEY_FORMAT, "NAME", 0,
-     "jsonl, edn, or edn-register for one register whose values are pairs (default: detected)", 0},
-    {"initial", KEY_INITIAL, "VALUE", 0, "EDN: the value of every key at the start (default: nil)",
+     "jsonl, edn, json (Jepsen's), or edn-register for one register whose values are pairs "
+     "(default: detected)",
      0},
+    {"initial", KEY_INITIAL, "VALUE", 0,
+     "Jepsen: the value of every key at the start (default: nil)", 0},
     {"verbose", KEY_VERBOSE, NULL, 0, "print search statistics", 0},
     {0}};
 
@@ -83,7 +85,8 @@ static const char documentation[] =
     "  {:process 0, :type :ok, :f :cas, :value [1 2]}\n"
     ":f is :read, :get, :write, :put, :set, :cas, :append, :delete or :txn. A key is given as "
     ":key, "
-    "or by a :value of the form [key value].\n\n"
+    "or by a :value of the form [key value]. The history may also be one JSON array:\n"
+    "  [{\"process\":0, \"type\":\"invoke\", \"f\":\"read\", \"value\":null}, ...]\n\n"
     "On a violation, the report names the first reply that nothing explains, the values that the "
     "key could have held, and a small set of contradictory operations. Earlier operations may be "
     "summarised by the value they leave. \"any time, or never\" marks an operation whose outcome "
@@ -94,6 +97,15 @@ static const char documentation[] =
     "Exit status: 0 linearizable; 1 not linearizable; 2 gave up, or no operation completed; 64 "
     "usage error; 65 invalid line; "
     "66 no such file.";
+
+static const char FORMATS[] =
+    "raftcheck reads these formats (see --help, and --format to choose one):\n"
+    "  jsonl  one operation per line, as raftstress and raftrecord write them:\n"
+    "         {\"c\":1, \"op\":\"put\", \"k\":\"x\", \"v\":\"1\", \"t0\":1, \"t1\":2, "
+    "\"st\":\"ok\"}\n"
+    "  edn    a Jepsen history: {:process 0, :type :invoke, :f :write, :value 1}\n"
+    "  json   a Jepsen history as one array:\n"
+    "         [{\"process\":0, \"type\":\"invoke\", \"f\":\"write\", \"value\":1}, ...]\n";
 
 static u64 number_parse(const char *text, struct argp_state *state)
 {
@@ -124,9 +136,10 @@ static error_t option_parse(int key, char *argument, struct argp_state *state)
     case KEY_FORMAT:
         options->format = argument;
         options->edn.one_register = strcmp(argument, "edn-register") == 0;
-        if (!options->edn.one_register && strcmp(argument, "edn") != 0 &&
+        options->edn.json = strcmp(argument, "json") == 0;
+        if (!options->edn.one_register && !options->edn.json && strcmp(argument, "edn") != 0 &&
             strcmp(argument, "jsonl") != 0)
-            argp_error(state, "--format must be jsonl, edn or edn-register: %s", argument);
+            argp_error(state, "--format must be jsonl, edn, json or edn-register: %s", argument);
         return 0;
     case KEY_INITIAL:
         options->edn.initial = strcmp(argument, "nil") == 0 ? NULL : argument;
@@ -194,12 +207,12 @@ static bool reader_goes_on(void *context, const struct history *history)
     return history_memory(history) < memory_max(run);
 }
 
-static bool is_edn(const struct options *options, FILE *file)
+static bool is_jepsen(const struct options *options, enum history_syntax syntax)
 {
     const char *suffix = strrchr(options->file, '.');
     if (options->format != NULL)
         return strcmp(options->format, "jsonl") != 0;
-    return (suffix != NULL && strcmp(suffix, ".edn") == 0) || history_edn_detect(file);
+    return (suffix != NULL && strcmp(suffix, ".edn") == 0) || syntax != HISTORY_OTHER;
 }
 
 static enum error_code file_read(struct run *run, struct error *error)
@@ -215,10 +228,13 @@ static enum error_code file_read(struct run *run, struct error *error)
     if (standard)
         name = "standard input";
     enum error_code code;
-    if (is_edn(run->options, file))
-        code = history_edn_read(&run->history, file, name, &run->options->edn, &reader, error);
+    enum history_syntax syntax = history_edn_detect(file);
+    struct history_edn_options jepsen = run->options->edn;
+    jepsen.json |= syntax == HISTORY_JSON_ARRAY;
+    if (is_jepsen(run->options, syntax))
+        code = history_edn_read(&run->history, file, name, &jepsen, &reader, error);
     else if (run->options->edn.initial != NULL)
-        code = error_set(error, ERROR_USAGE, "--initial applies only to EDN histories");
+        code = error_set(error, ERROR_USAGE, "--initial applies only to Jepsen's histories");
     else
         code = history_json_read(&run->history, file, name, &reader, error);
     if (!standard)
@@ -308,6 +324,8 @@ static int run_end(struct run *run, const struct error *error)
         return EXIT_GAVE_UP;
     }
     fprintf(stderr, "raftcheck: %s\n", error->text);
+    if (error->code == ERROR_FORMAT && run->history.count == 0)
+        fputs(FORMATS, stderr);
     return error_exit_code(error->code);
 }
 

@@ -1,4 +1,5 @@
-"""raftcheck on Jepsen's EDN histories."""
+"""raftcheck on Jepsen's histories, in EDN and JSON."""
+import json
 import random
 from pathlib import Path
 
@@ -105,6 +106,34 @@ class Edn(Case):
             self.check(text + read("1") + "]", 0)
             self.check(text + read("2") + "]", 1, says="line 7")
         self.assertEqual(run(RAFTCHECK, "-", input="(" + call("write", 1) + read("2") + ")")[0], 1)
+
+    def test_one_json_array(self):
+        def history(*calls):
+            return [{"process": "nemesis", "type": "info", "f": "start", "value": {"n1": ["n2"], "ok": True}},
+                    *({"process": 0, "type": kind, "f": function, "value": value, "time": 1.5e3}
+                      for function, *values in calls for kind, value in zip(("invoke", "ok"), values))]
+
+        def reads(*values):
+            return [("read", None, value) for value in values]
+        steps = [["append", 1, 2], ["r", 1, None]]
+        for calls, status in (([*reads(None), ("write", 7, 7), ("cas", [7, 8], [7, 8]), *reads(8)], 0),
+                              ([("write", 7, 7), *reads(None)], 1), (reads("null"), 1), (reads("nil"), 1),
+                              ([("write", ["a:b", 1], ["a:b", 1]), ("read", ["a:c", None], ["a:c", None])], 0),
+                              ([("txn", steps, [steps[0], ["r", 1, [2]]])], 0), ([("txn", steps, steps)], 1)):
+            for layout in ({"separators": (",", ":")}, {"indent": 2}):
+                self.check(json.dumps(history(*calls), **layout), status)
+        text = json.dumps(history(*reads(0)), indent=1)
+        self.check("\ufeff" + text.replace("\n", "\r\n"), 0, "--initial", "0")
+        self.check("\n".join(map(json.dumps, history(*reads(0)))), 1, "--format", "json")
+        self.check(text[:-1], 65, says="the final ']' is missing")
+        self.check(text.replace('"nemesis"', '"client"'), 65, says="history:2: :process must be a number")
+        for junk in ";", "'read'", "None":
+            self.check(text.replace('"read"', junk), 65, says="expected a JSON value")
+
+    def test_an_unknown_format_names_the_known_ones(self):
+        for text in ("process,type,f\n0,invoke,read\n", '{"history": []}', '[{"op": "get"}]', "[1, 2]", "<history/>",
+                     '{"process": 0, "type": "invoke", "f": "read"}'):
+            self.check(text, 65, says="json   a Jepsen history as one array")
 
     def test_errors_name_the_line(self):
         good = call("write", 1)

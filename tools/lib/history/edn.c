@@ -29,7 +29,7 @@ static bool is_one_of(int character, const char *set)
 
 static void skip_space(struct edn_parser *parser)
 {
-    while (is_one_of(parser->next, " \t\r\n\f,;"))
+    while (is_one_of(parser->next, parser->json ? " \t\r\n,:" : " \t\r\n\f,;"))
         if (take(parser) == ';')
             while (parser->next != EOF && !is_one_of(parser->next, "\r\n"))
                 take(parser);
@@ -89,6 +89,8 @@ static bool parse_atom(struct edn_parser *parser, struct error *error)
 {
     size_t start = parser->text.size;
     bool quoted = false; /* a character literal may be a delimiter */
+    if (parser->json && !is_one_of(parser->next, "-0123456789tfn"))
+        return fail(error, "expected a JSON value");
     while (parser->next != EOF && (quoted || !is_one_of(parser->next, " \t\r\n\f,;\"()[]{}"))) {
         if (parser->next < ' ' && !quoted)
             return fail(error, "unexpected control character; the file must be UTF-8 text");
@@ -250,10 +252,20 @@ enum error_code edn_read(struct edn_parser *parser, const struct edn_node **valu
     return ERROR_NONE;
 }
 
+static bool is_spelled(const struct edn_parser *parser, const struct edn_node *node,
+                       enum edn_kind kind, const char *text)
+{
+    return node != NULL && node->kind == kind && node->size == strlen(text) &&
+           memcmp(parser->text.data + node->offset, text, node->size) == 0;
+}
+
 bool edn_is(const struct edn_parser *parser, const struct edn_node *node, const char *atom)
 {
-    return node != NULL && node->kind == EDN_ATOM && node->size == strlen(atom) &&
-           memcmp(parser->text.data + node->offset, atom, node->size) == 0;
+    if (parser->json && atom[0] == ':')
+        return is_spelled(parser, node, EDN_STRING, atom + 1) ||
+               is_spelled(parser, node, EDN_STRING, atom);
+    return is_spelled(parser, node, EDN_ATOM,
+                      parser->json && strcmp(atom, "nil") == 0 ? "null" : atom);
 }
 
 const struct edn_node *edn_get(const struct edn_parser *parser, const struct edn_node *map,

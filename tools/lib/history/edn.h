@@ -3,6 +3,8 @@
  * Parses one value at a time, so a file may be far larger than memory. The values may stand at the
  * top level or inside one outer list or vector. Tags, metadata and discarded values are dropped.
  *
+ * With `json`, it parses JSON into the same nodes.
+ *
  * Thread: one at a time. */
 #ifndef MAILRAFT_HISTORY_EDN_H
 #define MAILRAFT_HISTORY_EDN_H
@@ -30,6 +32,7 @@ struct edn_parser {
     u32 line;        /* of `next` */
     u32 value_line;  /* where the latest value began */
     size_t size_max; /* bytes of memory for one value; the caller may change it between values */
+    bool json;       /* the caller may set it before the first value */
     struct buffer nodes;
     struct buffer text;
 };
@@ -42,7 +45,8 @@ void edn_deinit(struct edn_parser *parser);
 WARN_UNUSED enum error_code edn_read(struct edn_parser *parser, const struct edn_node **value,
                                      struct error *error);
 
-/* Whether the node is this atom, such as "nil" or ":ok". The node may be NULL. */
+/* Whether the node is this atom, such as "nil" or ":ok". In JSON, these are null and the string
+ * "ok" or ":ok". The node may be NULL. */
 bool edn_is(const struct edn_parser *parser, const struct edn_node *node, const char *atom);
 
 /* The value of a keyword in a map, or NULL. */

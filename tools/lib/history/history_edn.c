@@ -363,7 +363,8 @@ static bool read_map(struct reader *reader, const struct edn_node *map)
     const struct edn_node *type = edn_get(parser, map, ":type");
     if (process == NULL)
         return fail(reader, ":process is missing");
-    if (process->kind == EDN_ATOM && parser->text.data[process->offset] == ':')
+    if (edn_is(parser, process, ":nemesis") ||
+        (process->kind == EDN_ATOM && parser->text.data[process->offset] == ':'))
         return true;
     if (!parse_natural(parser, process, &client))
         return fail(reader, ":process must be a number, or a keyword such as :nemesis");
@@ -387,19 +388,23 @@ static bool read_map(struct reader *reader, const struct edn_node *map)
 
 /* ---- the file ---- */
 
-bool history_edn_detect(FILE *file)
+enum history_syntax history_edn_detect(FILE *file)
 {
     int seen[PEEK_MAX];
     size_t count = 0;
     int character;
-    do
+    bool in_array = false;
+    do {
         character = seen[count++] = getc(file);
-    while (count < PEEK_MAX && character > 0 && strchr("\xef\xbb\xbf \t\r\n([{", character));
+        in_array |= character == '[';
+    } while (count < PEEK_MAX && character > 0 && strchr("\xef\xbb\xbf \t\r\n([{", character));
     int after = getc(file); /* "# text" is a comment in neither format */
     (void)ungetc(after, file);
     while (count > 0)
         (void)ungetc(seen[--count], file); /* glibc does not limit this */
-    return character == ':' || character == ';' || (character == '#' && isalpha(after));
+    if (character == ':' || character == ';' || (character == '#' && isalpha(after)))
+        return HISTORY_EDN;
+    return in_array && character == '"' ? HISTORY_JSON_ARRAY : HISTORY_OTHER;
 }
 
 /* The memory that one map may take. */
@@ -437,6 +442,7 @@ enum error_code history_edn_read(struct history *history, FILE *file, const char
     buffer_init(&reader.scratch);
     buffer_reserve(&reader.scratch, 1);
     edn_init(&reader.parser, file, 0);
+    reader.parser.json = options->json;
     enum error_code code = read_maps(&reader, limits);
     if (ferror(file))
         code = error_set_errno(error, ERROR_IO, errno, "%s", name);

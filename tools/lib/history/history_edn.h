@@ -14,6 +14,9 @@
  * concatenates strings; inside one, it adds an element to a list. A value that consists of steps
  * is a transaction whatever its :f.
  *
+ * The same history may be JSON: an array of objects, with strings for keywords and null for nil.
+ * There, only the process "nemesis" is ignored.
+ *
  * Thread: one at a time. */
 #ifndef MAILRAFT_HISTORY_HISTORY_EDN_H
 #define MAILRAFT_HISTORY_HISTORY_EDN_H
@@ -23,10 +26,13 @@
 struct history_edn_options {
     const char *initial; /* the value of every key at the start; NULL: absent */
     bool one_register;   /* pairs are values, not [key value] */
+    bool json;
 };
 
-/* Whether the file begins like EDN rather than JSON. Consumes nothing. */
-bool history_edn_detect(FILE *file);
+enum history_syntax { HISTORY_OTHER, HISTORY_EDN, HISTORY_JSON_ARRAY };
+
+/* What the file begins like. Consumes nothing. */
+enum history_syntax history_edn_detect(FILE *file);
 
 /* As history_json_read. A file without client operations is an ERROR_FORMAT. */
 WARN_UNUSED enum error_code history_edn_read(struct history *history, FILE *file, const char *name,
