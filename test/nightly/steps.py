@@ -22,7 +22,8 @@ TESTS_WITHOUT_PROGRAMS = ("test_alert_rules.", "test_lint_cycles.", "test_nightl
 # These ignore DESIGN, and CI has run them.
 TESTS_WITHOUT_DESIGN = (*TESTS_WITHOUT_PROGRAMS, "test_install.", "test_lab_grades.", "test_raftcheck.",
                         "test_raftsim.", "test_raftsim_limits.", "test_sim_live.", "test_stress.",
-                        "test_stress_checks.", "test_stress_targets.", "test_switch.", "test_sim_lessons.")
+                        "test_stress_adapters.", "test_stress_checks.", "test_stress_targets.", "test_switch.",
+                        "test_sim_lessons.")
 # A mixed cluster contains each of these, so only --release repeats its runs with them alone.
 DESIGNS_IN_MIXED = ("per-state", "dispatch", "step")
 # ThreadSanitizer cannot find a race in the simulator, which runs one fiber at a time.
@@ -115,7 +116,7 @@ def process_tests(name: str, count: int, variables: str, needs: tuple[Preparatio
 
 
 def process() -> Iterator[Step]:
-    needs = (*RELEASE, *setup("bench", "libraries", "huey", "newer"))
+    needs = (*RELEASE, *setup("bench", "libraries", "huey", "newer", "zookeeper"))
     yield Step("process/timing", f'make -s process TIER=nightly PROCESS="{" ".join(TIMING_TESTS)}"', Load.ALONE, needs)
     yield from process_tests("process/nightly", 4, "TIER=nightly", needs, (*TIMING_TESTS, *LAB_TESTS, BULK_LOAD_TEST))
     yield from process_tests("process/mixed", 2, 'DESIGN=mixed TIER="standard extended"', RELEASE,

@@ -8,6 +8,7 @@ const FILTERS = {
   "total outages": row => row.results.some(result => result.served?.length === 0),
   "total outages despite a connected majority":
     row => row.pattern.must_serve && row.results.some(result => result.served?.length === 0),
+  "safety violations": row => row.results.some(result => result.safety === "violated"),
   "lost writes": row => row.results.some(result => result.lost),
 };
 
@@ -43,7 +44,7 @@ function graph(pattern, result) {
 
 function evidence(data, result) {
   if (result.logs)
-    return [element("a", {href: result.logs}, "Logs")];
+    return [element("a", {href: result.report}, "Report"), " · ", element("a", {href: result.logs}, "Logs")];
   if (!result.scenario)
     return [];
   const run = new URLSearchParams({run: result.scenario, at: `${result.cut_ns}ns`});
@@ -61,8 +62,10 @@ function column(data, pattern, result, title) {
     line(`Outage: ${seconds(result.outage_ms)}`),
     line(`Rejoin: ${seconds(result.rejoin_ms)}`),
     "terms" in result && line(`New terms: ${result.terms}`),
-    result.lost && line(`Lost writes: ${result.lost}`, "bad")] : [];
+    result.lost && line(`Lost writes: ${result.lost}`, "bad"),
+    result.stale && line(`Stale reads: ${result.stale}`, "bad")] : [];
   return element("div", {}, element("b", {}, title), ...measured,
+    result.safety && line(`Safety: ${result.safety}`, result.safety === "kept" ? "" : "bad"),
     result.failure && line(`Failed: ${result.failure}`, "bad"),
     result.unclear && line(`Inconclusive: ${result.unclear}`, "bad"),
     element("p", {}, ...evidence(data, result)),
@@ -91,6 +94,8 @@ function totals(data) {
     ["Rejoin: median; longest", data.rows, spread("rejoin_ms", seconds)],
     ["New terms: median; most", data.rows, spread("terms", String)],
     ["Lost writes: median; most", data.rows, spread("lost", String)],
+    ["Safety violations", data.rows,
+      results => results.some(result => result.safety) ? count(result => result.safety === "violated")(results) : ""],
     ["Failed or inconclusive checks", data.rows, count(result => result.failure || result.unclear)],
   ].map(([title, rows, sum]) => [title, ...data.columns.map((_, index) => sum(rows.map(row => row.results[index])))]);
   const tableRow = (tag, cells) => element("tr", {}, ...cells.map(text => element(tag, {}, text)));

@@ -18,7 +18,7 @@ TREE = Path(BUILD).parent.parent
 PROGRAMS = "raftd raftdump raftcheck raftpipe raftsim raftcluster raftbench raftcompare raftrecord".split()
 # Where each of the other programs lists its commands.
 COMMANDS = {"raftctl": r"^  ([a-z][a-z-]+) +[a-z]", "raftlab": r"^    ([a-z]+)  +[a-z]",
-            "raftstress": r"^    ([a-z]+)  +[a-z]"}
+            "raftstress": r"^    ([a-z][a-z-]+)\s\s+[a-z]"}
 NOT_ERROR_CODES = "ACL CLIENT FIELDS GROUP HOST HTTP KEEPALIVE RESET RESP SIGINT SIGPIPE SIGQUIT STREAMS TLS".split()
 SUBCOMMANDS = ("ACL", "CLIENT", "CLUSTER", "COMMAND", "CONFIG", "LATENCY", "MEMORY", "PUBSUB", "SCRIPT", "SLOWLOG")
 # Which fields appear depends on the state of the cluster, so new ones are added by hand or by this script.

@@ -105,6 +105,7 @@ class Real(Case):
     def test_an_isolated_leader_is_replaced_and_sheds_its_clients(self):
         status, (result,) = self.sweep("partitions", "3/1-2,1-3")
         self.assertEqual((status, result["served"], result["lost"]), (0, [2, 3], 0))
+        self.assertEqual(result["safety"], "kept")
         self.assertIn("server 1", result["why"])
         self.assertIn("==== server 3", Path(self.directory, result["logs"]).read_text())
 
@@ -144,6 +145,17 @@ class Real(Case):
     def test_only_sentinel_loses_writes(self):
         status, results = self.sweep("compare", "--partitions", "3/1-2,1-3")
         self.assertEqual((status, [result["lost"] > 0 for result in results]), (0, [False, False, True]))
+
+    def test_bad_usage(self):
+        for words, says in (("run --nemesis kill,partition:3/1-2,1-3", "3/1-2,1-3 needs --servers 3"),
+                            ("run --nemesis partition:3/9-9", "no pattern is named"),
+                            ("run --servers 3 --nemesis partition:3/1-2/mtu", "needs --network netns"),
+                            ("run --servers 3 --nemesis partition:3/1-2 --together 2", "not allowed"),
+                            ("partitions --target etcd --network inside", "only netns"),
+                            ("partitions 3/1-2 --set no-such-key", "invalid setting")):
+            status, text = run(RAFTSTRESS, *words.split(), "--build", BUILD, "--out", self.directory)
+            self.assertEqual(status, 64, text)
+            self.assertIn(says, text)
 
     def test_a_run_explains_a_partition_without_a_leader(self):
         _, text = run(RAFTSTRESS, "run", "--build", BUILD, "--servers", "3", "--nemesis", "partition:all", "--rounds",

@@ -145,7 +145,7 @@ class AttachedCluster(Cluster):
     def __init__(self, directory, build, prefix, servers):
         """`servers`: (number, address, process or 0, how to start it again or None) of each."""
         super().__init__(os.path.join(directory, "cluster"), build, 0, None, [], "inside")
-        self.state, self.build, self.prefix = os.path.join(directory, ATTACHED), build, prefix
+        self.state, self.prefix = os.path.join(directory, ATTACHED), prefix
         self.disk_library = None
         self.servers = self.everybody = [AttachedServer(self, *server) for server in servers]
         self.asking = concurrent.futures.ThreadPoolExecutor(len(servers))

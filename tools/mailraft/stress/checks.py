@@ -16,6 +16,11 @@ SKIPPED = "skipped"  # the check does not apply to this cluster; the report says
 Verdict = collections.namedtuple("Verdict", "promise state words")
 LINEARIZABLE = "the history is linearizable"
 NONE_LOST, NONE_STALE = "no acknowledged write is lost", "no read is stale"
+LEDGERS, IDENTICAL = "acknowledged writes appear once, rejected writes never", "all replicas are identical"
+LOGS_MATCH = "all committed log entries match"
+SAFETY = {LINEARIZABLE, NONE_LOST, NONE_STALE, LEDGERS, IDENTICAL, LOGS_MATCH}
+STARTED, ADAPTER_WORKS = "the cluster started", "the adapter works"  # reported only if they are in doubt
+LOST = "was acknowledged, but is lost"
 
 PROGRESS_SECONDS = 3  # after healing, for a leader and a write
 # More than this is no fluctuation any more. A server's memory may grow by what its data needs, besides.
@@ -92,9 +97,8 @@ def linearizable(build, path, began_ns=0):
     return Verdict(promise, UNCLEAR, (done.stdout + done.stderr).strip())
 
 
-def ledgers(operations):
-    """Each client appends numbers to a key that is nobody else's. Judged without any search: all that
-    were acknowledged are there, once, in their order; none that was refused is."""
+def read_ledgers(operations):
+    """Returns the appends and the reads by key, and the findings."""
     appends, reads = collections.defaultdict(dict), collections.defaultdict(list)
     for operation in operations:
         if operation["k"].startswith("ledger"):
@@ -102,9 +106,19 @@ def ledgers(operations):
                 appends[operation["k"]][operation["v"][:-1]] = operation
             elif operation["st"] == resp.DONE:
                 reads[operation["k"]].append(operation)
-    wrong = [sentence for key in reads for sentence in ledger_faults(key, reads[key], appends[key])]
+    return appends, reads, [sentence for key in reads for sentence in ledger_faults(key, reads[key], appends[key])]
+
+
+def lost_appends(operations):
+    return sum(sentence.endswith(LOST) for sentence in read_ledgers(operations)[2])
+
+
+def ledgers(operations):
+    """Each client appends numbers to a key that is nobody else's. Judged without any search: all that
+    were acknowledged are there, once, in their order; none that was refused is."""
+    appends, reads, wrong = read_ledgers(operations)
     acknowledged = sum(append["st"] == resp.DONE for some in appends.values() for append in some.values())
-    promise = "acknowledged writes appear once, rejected writes never"
+    promise = LEDGERS
     unread = set(appends) - set(reads)
     if unread and not wrong:
         return Verdict(promise, UNCLEAR, "%d ledgers were not read" % len(unread))
@@ -119,7 +133,7 @@ def ledger_faults(key, reads, appends):
     for number in known:
         lacking = [read for read, there in zip(reads, counts) if there[number] == 0]
         if len(lacking) == len(reads):
-            yield finding("%s: %s was acknowledged, but is lost" % (key, number), appends[number], reads[0])
+            yield finding("%s: %s %s" % (key, number, LOST), appends[number], reads[0])
         elif lacking:
             yield finding("%s: %s was acknowledged, but is missing on %d of %d servers" % (
                 key, number, len(lacking), len(reads)), appends[number], *lacking)
@@ -140,7 +154,7 @@ def ledger_faults(key, reads, appends):
 
 def digests(cluster):
     """Waits until all have applied the same, and compares what that has made of their machines."""
-    promise = "all replicas are identical"
+    promise = IDENTICAL
     patience = Patience(60 * cluster.slow)
     while True:
         infos = cluster.ask(ANSWER_SECONDS)
@@ -245,8 +259,8 @@ def logs_agree(cluster, build):
                 wrong.append("entry %d: server %d has %s, server %d has %s" % (
                     index, *other, number, entry))
     if not wrong and (unread or compared == 0):
-        return Verdict("all committed log entries match", UNCLEAR, "; ".join(unread) or "no entry is in two logs")
-    return verdict("all committed log entries match", wrong,
+        return Verdict(LOGS_MATCH, UNCLEAR, "; ".join(unread) or "no entry is in two logs")
+    return verdict(LOGS_MATCH, wrong,
                    "%d entries compared, through entry %d" % (compared, commit))
 
 

@@ -5,6 +5,7 @@ examples:
   raftstress run --nemesis partition,kill:leader --out report
   raftstress run --cluster cluster.conf --allow-kill
   raftstress run --target etcd
+  raftstress new-target my-system
   raftstress partitions --out partitions
   raftstress overload --seed 7
   raftstress compare --out comparison"""
@@ -12,6 +13,7 @@ import argparse
 import math
 import os
 import random
+import re
 import shlex
 import shutil
 import signal
@@ -20,10 +22,12 @@ import traceback
 from pathlib import Path
 
 from mailraft.harness import BUILD, inputs, open_standard_streams, release
-from mailraft.stress import (attach, compare, description, hosts, nemeses, network, pauses, play, report, run,
-                             servers, summary, systems, target_run, workloads)
+from mailraft.stress import (attach, compare, hosts, nemeses, network, pauses, play, report, run, servers, summary,
+                             systems, target_run, workloads)
+from mailraft.stress.adapters import new_target, processes, target as adapted
+from mailraft.stress.adapters.run import AdapterRun
 from mailraft.stress.overload import command as overload, plan as overload_plan
-from mailraft.stress.partitions import patterns, sweep, trial
+from mailraft.stress.partitions import patterns, probes, sweep
 
 EXIT = {run.KEPT: 0, run.BROKEN: 1, run.UNCLEAR: 2}
 EXIT_USAGE, EXIT_FORMAT, EXIT_MISSING, EXIT_INTERNAL, EXIT_NOT_SAVED = 64, 65, 66, 70, 73
@@ -32,16 +36,18 @@ EXIT_USAGE, EXIT_FORMAT, EXIT_MISSING, EXIT_INTERNAL, EXIT_NOT_SAVED = 64, 65, 6
 DEFAULTS = {"servers": (5, 3), "network": ("inside", "netns"), "interval": (1.0, 10.0), "rate": (2000, 200),
             "least": (100, 20), "progress": (None, 30.0)}
 TARGET_FAULTS = "partition:leader,kill:leader,pause:leader,stall:leader"
-TARGET_HELP = "%s, or a file that describes a RESP server" % ", ".join(systems.ALL)
+TARGET_HELP = "%s, or a target file (see raftstress new-target)" % ", ".join(systems.ALL)
+EVIDENCE_BYTES_MAX = 16 << 20  # of a file of a system with an adapter: some preallocate gigabytes
 
 EPILOG = """Each fault lasts one interval and is followed by half an interval of rest. Select faults with --nemesis,
 such as "kill,pause:leader". By default all are used in turn:
 %s
+A partition's target may also be a pattern from "raftstress partitions --list", such as partition:3/1-2,1-3.
 
 Exit status: 0 all guarantees held; 1 a violation was found, and the evidence is kept; 2 inconclusive (a fault
 could not be set up or had no effect, a check could not be decided, or the cluster did not work before the
-faults); 64 usage error; 65 invalid input file; 66 missing program, file or network support; 69 the --cluster is
-unhealthy; 70 internal error; 73 no violation, but the report could not be saved."""
+faults, or an adapter failed); 64 usage error; 65 invalid input file; 66 missing program, file or network support;
+69 the --cluster is unhealthy; 70 internal error; 73 no violation, but the report could not be saved."""
 
 
 class Parser(argparse.ArgumentParser):
@@ -132,7 +138,7 @@ def add_run(commands):
         help="duration of the fault phase (default: 60s)")
     add("--rounds", type=count, metavar="N",
         help="stop after injecting each fault N times, instead of after --seconds")
-    add("--nemesis", type=lambda text: text.split(","), metavar="NAME[:TARGET],...",
+    add("--nemesis", type=lambda text: re.split(r",(?!\d)", text), metavar="NAME[:TARGET],...",
         help="faults to inject (default: all that --network supports)")
     add("--network", choices=network.ALL,
         help="where network faults are injected: in the servers (inside, the default), in TCP proxies (proxy), or in "
@@ -158,6 +164,13 @@ def add_summary(commands):
                               description=summary.__doc__)
     one.add_argument("runs", metavar="DIR", nargs="+", help="the --out directory of a run")
     one.add_argument("--page", metavar="FILE", help="also write an HTML page with a plot")
+
+
+def add_new_target(commands):
+    one = commands.add_parser("new-target", description=new_target.__doc__,
+                              formatter_class=argparse.RawDescriptionHelpFormatter,
+                              help="write a target and an adapter to start testing your own system")
+    one.add_argument("directory", type=Path, metavar="DIR", help="created if it does not exist")
 
 
 def add_pauses(commands):
@@ -188,7 +201,8 @@ def add_compare(commands):
         help="directory for compare.html and each system's report (default: %(default)s)")
     add("--partitions", nargs="*", metavar="PATTERN",
         help="instead of --nemesis, run these patterns of raftstress partitions (default: all for --servers) on "
-             "mailraft, etcd and redis-sentinel, with --election-timeout 1s; the report is " + sweep.PAGE)
+             "each --target (default: mailraft, etcd and redis-sentinel, with --election-timeout 1s); "
+             "the report is " + sweep.PAGE)
     add_jobs(one)
     add_build(one)
     return one
@@ -199,22 +213,26 @@ def add_jobs(command: argparse.ArgumentParser) -> None:
                          help="patterns to run at a time (default: the number of CPUs)")
 
 
-def add_partitions(commands: argparse._SubParsersAction) -> None:
+def add_partitions(commands: argparse._SubParsersAction) -> argparse.ArgumentParser:
     one = commands.add_parser("partitions", description=sweep.__doc__,
                               formatter_class=argparse.RawDescriptionHelpFormatter,
                               help="break links in every pattern, and check which servers serve")
     add = one.add_argument
     add("partitions", nargs="*", metavar="PATTERN", help="a name or a shape from --list")
     add("--list", action="store_true", help="print the patterns, and run none")
+    add("--target", action="append", metavar="NAME|FILE", help=TARGET_HELP + "; repeatable; needs root")
+    add("--election-timeout", type=election_timeout, metavar="TIME", help="with --target: as in raftstress run")
     add("--servers", type=int, choices=(3, 5), help="only the patterns of this many servers")
     add("--network", choices=("inside", "netns"), help="as in raftstress run (default: netns if it is permitted)")
     add("--design", choices=overload_plan.ALL_DESIGNS, default="mixed", help="design of the servers (default: mixed)")
-    add("--interval", type=seconds, default=4, metavar="TIME", help="duration of each partition (default: 4s)")
+    add("--interval", type=seconds, metavar="TIME",
+        help="duration of each partition (default: 4s; with --target 10s)")
     add("--set", type=setting, action="append", default=[], metavar="\"KEY VALUE\"", help="server setting; repeatable")
     add("--out", type=output_directory, default="raftstress-partitions", metavar="DIR",
         help="directory for the report and the logs (default: %(default)s)")
     add_jobs(one)
     add_build(one)
+    return one
 
 
 def add_overload(commands):
@@ -280,8 +298,12 @@ def load_target(argument, build, settings, timeout_ms):
         target = systems.ALL[argument](build, settings)
     else:
         try:
-            target = description.Described(argument)
+            target = adapted.load(argument, build)
+        except processes.Missing as problem:
+            raise attach.Refused(EXIT_MISSING, "%s: %s" % (argument, problem)) from None
         except OSError as problem:
+            if problem.filename != argument:
+                raise attach.Refused(EXIT_MISSING, "%s: %s" % (argument, problem)) from None
             raise attach.Refused(EXIT_MISSING, "--target %s: %s; expected %s" % (
                 argument, problem.strerror, TARGET_HELP)) from None
     try:
@@ -313,6 +335,35 @@ def choose_target(parser, options):
     options.design = options.system.title
 
 
+def check_pattern(parser, options, name):
+    if options.cluster or options.together > 1:
+        parser.error("argument --nemesis: a pattern is not allowed with --cluster or --together")
+    require(options.build, "raftsim", "raftctl")
+    try:
+        pattern = patterns.named(options.build, name)
+    except ValueError as problem:
+        parser.error("argument --nemesis: %s" % problem)
+    if pattern.servers != options.servers:
+        parser.error("argument --nemesis: the pattern %s needs --servers %d" % (name, pattern.servers))
+    if pattern.mtu and options.network != "netns":
+        parser.error("argument --nemesis: the pattern %s needs --network netns" % name)
+    if options.interval < 2 * probes.SERVED_SECONDS:
+        parser.error("argument --nemesis: a pattern needs an --interval of at least 2s")
+
+
+def check_partitions(parser, options):
+    if not options.target:
+        if options.election_timeout:
+            parser.error('argument --election-timeout: requires --target; use --set "election-timeout MIN..MAX"')
+    elif options.network == "inside":
+        parser.error("argument --network: --target supports only netns")
+    else:
+        forbid(parser, options, "--target", "design")
+        if not set(options.target) <= set(systems.ALL):
+            forbid(parser, options, "a description file", "set")
+    options.interval = options.interval or (10 if options.target else 4)
+
+
 def parse():
     parser = Parser(prog="raftstress", description=__doc__.partition(" - ")[2],
                     formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -325,14 +376,17 @@ def parse():
     add_summary(commands)
     add_pauses(commands)
     compare_parser = add_compare(commands)
-    add_partitions(commands)
+    partitions_parser = add_partitions(commands)
+    add_new_target(commands)
     overload_parser = add_overload(commands)
     options = parser.parse_args()
     if options.command == "overload" and options.control:
         forbid(overload_parser, options, "--control", "design", "set")
     if options.command == "compare" and options.partitions is not None:
         forbid(compare_parser, options, "--partitions", "nemesis", "rounds", "seed", "least", "progress")
-    if options.command in ("summary", "pauses", "compare", "overload", "partitions"):
+    if options.command == "partitions":
+        check_partitions(partitions_parser, options)
+    if options.command not in kinds:
         return options
     options.build = os.path.realpath(options.build)
     if options.other_build:
@@ -351,17 +405,21 @@ def parse():
             kinds["run"].error("argument --allow-kill: requires --cluster")
         options.nemesis = options.nemesis or nemeses.usual(options.network, options.build)
         options.design = options.design or "mixed"
+    options.has_patterns = False
     if options.command == "run":
         for name in options.nemesis or []:
             problem = nemeses.check(name, options.network, options.build)
             if problem:
                 kinds["run"].error("argument --nemesis: " + problem)
+            if nemeses.is_pattern(*name.partition(":")[::2]):
+                check_pattern(kinds["run"], options, name.partition(":")[2])
+                options.has_patterns = True
     if options.seed is None:
         options.seed = random.randrange(1 << 31)
     return options
 
 
-def keep(options, directory, texts, broken):
+def keep(options, directory, texts, broken, bytes_max):
     """What is left of the run; returns where it is, or None."""
     if options.save:
         os.makedirs(os.path.dirname(os.path.abspath(options.save)), exist_ok=True)
@@ -380,13 +438,13 @@ def keep(options, directory, texts, broken):
         shutil.copy(os.path.join(directory, "history.jsonl"), out)
     if broken and os.path.exists(os.path.join(directory, "cluster")):
         shutil.copytree(os.path.join(directory, "cluster"), os.path.join(out, "cluster"),
-                        dirs_exist_ok=True, copy_function=copy_regular_file)
+                        dirs_exist_ok=True, copy_function=lambda *paths: copy_regular_file(*paths, bytes_max))
     return out
 
 
-def copy_regular_file(source, destination):
+def copy_regular_file(source, destination, bytes_max):
     """A server may have left a socket or a pipe in its directory."""
-    if os.path.isfile(source):
+    if os.path.isfile(source) and os.path.getsize(source) <= bytes_max:
         shutil.copy2(source, destination)
 
 
@@ -397,7 +455,8 @@ def publish(options, directory, one):
     status, note = EXIT[one.state()], ""
     try:
         out = keep(options, directory, {**told.files(), "run.scn": one.what_was_done()},
-                   is_broken or bool(options.out and (one.clients is None or one.outages)))
+                   is_broken or bool(options.out and (one.clients is None or one.outages)),
+                   EVIDENCE_BYTES_MAX if isinstance(one, AdapterRun) else math.inf)
         if out:
             note = "\n\nIn %s: the report, the history%s" % (
                 out, ", the servers' logs and data" if is_broken or one.outages else "")
@@ -445,12 +504,16 @@ def compare_systems(options):
                        shlex.join([sys.argv[0], "compare", *chosen, *words]))
 
 
+def require(build: str, *names: str) -> None:
+    for name in names:
+        if not os.path.exists(os.path.join(build, name)):
+            raise attach.Refused(EXIT_MISSING, "there is no %s in %s: run make first" % (name, build))
+
+
 def chosen_patterns(options: argparse.Namespace) -> list[patterns.Pattern]:
     options.build = os.path.realpath(options.build)
-    for name in ("raftd", "raftctl", "raftsim", "switch", "tools/page/" + sweep.PAGE):
-        if not os.path.exists(os.path.join(options.build, name)):
-            raise attach.Refused(EXIT_MISSING, "there is no %s in %s: run make first" % (name, options.build))
-    if options.servers not in (None, 3, 5) or options.interval < 2 * trial.SERVED_SECONDS:
+    require(options.build, "raftd", "raftctl", "raftsim", "switch", "tools/page/" + sweep.PAGE)
+    if options.servers not in (None, 3, 5) or options.interval < 2 * probes.SERVED_SECONDS:
         raise attach.Refused(EXIT_USAGE, "patterns need --servers 3 or 5, and an --interval of at least 2s")
     try:
         return patterns.select(options.build, options.partitions, options.servers)
@@ -463,22 +526,49 @@ def sweep_partitions(options: argparse.Namespace) -> int:
     if options.list:
         print("\n".join(f"{one.name} {one.shape}".rstrip() for one in chosen))
         return 0
-    network_name = options.network or sweep.choose_network()
+    network_name = "netns" if options.target else options.network or sweep.choose_network()
     if network_name != "netns" and any(one.mtu for one in chosen):
         if options.partitions:
             raise attach.Refused(EXIT_MISSING, "the wrong-mtu patterns need --network netns")
         print("raftstress: omitting the wrong-mtu patterns, which need --network netns", file=sys.stderr)
         chosen = [one for one in chosen if not one.mtu]
-    setup = trial.Setup(systems.Mailraft(options.build, options.set), network_name, options.design, options.interval)
-    return sweep.run(chosen, [setup], Path(options.out), options.jobs)
+    if options.target:
+        columns = [target_column(name, options.build, options.set, options.election_timeout) for name in options.target]
+    else:
+        words = ["--network", network_name, "--design", options.design, "--workload", "none"]
+        columns = [sweep.Column(systems.Mailraft(options.build, options.set), words + set_words(options.set, True))]
+    return sweep_columns(options, chosen, columns, network_name)
 
 
 def compare_partitions(options: argparse.Namespace) -> int:
     chosen = chosen_patterns(options)
-    targets = [load_target(name, options.build, [], options.election_timeout or (1000 if name in systems.ALL else None))
+    columns = [target_column(name, options.build, [],
+                             options.election_timeout or (1000 if name in systems.ALL else None))
                for name in options.target or ("mailraft", "etcd", "redis-sentinel")]
-    setups = [trial.Setup(target, "netns", "per-state", options.interval) for target in targets]
-    return sweep.run(chosen, setups, Path(options.out), options.jobs)
+    return sweep_columns(options, chosen, columns, "netns")
+
+
+def set_words(settings: list[str], is_mailraft: bool) -> list[str]:
+    """A sweep also checks that mailraft sheds its clients, unless the settings turn that off."""
+    if is_mailraft and not any(line.split()[0] == "shed-clients" for line in settings):
+        settings = ["shed-clients yes", *settings]
+    return ["--set=" + line for line in settings]
+
+
+def target_column(name: str, build: str, settings: list[str], timeout_ms: int | None) -> sweep.Column:
+    timeout = ["--election-timeout", "%dms" % timeout_ms] if timeout_ms else []
+    return sweep.Column(load_target(name, build, settings, timeout_ms),
+                        ["--target", name, *timeout, *set_words(settings, name == "mailraft")])
+
+
+def sweep_columns(options: argparse.Namespace, chosen: list[patterns.Pattern], columns: list[sweep.Column],
+                  network_name: str) -> int:
+    words = [sys.executable, sys.argv[0], "run", "--build", options.build, "--interval", str(options.interval)]
+    method = "Real processes, --network %s. Each partition lasts at least %g s.%s" % (
+        network_name, options.interval,
+        " Losing the packets of one direction stops TCP in both." if network_name == "netns" else "")
+    return sweep.run(chosen, [column._replace(run_words=words + column.run_words) for column in columns],
+                     Path(options.out), options.jobs, method)
 
 
 def interrupt(*_):
@@ -489,6 +579,8 @@ def main():
     options = parse()
     if options.command == "summary":
         return summarize(options)
+    if options.command == "new-target":
+        return new_target.write(options.directory)
     if options.command == "pauses":
         return compare_pauses(options)
     if options.command == "compare":
@@ -508,7 +600,7 @@ def main():
         return EXIT_MISSING
     kind = attach.AttachedRun if options.command == "run" and options.cluster else run.Run
     if options.target:
-        kind = target_run.TargetRun
+        kind = AdapterRun if isinstance(options.system, adapted.Adapted) else target_run.TargetRun
     if options.command == "play":
         kind = play.Play
         try:

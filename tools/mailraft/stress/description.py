@@ -1,9 +1,12 @@
-"""A target that a file describes: any server that speaks RESP GET and SET. See docs/fault-testing.md."""
+"""A target that a file describes: how its servers start, and their clients if they speak RESP.
+
+See docs/test-your-system.md."""
 import difflib
 import os
+import pwd
 import re
 import shlex
-import socket
+from pathlib import Path
 from typing import Any, Iterator
 
 from mailraft.harness import inputs
@@ -14,8 +17,12 @@ NODE_FIELDS = ("id", "index", "host", "port", "peer-port")
 COMMAND_FIELDS = (*NODE_FIELDS, "data", "peers", "others", "timeout-ms")
 # Each key, and the placeholders that its value may contain.
 KEYS = {"name": (), "start": COMMAND_FIELDS, "init": COMMAND_FIELDS, "port": (), "peer-port": (), "peer": NODE_FIELDS,
-        "leader-command": (), "leader-reply": (), "rejected": (), "timeout-ms": ()}
-SHELL_KEYS = ("start", "init")  # they may repeat, and the shell interprets their quotes and comments
+        "leader-command": (), "leader-reply": (), "rejected": (), "timeout-ms": (), "adapter": (), "python": (),
+        "config": (), "bootstrap": COMMAND_FIELDS, "user": (), "start-seconds": (), "call-seconds": (), "control": ()}
+SHELL_KEYS = ("start", "init", "bootstrap")  # the shell interprets their quotes and comments
+REPEATABLE_KEYS = (*SHELL_KEYS, "config")
+RESP_KEYS = ("leader-command", "leader-reply", "rejected")
+LIST_LINE = re.compile(r"^([ \t]*)\{(peers|others)\}[ \t]*$", re.M)
 PLACEHOLDER = re.compile(r"(?<!\$)\{([\w-]+)\}")
 QUOTED = r"""\\.|'[^']*'|"(?:\\.|[^"\\])*\""""
 CLOSED_QUOTES = re.compile(rf"(?:{QUOTED}|[^'\"\\])*")
@@ -81,6 +88,15 @@ def parse_statement(statement: str) -> tuple[str, str]:
         raise ValueError(f'{key} must be a number from 1 to 65535, not "{value}"')
     if key == "timeout-ms" and not re.fullmatch(r"[1-9][0-9]{0,8}", value):
         raise ValueError(f'timeout-ms must be a whole number of milliseconds, such as 300, not "{value}"')
+    if key.endswith("-seconds") and not re.fullmatch(r"[1-9][0-9]{0,4}", value):
+        raise ValueError(f'{key} must be a whole number of seconds, such as 120, not "{value}"')
+    if key == "control" and value.lower() not in ("yes", "no"):
+        raise ValueError(f'control must be yes or no, not "{value}"')
+    if key == "user":
+        try:
+            pwd.getpwnam(value)
+        except KeyError:
+            raise ValueError(f'there is no user "{value}" on this host') from None
     return key, value
 
 
@@ -89,22 +105,30 @@ def parse(path: str) -> dict[str, list[str]]:
     for number, statement in statements(inputs.read_text(path, 1)):
         try:
             key, value = parse_statement(statement)
-            if key in values and key not in SHELL_KEYS:
+            if key in values and key not in REPEATABLE_KEYS:
                 raise ValueError(f"{key} is set twice")
         except ValueError as error:
             raise inputs.BadInput(f"{path}:{number}: {error}") from None
         values.setdefault(key, []).append(value)
     if "start" not in values:
         raise inputs.BadInput(f'{path}: start is missing; add a line such as "start ./server --port {{port}}"')
+    for key in RESP_KEYS if "adapter" in values else ("python",):
+        if key in values:
+            raise inputs.BadInput(f"{path}: {key} applies only {'without' if key in RESP_KEYS else 'with'} an adapter")
     if ("leader-command" in values) != ("leader-reply" in values):
         raise inputs.BadInput(f"{path}: leader-command and leader-reply must be set together")
-    if uses_timeout(values) and "timeout-ms" not in values:
-        raise inputs.BadInput(f'{path}: {{timeout-ms}} needs a default; add a line such as "timeout-ms 300"')
     return values
 
 
-def uses_timeout(values: dict[str, list[str]]) -> bool:
-    return any("timeout-ms" in PLACEHOLDER.findall(line) for key in SHELL_KEYS for line in values.get(key, []))
+def read_config(path: str) -> str:
+    """Other braces may belong to the server's own syntax, so only a near miss of a placeholder is an error."""
+    text = re.sub(r"\r\n?", "\n", inputs.read_text(path, 1))
+    for field in PLACEHOLDER.finditer(text):
+        if field[1] not in COMMAND_FIELDS and difflib.get_close_matches(field[1], COMMAND_FIELDS, 1, 0.75):
+            line = text.count("\n", 0, field.start()) + 1
+            raise inputs.BadInput(f"{path}:{line}: unknown placeholder {field[0]}; "
+                                  + suggestion(field[1], COMMAND_FIELDS))
+    return text
 
 
 def flatten(reply: object) -> str:
@@ -114,9 +138,9 @@ def flatten(reply: object) -> str:
 
 
 class Described(Target):
-    def __init__(self, path: str) -> None:
-        super().__init__("", [])
-        self.values = parse(path)
+    def __init__(self, path: str, build: str = "", values: dict[str, list[str]] | None = None) -> None:
+        super().__init__(build, [])
+        self.values = values or parse(path)
         self.name = os.path.splitext(os.path.basename(path))[0]
         self.title = self.value("name", self.name)
         self.directory = os.path.dirname(os.path.abspath(path))
@@ -124,37 +148,67 @@ class Described(Target):
         self.peer_port = int(self.value("peer-port", str(self.peer_port)))
         self.rejections = tuple(word.lstrip("-").encode() for word in re.findall(r"[^\s,]+", self.value("rejected"))
                                 if word.lstrip("-"))
+        self.user, self.is_control = self.value("user"), self.value("control").lower() == "yes"
+        self.knows_leader = "leader-command" in self.values
+        self.start_seconds = int(self.value("start-seconds", str(self.start_seconds)))
+        self.call_seconds = int(self.value("call-seconds", str(self.call_seconds)))
+        self.configs = {os.path.basename(name): read_config(self.locate(name))
+                        for name in self.values.get("config", [])}
+        if len(self.configs) < len(self.values.get("config", [])):
+            raise inputs.BadInput(f"{path}: two config files have the same name")
+        if self.uses_timeout() and "timeout-ms" not in self.values:
+            raise inputs.BadInput(f'{path}: {{timeout-ms}} needs a default; add a line such as "timeout-ms 300"')
+
+    def locate(self, name: str) -> str:
+        return os.path.normpath(os.path.join(self.directory or "", os.path.expanduser(name)))
+
+    def uses_timeout(self) -> bool:
+        texts = [*(line for key in SHELL_KEYS for line in self.values.get(key, [])), *self.configs.values()]
+        return any("timeout-ms" in PLACEHOLDER.findall(text) for text in texts)
 
     def value(self, key: str, default: str = "") -> str:
         return self.values.get(key, [default])[0]
 
     def settings(self) -> str:
-        return "".join(f"{key} {value}\n" for key in KEYS for value in self.values.get(key, []))
+        return "".join([*(f"{key} {value}\n" for key in KEYS for value in self.values.get(key, [])),
+                        *(f"\n# {name}:\n{text}" for name, text in self.configs.items())])
 
     def timeouts(self) -> str:
         return f"timeout-ms {self.value('timeout-ms')}" if "timeout-ms" in self.values else "not stated"
 
     def set_election_timeout(self, ms: int) -> None:
-        if not uses_timeout(self.values):
-            raise ValueError("its start or init command must pass {timeout-ms} to the server")
+        if not self.uses_timeout():
+            raise ValueError("its commands or config files must pass {timeout-ms} to the server")
         self.values["timeout-ms"] = [str(ms)]
 
     def fields(self, node: Any) -> dict[str, object]:
         return {"id": node.number, "index": node.number - 1, "host": node.host, "port": self.port,
                 "peer-port": self.peer_port}
 
-    def expand(self, key: str, node: Any, nodes: list[Any]) -> list[str]:
-        def peers(some: list[Any]) -> str:
-            return ",".join(PLACEHOLDER.sub(lambda field: str(self.fields(each)[field[1]]),
-                                            self.value("peer", "{host}:{peer-port}")) for each in some)
+    def lists(self, node: Any, nodes: list[Any]) -> dict[str, list[str]]:
+        peers = [PLACEHOLDER.sub(lambda field: str(self.fields(each)[field[1]]),
+                                 self.value("peer", "{host}:{peer-port}")) for each in nodes]
+        return {"peers": peers, "others": [peer for each, peer in zip(nodes, peers) if each is not node]}
 
-        fields = {**self.fields(node), "data": node.data, "peers": peers(nodes),
-                  "others": peers([each for each in nodes if each is not node]), "timeout-ms": self.value("timeout-ms")}
+    def all_fields(self, node: Any, nodes: list[Any]) -> dict[str, object]:
+        return {**self.fields(node), "data": node.data, "timeout-ms": self.value("timeout-ms"),
+                **{name: ",".join(peers) for name, peers in self.lists(node, nodes).items()}}
+
+    def expand(self, key: str, node: Any, nodes: list[Any]) -> list[str]:
+        fields = self.all_fields(node, nodes)
         return [PLACEHOLDER.sub(lambda field: quote_within(field.string[:field.start()], str(fields[field[1]])), line)
                 for line in self.values.get(key, [])]
 
     def prepare(self, node: Any, nodes: list[Any]) -> list[str]:
+        fields, lists = self.all_fields(node, nodes), self.lists(node, nodes)
+        for name, text in self.configs.items():
+            text = LIST_LINE.sub(lambda line: "\n".join(line[1] + peer for peer in lists[line[2]]), text)
+            Path(node.data, name).write_text(PLACEHOLDER.sub(lambda field: str(fields.get(field[1], field[0])), text),
+                                             "utf-8")
         return self.expand("init", node, nodes)
+
+    def bootstrap(self, node: Any, nodes: list[Any]) -> list[str]:
+        return self.expand("bootstrap", node, nodes)
 
     def commands(self, node: Any, nodes: list[Any]) -> list[str]:
         return self.expand("start", node, nodes)
@@ -167,7 +221,14 @@ class Described(Target):
         reply = flatten(ask(node.address, *shlex.split(self.value("leader-command"))))
         return 0 if self.value("leader-reply") in reply else None
 
+    def check_ready(self, node: Any) -> None:
+        """Raises OSError unless the node is ready."""
+        self.reach(node)
+
     def is_healthy(self, nodes: list[Any], leaders: list[Any]) -> bool:
         for node in nodes:
-            socket.create_connection((node.host, self.port), STATUS_SECONDS).close()
-        return len(leaders) == 1 if "leader-command" in self.values else bool(leaders)
+            try:
+                self.check_ready(node)
+            except OSError as error:
+                raise ConnectionError(f"server {node.number}: {error}") from None
+        return len(leaders) == 1 if self.knows_leader else bool(leaders)

@@ -5,6 +5,8 @@ from mailraft.stress.directories import Flip, SetBack, Wipe
 from mailraft.stress.members import Members
 from mailraft.stress.nemesis import (Corrupt, Crashes, Delay, Disk, Duplicate, Flap, Kill, Loss, Partition, Pause, Reorder,
                               Restart, Stutter)
+from mailraft.stress.partitions import patterns
+from mailraft.stress.partitions.fault import PatternPartition
 from mailraft.stress.rolling import Rolling
 from mailraft.stress.shortages import Descriptors, Full, Memory, Processor, Sink
 from mailraft.stress.stalls import Stall
@@ -12,6 +14,14 @@ from mailraft.stress.stalls import Stall
 ALL = {nemesis.name: nemesis for nemesis in (
     Kill, Crashes, Pause, Stutter, Restart, Rolling, Clock, Descriptors, Memory, Processor, Sink, Disk, Full,
     Flip, SetBack, Wipe, Members, Partition, Flap, Stall, Delay, Loss, Duplicate, Reorder, Corrupt, Reset, Vanish)}
+
+
+def is_pattern(name, target):
+    return name == "partition" and patterns.is_name(target)
+
+
+def kind(name, target):
+    return PatternPartition if is_pattern(name, target) else ALL[name]
 
 
 def usual(network, build):
@@ -60,7 +70,7 @@ def check(name, network, build):
         return "%s needs --network %s" % (nemesis, ALL[nemesis].networks[0])
     if ALL[nemesis].why_not(build):
         return "%s cannot be done here: %s" % (nemesis, ALL[nemesis].why_not(build))
-    if target and target not in ALL[nemesis].targets:
+    if target and target not in ALL[nemesis].targets and not is_pattern(nemesis, target):
         return "%s has no target \"%s\"; it has: %s" % (nemesis, target,
                                                         ", ".join(ALL[nemesis].targets))
     return None

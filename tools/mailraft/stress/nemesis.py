@@ -78,6 +78,10 @@ class Nemesis:
         """Makes good what it did. Returns the proof that there was an effect, or None."""
         raise NotImplementedError
 
+    def aftermath(self):
+        """Called when all faults have ended. Returns what it has measured of the service, or None."""
+        return None
+
 
 class Kill(Nemesis):
     """SIGKILL with loss of unsynced data; restart when the fault ends."""

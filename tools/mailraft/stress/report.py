@@ -47,10 +47,11 @@ class Report:
         facts = {"state": self.run.state(), "design": self.run.options.design,
                  "network": self.run.options.network, "servers": len(self.run.cluster.servers),
                  "seconds": (self.run.healed_ns - self.run.began_ns) / 1e9, "operations": counts,
-                 "verdicts": self.run.verdicts, "command": self.command,
+                 "verdicts": self.run.verdicts, "command": self.command, "measures": self.run.measures,
                  "baseline_silence_s": self.phases[0].silence,
                  "faults": [{"name": "+".join(sorted(fault.name for fault in faults)), "silence_s": phase.silence,
-                             "schedule": " + ".join("%s:%s" % (fault.name, fault.target) for fault in faults)}
+                             "schedule": " + ".join("%s:%s" % (fault.name, fault.target) for fault in faults),
+                             **({"service": faults[0].service} if faults[0].service else {})}
                             for faults, phase in zip(rounds, self.phases[1:])]}
         if self.system:
             facts.update(system=self.system, timeline=self.chart())
@@ -81,6 +82,12 @@ class Report:
                "latency: p50, p99"), rows
         if self.run.faults:
             yield summary.silence_table([self.facts()])
+        if any(fault.service for fault in self.run.faults):
+            yield ("service, in the pattern's numbers", "leader", "served", "outage", "rejoin"), [
+                (fault.words, str(fault.service["leader"] or "none"),
+                 ",".join(map(str, fault.service["served"])) or "none",
+                 *(summary.seconds(fault.service[key]) for key in ("outage_ms", "rejoin_ms")))
+                for fault in self.run.faults if fault.service]
         if self.run.answers:
             unknown = sum(not causes for _, causes in self.run.answers)
             yield (("fault", "raftctl why: %d asked, %d unknown" % (len(self.run.answers), unknown)),
@@ -90,6 +97,7 @@ class Report:
         """(title, lines): verdicts of more than a sentence, such as a contradiction that is drawn."""
         found = [("%s: %s" % (promise, state), words) for promise, state, words in self.run.verdicts if "\n" in words]
         found += [("No leader at the end of: " + fault, why) for fault, why in self.run.outages]
+        found += self.run.notes()
         if self.system:
             found.append(("Settings of {title} {version}".format(**self.system), self.system["settings"].strip()))
         return found
@@ -118,7 +126,12 @@ class Report:
         parts.append("<p>Repeat it:</p><pre>%s</pre>" % html.escape(self.command))
         return picture.PAGE % (html.escape(self.title()), "\n".join(parts))
 
+    def logs(self):
+        return "".join(["".join("Fault: %s\n" % fault.words for fault in self.run.faults),
+                        *("==== %s\n%s\n" % log for log in self.run.logs())])
+
     def files(self):
         """{name: text}"""
         return {"report.md": self.markdown(), "report.html": self.page(),
+                "logs.txt": self.logs() if self.system or self.run.options.has_patterns else None,
                 summary.FILE: json.dumps(self.facts(), indent=1)}

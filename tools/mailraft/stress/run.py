@@ -16,6 +16,7 @@ from mailraft.harness.patience import NotSetUp, Patience, Stuck
 from mailraft.stress import checks, nemeses, recovery, rolling, vitals, workloads
 from mailraft.stress.checks import BROKEN, KEPT, UNCLEAR, Verdict
 from mailraft.stress.leases import Leases
+from mailraft.stress.partitions import judge
 from mailraft.stress.servers import BadSetting, Cluster
 from mailraft.stress.steps import Steps
 
@@ -106,6 +107,7 @@ class Fault:
         self.name, self.target, self.first = name, target, first
         self.words, self.proof = "", None
         self.hit = set()  # IDs of the affected servers
+        self.service = None  # what a partition pattern has measured
         self.began_ns, self.ended_ns = history.now_ns(), None
 
 
@@ -116,7 +118,7 @@ class Run:
         self.faults, self.verdicts, self.wrong = [], [], []
         self.undecided = []  # failures of the test itself
         self.has_crashed = False  # raftstress itself, so a fault may not have been undone
-        self.measures = {}  # of a --target: lost writes and stale reads
+        self.measures = {}  # lost writes; of a --target also stale reads
         self.probes = []  # test writes, one for each of well_ns
         self.is_complete = False  # whether the history has every client's operations
         self.answers = []  # with --why: (a fault in words, the causes that were named)
@@ -261,7 +263,7 @@ class Run:
             for name in names:
                 fault = Fault(name, chosen[name], not going_on)
                 # A generator for each fault: how often one draws depends on timing.
-                one = nemeses.ALL[name](self.cluster, random.Random(self.dice.random()))
+                one = nemeses.kind(name, fault.target)(self.cluster, random.Random(self.dice.random()))
                 fault.words = one.begin(fault.target)
                 going_on.append((fault, one))
                 self.faults.append(fault)
@@ -285,6 +287,8 @@ class Run:
                 fault.ended_ns = history.now_ns()
             self.well()
             self.clients.tell(self.cluster.servers)
+            for fault, one in going_on:
+                fault.service = one.aftermath()
 
     def note_outage(self, fault: str) -> None:
         self.outages.append((fault, "\n".join(self.ask_why()) or "raftctl why did not reply"))
@@ -366,6 +370,7 @@ class Run:
         return self.check_history()
 
     def check_history(self):
+        self.measures = {"lost": checks.lost_appends(self.operations)}
         return [checks.linearizable(self.options.build, self.history, self.began_ns), checks.ledgers(self.operations)]
 
     def judge(self):
@@ -457,12 +462,12 @@ class Run:
     def conclude(self):
         wrong = self.cluster.ended + self.wrong
         if self.clients is None:
-            self.verdicts.append(Verdict("the cluster started", UNCLEAR, "; ".join(wrong + self.undecided)))
+            self.verdicts.append(Verdict(checks.STARTED, UNCLEAR, "; ".join(wrong + self.undecided)))
             return
         self.verdicts.append(checks.decided(
             "servers stay up, stop on request, and serve after healing", wrong, self.healed_ns,
             "%.2f s after the last fault" % self.healed_after if self.healed_ns else "healing did not finish"))
-        self.verdicts += [*self.complaints(), self.effects(), self.baseline()]
+        self.verdicts += [*judge.verdicts(self.faults), *self.complaints(), self.effects(), self.baseline()]
         if self.undecided:
             self.verdicts.append(Verdict("every fault and check could be set up", UNCLEAR, "; ".join(self.undecided)))
 
@@ -477,6 +482,14 @@ class Run:
     def system(self):
         """What the report says about a --target, or None."""
         return None
+
+    def logs(self):
+        """(whose, text)"""
+        return [("server %d" % server.number, server.log_text()) for server in self.cluster.everybody]
+
+    def notes(self):
+        """(title, lines) for the report."""
+        return []
 
     def explained(self):
         """Patterns of what servers may complain of."""

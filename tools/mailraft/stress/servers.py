@@ -187,9 +187,13 @@ class Server(launcher.Server):
 
 
 class Cluster(launcher.Cluster):
+    is_mailraft = knows_leader = True
+    call_seconds, retry_seconds = 1, 0.05  # as in a Target
+
     def __init__(self, directory, build, count, design, settings, network_name, other_build=None):
         """`settings`: lines for cluster.conf. With another build all servers begin, and are upgraded."""
         super().__init__(directory, build, design)
+        self.build = build
         self.raftctl = os.path.join(build, "raftctl")
         self.first_raftd = os.path.join(other_build or build, "raftd")  # with which servers begin
         self.slow = launcher.slowness(build)
@@ -260,21 +264,25 @@ class Cluster(launcher.Cluster):
             if server.process is None:
                 server.start()
 
-    def write(self, server):
+    def write(self, server, value=None, seconds=ANSWER_SECONDS):
         """One write through this server. Raises OSError or Refusal."""
-        with resp.Connection(server.address, ANSWER_SECONDS) as connection:
-            connection.ask("set", self.prefix + "healed", server.number)
+        with resp.Connection(server.address, seconds) as connection:
+            connection.ask("set", self.prefix + "healed", value or server.number)
 
     def ask(self, seconds=1):
         """INFO raft of all servers at once, as {number: {name: text}}; without those that do not answer."""
         answers = self.asking.map(lambda server: (server.number, resp.info(server.address, seconds)), self.servers)
         return {number: answer for number, answer in answers if answer}
 
+    def claims(self, infos=None):
+        """{number: term} of the servers that claim to lead."""
+        infos = self.ask() if infos is None else infos
+        return {number: int(info["raft_current_term"]) for number, info in infos.items()
+                if info.get("raft_state") == "leader"}
+
     def leader(self, infos=None):
         """The leader of the highest term, or None."""
-        infos = self.ask() if infos is None else infos
-        found = [(int(info["raft_current_term"]), number) for number, info in infos.items()
-                 if info.get("raft_state") == "leader"]
+        found = [(term, number) for number, term in self.claims(infos).items()]
         return self[max(found)[1]] if found else None
 
     def term(self):

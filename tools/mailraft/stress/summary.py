@@ -18,6 +18,10 @@ def load(directory):
     return inputs.read_object(os.path.join(directory, FILE), limit_mib=64)
 
 
+def seconds(ms):
+    return "not seen" if ms is None else "%.2f s" % (ms / 1000)
+
+
 def designs(runs):
     return list(dict.fromkeys(run["design"] for run in runs))
 

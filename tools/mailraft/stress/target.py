@@ -1,5 +1,6 @@
 """What raftstress needs to know of a system in order to test it with GET and SET."""
 import contextlib
+import socket
 from typing import Any, Protocol
 
 from mailraft.harness import resp
@@ -48,6 +49,11 @@ class Target:
     port, peer_port = 6379, 7000
     rejections: tuple[bytes, ...] = ()  # error prefixes that mean "not executed"; other errors are ambiguous
     directory: str | None = None  # where its commands run; None: in the node's data directory
+    user = ""  # runs its commands; "": this process's user
+    knows_leader = True  # otherwise every node that accepts a write counts as a leader
+    start_seconds = 60  # the limit for starting the cluster
+    call_seconds = 1  # the timeout of a client's operation
+    retry_seconds = 0.05  # a client's pause after an error
 
     def __init__(self, build: str, settings: list[str]) -> None:
         self.build, self.given = build, settings
@@ -75,6 +81,30 @@ class Target:
         """The shell commands of the node's processes. Faults hit all of them."""
         raise NotImplementedError
 
+    def bootstrap(self, node: Any, nodes: list[Any]) -> list[str]:
+        """The commands that replace those for the first start of the first node, if any."""
+        return []
+
+    def open(self, directory: str) -> None:
+        """Called before any node starts, in the network namespace of the clients."""
+
+    def close(self) -> None:
+        """Called when the nodes have ended."""
+
+    def mistake(self) -> str:
+        """What is wrong with the target itself, if that has shown during the run."""
+        return ""
+
+    def reach(self, node: Any) -> None:
+        """Raises OSError until the node accepts clients."""
+        socket.create_connection((node.host, self.port), resp.STATUS_SECONDS).close()
+
+    def set_up(self, nodes: list[Any]) -> None:
+        """Called when all nodes accept clients, until it raises neither OSError nor resp.Refusal."""
+
+    def try_out(self, node: Any) -> None:
+        """Called with the leader before the clients start, until it raises neither OSError nor resp.Refusal."""
+
     def connect(self, node: Any, seconds: float) -> Store:
         return RespStore(node.address, seconds)
 
@@ -86,9 +116,10 @@ class Target:
         """A connection to this very node, whatever its role."""
         return self.connect_for_audit(node, seconds)
 
-    def write(self, node: Any, seconds: float) -> None:
+    def write(self, node: Any, seconds: float, value: str = "") -> None:
+        """Each node has a key of its own, because some systems abort concurrent writes to one key."""
         with contextlib.closing(self.connect(node, seconds)) as store:
-            store.set("probe", str(node.number))
+            store.set(f"probe{node.number}", value or str(node.number))
 
     def leads(self, node: Any) -> int | None:
         """The node's term (0 if the system has none) if it claims to lead, otherwise None."""

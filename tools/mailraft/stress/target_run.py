@@ -1,7 +1,8 @@
 """A run against a target, with the same clients for every system. They use only GET and SET.
 
 Each client stays with one node. It reads and overwrites shared registers, and inserts keys that are never overwritten.
-An inserted key that no server returns at the end is a lost write."""
+An inserted key that no server returns at the end is a lost write. Each node also has a client that only reads: on a
+node that is cut off, the others soon wait for a write."""
 import collections
 import contextlib
 import math
@@ -15,6 +16,7 @@ from typing import Any
 from mailraft.harness import history, resp
 from mailraft.harness.patience import ANSWER_SECONDS, Patience, Stuck
 from mailraft.stress import checks
+from mailraft.stress.adapters.processes import tail
 from mailraft.stress.counterexample import finding
 from mailraft.stress.run import OPERATIONS_A_KEY, Run
 from mailraft.stress.target import Store
@@ -22,8 +24,6 @@ from mailraft.stress.target_cluster import TargetCluster
 
 FAULTS = ("kill", "crashes", "pause", "stutter", "partition", "flap", "stall", "delay", "loss", "duplicate", "reorder",
           "reset", "vanish")
-TIMEOUT_SECONDS = 1
-RETRY_SECONDS = 0.05
 REPLICA_SECONDS = 10
 INSERTED = "insert"  # the prefix of keys
 Operation = dict[str, Any]
@@ -80,10 +80,10 @@ class Clients:
         self.options, self.cluster, self.directory = options, cluster, directory
         self.began = time.monotonic()
         self.over = threading.Event()
-        self.counts = [dict.fromkeys((resp.DONE, resp.UNKNOWN, resp.REFUSED), 0) for _ in range(options.clients)]
+        numbers = range(options.clients + len(cluster.servers))  # the last ones only read
+        self.counts = [dict.fromkeys((resp.DONE, resp.UNKNOWN, resp.REFUSED), 0) for _ in numbers]
         self.finished: list[int] = []
-        self.threads = [threading.Thread(target=self.work, args=(number,), daemon=True)
-                        for number in range(options.clients)]
+        self.threads = [threading.Thread(target=self.work, args=(number,), daemon=True) for number in numbers]
         for thread in self.threads:
             thread.start()
 
@@ -100,9 +100,11 @@ class Clients:
             thread.join()
         return len(self.finished) == len(self.threads)
 
-    def choose(self, dice: random.Random, unique: str) -> tuple[str, ...]:
+    def choose(self, dice: random.Random, unique: str, only_reads: bool) -> tuple[str, ...]:
         key_seconds = OPERATIONS_A_KEY * self.options.keys / self.options.rate
         register = f"key{dice.randrange(self.options.keys)}.{int((time.monotonic() - self.began) / key_seconds)}"
+        if only_reads:
+            return "get", register
         return dice.choice((("get", register), ("get", register), ("set", register, unique),
                             ("set", INSERTED + unique, unique)))
 
@@ -112,20 +114,21 @@ class Clients:
         store: Store | None = None
         serial, client = 0, number + 1
         with contextlib.closing(history.Recorder(os.path.join(self.directory, f"{client}.history"))) as recorder:
-            while not self.over.wait(dice.uniform(0, 2 * self.options.clients / self.options.rate)):
+            while not self.over.wait(dice.uniform(0, 2 * len(self.threads) / self.options.rate)):
                 try:
-                    store = store or target.connect(node, TIMEOUT_SECONDS)
+                    store = store or target.connect(node, target.call_seconds)
                 except (OSError, resp.Refusal):
-                    time.sleep(RETRY_SECONDS)
+                    time.sleep(target.retry_seconds)
                     continue
                 serial += 1
-                status = self.execute(store, self.choose(dice, f"{number + 1}.{serial}"), recorder, client)
+                operation = self.choose(dice, f"{number + 1}.{serial}", number >= self.options.clients)
+                status = self.execute(store, operation, recorder, client)
                 self.counts[number][status] += 1
                 if status != resp.DONE:
                     client += len(self.threads) if status == resp.UNKNOWN else 0  # the old one may still be active
                     store.close()
                     store = None
-                    time.sleep(RETRY_SECONDS)
+                    time.sleep(target.retry_seconds)
         if store:
             store.close()
         self.finished.append(number)
@@ -153,7 +156,6 @@ class TargetRun(Run):
 
     def start_cluster(self) -> None:
         self.cluster.found()
-        self.cluster.wait_for_leader(60)
 
     def start_clients(self) -> None:
         self.clients = Clients(self.options, self.cluster, os.path.join(self.directory, "clients"))
@@ -176,7 +178,7 @@ class TargetRun(Run):
                 try:
                     self.read_each(self.cluster.target.connect_for_audit(node, ANSWER_SECONDS), left, recorder, missing)
                 except (OSError, resp.Refusal) as error:
-                    if not patience.is_left():
+                    if not patience.is_left() or self.cluster.target.mistake():
                         raise Stuck(f"after healing, {len(left)} keys cannot be read: {error}") from None
             for other in [other for other in self.cluster.servers if missing and other is not node]:
                 self.read_replica(other, list(missing), recorder)
@@ -210,6 +212,10 @@ class TargetRun(Run):
         self.cluster.stop()
         super().judge()
 
+    def conclude(self) -> None:
+        self.cluster.stop()  # a cluster that did not start is not judged, and still runs
+        super().conclude()
+
     def check_servers(self) -> None:
         self.check([self.progress])
 
@@ -230,6 +236,11 @@ class TargetRun(Run):
 
     def note_outage(self, fault: str) -> None:
         self.outages.append((fault, "No server claimed to lead."))
+
+    def notes(self) -> list[tuple[str, str]]:
+        if all(state == checks.KEPT or promise in checks.SAFETY for promise, state, _ in self.verdicts):
+            return []
+        return [(f"End of the log of {whose}", tail(text) or "(empty)") for whose, text in self.logs()]
 
     def why(self) -> str:
         return ""

@@ -1,4 +1,5 @@
 """The patterns for real processes. raftsim enumerates all but those of a wrong MTU."""
+import functools
 import json
 import os
 import subprocess
@@ -28,10 +29,21 @@ def with_wrong_mtu(pattern: Pattern) -> Pattern:
                             prospect=f"The broken links drop only packets above {MTU} bytes. {pattern.prospect}")
 
 
+@functools.cache
 def every(build: str) -> list[Pattern]:
     listed = subprocess.check_output([os.path.join(build, "raftsim"), "partitions", "--list", "--json"])
     found = [Pattern(**json.loads(line)) for line in listed.splitlines()]
     return found + [with_wrong_mtu(one) for one in found if one.servers == 3 and one.shape and not one.lagging]
+
+
+def is_name(target: str) -> bool:
+    """Whether the target of a partition is meant as a pattern, such as 3/1-2."""
+    return target[:1].isdigit()
+
+
+def named(build: str, name: str) -> Pattern:
+    """Raises ValueError for an unknown name."""
+    return select(build, [name], None)[0]
 
 
 def select(build: str, names: list[str], servers: int | None) -> list[Pattern]:

@@ -1,0 +1,1 @@
+"""Targets whose clients are a Python file of the user: see docs/test-your-system.md."""

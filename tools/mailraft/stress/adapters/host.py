@@ -1,0 +1,181 @@
+"""Runs an adapter under the interpreter that its target names: host.py ADAPTER SECONDS
+
+It imports the adapter within SECONDS, and reports the result on its standard input, which is a socket. Then it forks
+for each socket that it receives there. The child holds one client, and replies to one JSON request per line.
+It imports nothing of mailraft, and must run on Python 3.8."""
+from __future__ import annotations
+
+import array
+import faulthandler
+import importlib.machinery
+import inspect
+import json
+import os
+import signal
+import socket
+import sys
+import traceback
+import types
+from typing import Any
+
+REQUIRED = {"connect": ("node",), "get": ("client", "key"), "set": ("client", "key", "value")}
+OPTIONAL = {"setup": ("client", "nodes"), "ready": ("client",), "leads": ("client",), "strong_get": ("client", "key"),
+            "not_executed": ("error",)}
+# If the adapter's own code raises one of these, the system under test is not to blame.
+MISTAKES = (NameError, UnboundLocalError, AttributeError, TypeError, KeyError, IndexError, ZeroDivisionError,
+            AssertionError, NotImplementedError, ImportError, ModuleNotFoundError)
+
+
+class Mistake(Exception):
+    """The adapter breaks its contract."""
+
+
+def trace(error: BaseException) -> str:
+    """The traceback, without the frames that lead to the adapter."""
+    frames = error.__traceback__
+    while frames and frames.tb_frame.f_code.co_filename in (__file__, "<frozen importlib._bootstrap>",
+                                                            "<frozen importlib._bootstrap_external>"):
+        frames = frames.tb_next
+    return "".join(traceback.format_exception(type(error), error, frames)).rstrip()
+
+
+def summary(error: BaseException) -> str:
+    return f"{type(error).__name__}: {' '.join(str(error).split())[:300]}"
+
+
+def load(path: str) -> dict[str, Any]:
+    """Returns the adapter's functions. Its folder comes last, so that an adapter may be named after its library."""
+    sys.path[:] = [entry for entry in sys.path if entry != os.path.dirname(os.path.realpath(__file__))]
+    sys.path.append(os.path.dirname(path))
+    module = sys.modules["raftstress_adapter"] = types.ModuleType("raftstress_adapter")
+    module.__file__ = path
+    importlib.machinery.SourceFileLoader(module.__name__, path).exec_module(module)
+    functions = {}
+    for name, parameters in {**REQUIRED, **OPTIONAL}.items():
+        expected = f"def {name}({', '.join(parameters)})"
+        if hasattr(module, name):
+            functions[name] = getattr(module, name)
+            try:
+                inspect.signature(functions[name]).bind(*parameters)
+            except (TypeError, ValueError):
+                raise Mistake(f'{name} must be a function of the form "{expected}"') from None
+        elif name in REQUIRED:
+            raise Mistake(f'the function {name} is missing; add "{expected}"')
+    return functions
+
+
+def checked(name: str, value: object) -> object:
+    """The result of a function, for JSON. Bytes become the characters with their codes."""
+    if name in ("get", "strong_get"):
+        if isinstance(value, str):
+            value = value.encode("utf-8", "replace")
+        if not (value is None or isinstance(value, (bytes, bytearray, memoryview))):
+            raise Mistake(f"{name}() returned {value!r:.100}; it must return str or bytes, or None for a missing key")
+        return None if value is None else bytes(value).decode("latin-1")
+    if name in ("ready", "leads", "not_executed"):
+        if not isinstance(value, bool):
+            raise Mistake(f"{name}() returned {value!r:.100}; it must return True or False")
+        return value
+    if name == "set" and (value is False or isinstance(value, BaseException)):
+        raise Mistake(f"set() returned {value!r:.100}; it must raise an exception unless the write was acknowledged")
+    if name == "connect" and value is None:
+        raise Mistake("connect() returned None; it must return the client")
+    return None
+
+
+class Session:
+    def __init__(self, path: str, functions: dict[str, Any]) -> None:
+        self.folder, self.functions = os.path.dirname(path), functions
+        self.client: Any = None
+        self.loop: Any = None  # for an adapter with async functions
+
+    def invoke(self, name: str, *arguments: object) -> Any:
+        value = self.functions[name](*arguments)
+        if inspect.isawaitable(value):
+            import asyncio
+            self.loop = self.loop or asyncio.new_event_loop()
+            value = self.loop.run_until_complete(value)
+        return value
+
+    def call(self, name: str, arguments: list[Any]) -> object:
+        if name == "connect":
+            self.client = self.invoke(name, types.SimpleNamespace(**arguments[0]))
+            return checked(name, self.client)
+        if name == "setup":
+            arguments = [[types.SimpleNamespace(**node) for node in arguments[0]]]
+        return checked(name, self.invoke(name, self.client, *arguments))
+
+    def is_mistake(self, error: Exception) -> bool:
+        place = traceback.extract_tb(error.__traceback__)[-1].filename
+        return isinstance(error, Mistake) or (type(error) in MISTAKES and os.path.dirname(place) == self.folder)
+
+    def reply(self, name: str, arguments: list[Any]) -> dict[str, object]:
+        try:
+            try:
+                return {"value": self.call(name, arguments)}
+            except Exception as error:
+                if self.is_mistake(error):
+                    raise
+                failure, text = error, trace(error)
+            is_asked = name in ("get", "strong_get", "set") and "not_executed" in self.functions
+            name = "not_executed"
+            return {"error": summary(failure), "trace": text,
+                    "not_executed": is_asked and checked(name, self.invoke(name, failure))}
+        except Mistake as mistake:
+            return {"mistake": str(mistake)}
+        except BaseException as error:
+            return {"mistake": f"{name}() raised {summary(error)}\n{trace(error)}"}
+
+    def serve(self, channel: socket.socket) -> None:
+        """The watchdog needs no interpreter lock, so it also ends a call that hangs in C, and logs where."""
+        for line in channel.makefile("rb"):
+            name, seconds, *arguments = json.loads(line)
+            faulthandler.dump_traceback_later(seconds, exit=True)
+            reply = self.reply(name, arguments)
+            faulthandler.cancel_dump_traceback_later()
+            channel.sendall(json.dumps(reply).encode() + b"\n")
+
+
+def fork_sessions(control: socket.socket, path: str, functions: dict[str, Any]) -> None:
+    signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+    while True:
+        data, ancillary, _, _ = control.recvmsg(1, socket.CMSG_SPACE(4))
+        if not data:
+            return
+        with socket.socket(fileno=array.array("i", ancillary[0][2])[0]) as channel:
+            channel.set_inheritable(False)
+            if os.fork() == 0:
+                try:
+                    control.close()
+                    channel.setblocking(True)
+                    signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+                    Session(path, functions).serve(channel)
+                finally:
+                    os._exit(0)
+
+
+def main() -> None:
+    path, control = sys.argv[1], socket.socket(fileno=os.dup(0))
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    faulthandler.enable()
+    faulthandler.dump_traceback_later(float(sys.argv[2]), exit=True)
+    functions: dict[str, Any] = {}
+    report: dict[str, object]
+    try:
+        functions = load(path)
+        report = {"functions": list(functions)}
+    except Mistake as mistake:
+        report = {"mistake": str(mistake)}
+    except BaseException as error:
+        report = {"mistake": f"it cannot be imported:\n{trace(error)}",
+                  "missing": error.name if isinstance(error, ModuleNotFoundError) else None}
+    faulthandler.cancel_dump_traceback_later()
+    try:
+        control.sendall(json.dumps(report).encode() + b"\n")
+        fork_sessions(control, path, functions)
+    finally:
+        os.killpg(os.getpid(), signal.SIGKILL)  # also whatever the adapter has started
+
+
+if __name__ == "__main__":
+    main()

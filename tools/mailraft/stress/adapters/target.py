@@ -1,0 +1,149 @@
+"""A described target whose clients are an adapter."""
+import collections
+import contextlib
+import os
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import Any
+
+from mailraft.harness import inputs
+from mailraft.harness.patience import ANSWER_SECONDS
+from mailraft.stress import description
+from mailraft.stress.adapters.processes import NOT_EXECUTED, Connection, Host, Missing, NotExecuted
+from mailraft.stress.target import Store, Target
+
+IDLE_MAX = 4  # connections to each node
+REFUSING_SECONDS = 2  # a connection that gets only refusals is replaced after this long
+
+
+def load(path: str, build: str) -> Target:
+    """Any target file. Raises OSError, BadInput or Missing."""
+    values = description.parse(path)
+    return Adapted(path, build, values) if "adapter" in values else description.Described(path, build, values)
+
+
+class AdapterStore:
+    """Borrows a connection, because a new one costs a process and the library's handshake."""
+
+    def __init__(self, target: "Adapted", node: Any, seconds: float, read: str = "get") -> None:
+        self.target, self.address, self.read = target, node.address, read
+        self.seconds = max(seconds, target.call_seconds)
+        self.idle = target.idle[node.number]
+        try:
+            self.connection = self.idle.pop()
+        except IndexError:
+            self.connection = target.new_connection(node)
+
+    def get(self, key: str) -> bytes | None:
+        value = self.connection.call(self.read, self.seconds, key)
+        return None if value is None else str(value).encode("latin-1")
+
+    def set(self, key: str, value: str) -> None:
+        try:
+            self.connection.call("set", self.seconds, key, value)
+        except NotExecuted as refusal:
+            self.target.refused[key, value] = str(refusal).removeprefix(NOT_EXECUTED.decode())
+            raise
+
+    def close(self) -> None:
+        if (self.connection.is_usable and len(self.idle) < IDLE_MAX
+                and time.monotonic() < self.connection.worked_at + REFUSING_SECONDS):
+            self.idle.append(self.connection)
+        else:
+            self.connection.close()
+
+
+class Adapted(description.Described):
+    retry_seconds = 0.2
+    host: Host
+
+    def __init__(self, path: str, build: str, values: dict[str, list[str]]) -> None:
+        super().__init__(path, build, values)
+        self.adapter, python = self.locate(self.value("adapter")), self.value("python", sys.executable)
+        self.python = self.locate(python) if "/" in python else python
+        self.rejections = (NOT_EXECUTED,)
+        self.idle: dict[int, list[Connection]] = collections.defaultdict(list)
+        self.refused: dict[tuple[str, str], str] = {}  # (key, value) of a write: its error
+        if not os.path.isfile(self.adapter):
+            raise Missing(f"the adapter {self.adapter} does not exist")
+        with tempfile.TemporaryDirectory() as directory:  # so that a mistake is reported before any server starts
+            self.open(directory)
+            self.close()
+        self.knows_leader = "leads" in self.host.functions
+        self.source = inputs.read_text(self.adapter, 1)
+
+    def open(self, directory: str) -> None:
+        self.host = Host(self.python, self.adapter, Path(directory, "adapter.log"), self.start_seconds)
+
+    def close(self) -> None:
+        self.host.close()
+
+    def mistake(self) -> str:
+        return self.host.mistake
+
+    def settings(self) -> str:
+        return f"{super().settings()}\n# {self.value('adapter')}, with {', '.join(self.host.functions)}:\n{self.source}"
+
+    def describe(self, node: Any) -> dict[str, object]:
+        return {"id": node.number, "host": node.host, "port": self.port, "peer_port": self.peer_port, "data": node.data}
+
+    def new_connection(self, node: Any) -> Connection:
+        connection = Connection(self.host)
+        try:
+            connection.call("connect", max(ANSWER_SECONDS, self.call_seconds), self.describe(node))
+        except OSError:
+            connection.close()
+            time.sleep(self.retry_seconds)  # some callers retry at once
+            raise
+        return connection
+
+    def ask(self, node: Any, function: str) -> bool:
+        with contextlib.closing(AdapterStore(self, node, self.call_seconds)) as store:
+            return bool(store.connection.call(function, store.seconds))
+
+    def connect(self, node: Any, seconds: float) -> Store:
+        return AdapterStore(self, node, seconds)
+
+    def connect_for_audit(self, node: Any, seconds: float) -> Store:
+        return AdapterStore(self, node, seconds, "strong_get" if "strong_get" in self.host.functions else "get")
+
+    def reach(self, node: Any) -> None:
+        self.new_connection(node).close()
+
+    def set_up(self, nodes: list[Any]) -> None:
+        if "setup" in self.host.functions:
+            with contextlib.closing(self.new_connection(nodes[0])) as connection:
+                connection.call("setup", self.start_seconds, [self.describe(node) for node in nodes])
+
+    def try_out(self, node: Any) -> None:
+        """Without this, a set() that never commits would look like a system that loses writes."""
+        seconds = max(ANSWER_SECONDS, self.call_seconds)
+        missing, first, second = (f"trial{time.monotonic_ns()}.{number}" for number in range(3))
+        with contextlib.closing(self.new_connection(node)) as writer:
+            for key, text in ((first, "1.10"), (first, "2.20"), (second, "3.30")):
+                writer.call("set", seconds, key, text)
+        time.sleep(self.retry_seconds)  # reads need not be fresh
+        with contextlib.closing(self.new_connection(node)) as reader:
+            for read in [name for name in ("get", "strong_get") if name in self.host.functions]:
+                for key, expected, what in ((second, "3.30", "that was written once"),
+                                            (first, "2.20", "that was overwritten"),
+                                            (missing, None, "that was never written")):
+                    try:
+                        found = reader.call(read, seconds, key)
+                    except (OSError, NotExecuted) as error:
+                        raise ConnectionError(f"{error}, for a key {what}") from None
+                    if found != expected:
+                        raise ConnectionError(f"{read}() returned {found!r} instead of {expected!r} for a key {what}")
+
+    def leads(self, node: Any) -> int | None:
+        if not self.knows_leader:
+            return super().leads(node)
+        return 0 if self.ask(node, "leads") else None
+
+    def check_ready(self, node: Any) -> None:
+        if "ready" not in self.host.functions:
+            self.reach(node)
+        elif not self.ask(node, "ready"):
+            raise ConnectionError("ready() returned False")
