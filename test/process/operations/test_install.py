@@ -27,7 +27,8 @@ JOBS = {
     "raftsim": ('raftsim play "$SHARE/scenarios/12-fail-over.scn"', "all held"),
     "raftpipe": ("raftlab new 1 piped --command 'raftpipe --json'; raftlab play piped first-election", "^ok "),
     "raftlab": ("raftlab check; raftlab new 1 lab --solved; raftlab grade lab check_raft first-election", "20 of 20"),
-    "raftstress": ("raftstress run --servers 3 --seconds 1 --interval 1s --nemesis kill:leader --network proxy"
+    "raftstress": ("raftstress new-target mine; test -s mine/system.target;"
+                   " raftstress run --servers 3 --seconds 1 --interval 1s --nemesis kill:leader --network proxy"
                    " --clients 2 --least 1 --progress 60s", r"^\| kill"),
     "raftbench": ("raftbench --only kills --only snapshots --design step --kills 1 --data 8", r"^\| step \| 1 \|"),
     "raftcompare": ("raftcompare --no-measure --out report; cat report/report.md", "Figure 2, rule by rule"),
