@@ -29,8 +29,9 @@ class ToolLimits(Case):
         result = capped("raftcheck", "--max-memory", "32", "-", text=OPERATION % ("x" * 30 * MIB))
         self.assert_result(result, 2, "(--max-memory 32): standard input:1")
 
-    def test_raftcheck_refuses_a_history_in_one_array(self):
-        self.assert_result(capped("raftcheck", "-", text=ARRAY), 65, "more than 10000 JSON values")
+    def test_raftcheck_refuses_its_own_format_in_one_array(self):
+        self.assert_result(capped("raftcheck", "-", text=ARRAY), 65, "one operation per line")
+        self.assert_result(capped("raftcheck", "--format", "jsonl", "-", text=ARRAY), 65, "more than 10000 JSON values")
 
     def test_punctuation_in_strings_is_not_counted(self):
         self.assert_result(capped("raftcheck", "-", text=OPERATION % ('\\",[{' * 20000)), 0, "linearizable")
