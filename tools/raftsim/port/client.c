@@ -32,7 +32,8 @@ static enum scan scan(struct resp_cursor *cursor, struct resp_value *value)
     const u8 *newline = at < cursor->end ? memchr(at, '\n', (size_t)(cursor->end - at)) : NULL;
     if (newline == NULL)
         return SCAN_INCOMPLETE;
-    if (newline - at < 2 || newline[-1] != '\r' || memchr("+-:$=_,#(*>~%", at[0], 13) == NULL)
+    if (newline - at < 2 || newline[-1] != '\r' || at[0] == '\0' ||
+        strchr("+-:$=_,#(*>~%", at[0]) == NULL)
         return SCAN_MALFORMED;
     *value = (struct resp_value){.type = at[0], .text = at + 1, .size = (size_t)(newline - at - 2)};
     cursor->at = newline + 1;

@@ -58,8 +58,9 @@ struct sim_port {
     struct coroutine *sleeper; /* in poller_wait; NULL: the port's thread is busy */
     u64 sleeps_until_ns;       /* by the server's clock */
     bool is_woken;
-    bool is_probed; /* this round was caused by probe_wakeups */
-    u64 full_ns;    /* when it last had more than max-clients connections */
+    bool was_preempted; /* in this round */
+    bool is_probed;     /* this round was caused by probe_wakeups */
+    u64 full_ns;        /* when it last had more than max-clients connections */
 
     /* meter.c */
     struct mail_slot slot;

@@ -223,7 +223,10 @@ void meter_check(struct sim_port *port, bool sleeps)
                   "the account of server %u has %" PRIu64 " bytes, but its %u connections hold "
                   "%" PRIu64 ", and %" PRIu64 " are in flight",
                   port->server->id, account, port->socket_count, held, flying);
-    if (account > limit + flying + (u64)port->socket_count * CONNECTION_FLOOR)
+    /* A reply may have come since the port looked. Within its connection's share it wakes nobody.
+     */
+    u64 late = port->was_preempted ? port->ports->values.clients.input_bytes_max : 0;
+    if (account > limit + flying + late + (u64)port->socket_count * CONNECTION_FLOOR)
         PORT_FAIL(port, "port: memory stays within its limit",
                   "the port of server %u sleeps with an account of %" PRIu64 " bytes, and "
                   "clients-memory-bytes is %" PRIu64,

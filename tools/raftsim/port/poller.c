@@ -88,7 +88,10 @@ static void delay(struct sim_port *port, u64 one_in)
 
 static void preempt(void)
 {
-    delay(sim_port_running(), PREEMPTED_ONE_IN);
+    struct sim_port *port = sim_port_running();
+    u64 before_ns = ports_now_ns(port->ports);
+    delay(port, PREEMPTED_ONE_IN);
+    port->was_preempted |= ports_now_ns(port->ports) != before_ns;
 }
 
 static bool has_events(const struct sim_port *port)
@@ -131,6 +134,7 @@ int poller_wait(struct poller *poller, struct epoll_event *events, int capacity,
     world->running->is_metered = true;
     world->running->preempt = preempt;
     meter_check(port, sleeps);
+    port->was_preempted = false;
     if (sleeps) {
         if (!was_probed)
             sim_poller_probe_soon(port);

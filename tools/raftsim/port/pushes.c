@@ -136,7 +136,7 @@ static void take_invalidation(struct actor *actor, struct resp_cursor keys)
 
 void pushes_check_cache(const struct actor *actor, u8 key, u64 index, const char *when)
 {
-    for (u8 each = 0; actor->tracks && each < REGISTERS; each++) {
+    for (u8 each = 0; each < (u8)REGISTERS; each++) {
         const struct cached *cached = &actor->cache[each];
         if (!cached->is_valid || (key != REGISTERS && key != each))
             continue;
@@ -150,7 +150,7 @@ void pushes_check_cache(const struct actor *actor, u8 key, u64 index, const char
 
 static void check_invalidations(const struct actor *actor, u64 due_ns)
 {
-    for (u8 key = 0; key < REGISTERS; key++) {
+    for (u8 key = 0; key < (u8)REGISTERS; key++) {
         const struct request *write = actor->workload->registers[0][key].current;
         while (write != NULL && write->applied_ns > due_ns)
             write = write->result;

@@ -258,7 +258,9 @@ ssize_t sockets_send_pieces(int fd, struct iovec *pieces, size_t count)
 
 ssize_t sockets_send(int fd, const void *bytes, size_t size)
 {
-    return sockets_send_pieces(fd, &(struct iovec){(void *)(uintptr_t)bytes, size}, 1);
+    struct iovec piece = {.iov_len = size};
+    memcpy(&piece.iov_base, &bytes, sizeof(bytes)); /* the field is not const, but only read */
+    return sockets_send_pieces(fd, &piece, 1);
 }
 
 bool sockets_has_input(int fd)
