@@ -22,6 +22,7 @@
 #include "tools/raftsim/partitions/partitions.h"
 #include "tools/raftsim/play/scenario_play.h"
 #include "tools/raftsim/play/sweep.h"
+#include "tools/raftsim/port/port.h"
 #include "tools/raftsim/predict.h"
 #include "tools/raftsim/why.h"
 #include "tools/raftsim/world/guest.h"
@@ -523,6 +524,7 @@ static void set_defaults(struct arguments *arguments)
     };
     arguments->sweep.progress_ns = arguments->sweep.terminal ? NS_PER_S / 2 : 10 * NS_PER_S;
     arguments->designs[CLUSTER_PER_STATE] = true;
+    arguments->play.port = &port_ops;
     arguments->differ.options = (struct differ_options){.servers = 3, .events = 300, .pile_max = 1};
 }
 

@@ -74,7 +74,8 @@ struct play_request {
     FILE *story;      /* columns; NULL: none */
     FILE *complaints; /* failures, and what is wrong with the file */
     const struct guest *guest;
-    struct cluster_look look; /* of the first play, after which there is no other */
+    const struct port_ops *port; /* as in struct play_options */
+    struct cluster_look look;    /* of the first play, after which there is no other */
     void (*played)(const char *what, u64 digest); /* a play has held; NULL: nobody asks */
     u64 plays;                                    /* result: how many were played */
     u64 failures;                                 /* result: how many of them failed */

@@ -2,7 +2,6 @@
 #include <inttypes.h>
 
 #include "tools/raftsim/play/scenario_play.h"
-#include "tools/raftsim/port/port.h"
 #include "tools/raftsim/world/guest.h"
 
 static const char *const play_designs[] = {
@@ -83,7 +82,7 @@ static int play_once(const struct scenario *scenario, struct play_request *reque
         .complaints = request->complaints,
         .replay = replay,
         .guest = request->guest,
-        .port = request->guest == NULL ? &port_ops : NULL,
+        .port = request->guest == NULL ? request->port : NULL,
         .look = request->look,
     };
     if (request->trace != NULL)

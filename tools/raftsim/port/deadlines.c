@@ -37,7 +37,7 @@ static void judge_close(struct actor *actor)
 {
     const struct sim_socket *socket = &actor->client.socket;
     actor->close_is_judged = true;
-    if (socket->closer != CLOSED_BY_PORT || socket->client_has_closed || may_be_cut_off(actor))
+    if (socket->closer != CLOSED_BY_PORT || !socket->closed_first || may_be_cut_off(actor))
         return;
     /* Subscribers are cut off after a gap, and strangers if their login has failed. */
     actor->is_owed_replies = actor->topics == 0 && actor->is_served;

@@ -338,6 +338,7 @@ static void forget(struct sim_socket *socket, enum socket_closer closer)
     memmove(port->sockets + at, port->sockets + at + 1, (port->socket_count - at) * sizeof(socket));
     port->unaccepted -= !socket->is_accepted;
     socket->closer = closer;
+    socket->closed_first = !socket->client_has_closed;
     socket->tag = NULL;
     if (socket->client_has_closed)
         sim_socket_deinit(socket);

@@ -43,6 +43,7 @@ struct sim_socket {
     void *tag;             /* NULL: the poller does not watch it */
     u64 read_before_reset; /* `in.read` when the poller reported a reset; UINT64_MAX: it has not */
     enum socket_closer closer;
+    bool closed_first; /* before the client did */
 };
 
 /* Returns false if nobody listens. The socket must stay in place until the cluster is destroyed. */
