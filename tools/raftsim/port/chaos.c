@@ -101,15 +101,17 @@ static struct workload *workload_create(struct ports *ports, const struct chaos_
     rng_init(rng, world_stream(&cluster->world, "actors", 0));
     for (u32 i = 0; i < FILLER_SIZE; i++)
         workload->filler[i] = (u8) "\r\n$*abcdefghijk\0"[rng_range(rng, 0, 15)];
+    workload->arrival_ns = 20 * NS_PER_S / u64_max(options->load_per_second, 1);
     workload->roles = (u32)rng_next(rng) | 1U << ROLE_WORKER;
     if (rng_chance(rng, 1, 4)) { /* memory is short for long only if these meet */
         workload->roles &= (u32)rng_next(rng);
-        workload->roles |= 1U << ROLE_HOG | 1U << ROLE_DOWNLOADER | 1U << ROLE_BROWSER;
-        workload->read_budget = 24 * MIB;
+        workload->roles |=
+            1U << ROLE_HOG | 1U << ROLE_DOWNLOADER | 1U << ROLE_BROWSER | 1U << ROLE_SLEEPER;
+        workload->arrival_ns /= 2;
+        workload->read_budget = 32 * MIB;
     }
     workload->large_bytes = rng_chance(rng, 2, 3) ? VALUE_BYTES_MAX : 140 * KIB;
     workload->favourite = (server_id)rng_range(rng, 1, cluster->config.servers);
-    workload->arrival_ns = 20 * NS_PER_S / u64_max(options->load_per_second, 1);
     workload->until_ns = options->duration_ns;
     workload->has_failing_scripts = rng_chance(rng, 1, 4);
     for (u32 i = 0; i < cluster->config.option_count; i++)

@@ -41,7 +41,7 @@ static void judge_close(struct actor *actor)
         return;
     /* Subscribers are cut off after a gap, and strangers if their login has failed. */
     actor->is_owed_replies = actor->topics == 0 && actor->is_served;
-    if (actor->is_ending || socket->in.is_ended || !actor_is_covered(actor))
+    if (actor->is_ending || actor->client.ending == ENDING_SHUTDOWN || !actor_is_covered(actor))
         return;
     actor_fail(actor, actor->pending,
                actor->topics != 0 ? "port: subscribers stay connected"

@@ -139,7 +139,8 @@ static void fetch_large(struct actor *actor, u64 count)
 static void hog(struct actor *actor)
 {
     fetch_large(actor, draw(actor, 1, 4));
-    (void)send_set(actor, 0, 0);
+    if (draw(actor, 0, 3) == 0)
+        (void)send_set(actor, 0, 0);
     pause_reading(actor, 0);
     actor->client.reads_from_ns = TIME_NEVER;
     actor->is_leaving = true;
