@@ -117,11 +117,13 @@ static void parse_design(struct argp_state *state, struct arguments *arguments, 
                 : strcmp(word, play_design_word((enum cluster_design)design)) == 0;
 }
 
-static enum chaos_port parse_port(struct argp_state *state, const char *word)
+static error_t parse_port(struct argp_state *state, const char *word)
 {
+    struct arguments *arguments = state->input;
     if (strcmp(word, "always") != 0 && strcmp(word, "never") != 0)
         argp_error(state, "--port %s: expected always or never", word);
-    return word[0] == 'a' ? CHAOS_PORT_ALWAYS : CHAOS_PORT_NEVER;
+    arguments->sweep.chaos.port = word[0] == 'a' ? CHAOS_PORT_ALWAYS : CHAOS_PORT_NEVER;
+    return 0;
 }
 
 static const struct argp_option options[] = {
@@ -274,9 +276,6 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     case OPTION_LOAD:
         chaos->load_per_second = parse_number(state, value, 0, 100000);
         return 0;
-    case OPTION_PORT:
-        chaos->port = parse_port(state, value);
-        return 0;
     case OPTION_SHRINK:
         arguments->sweep.shrink = false;
         return 0;
@@ -303,7 +302,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         arguments->file_count = (u32)(state->argc - state->next);
         return 0;
     default:
-        return parse_why(key, value, state);
+        return key == OPTION_PORT ? parse_port(state, value) : parse_why(key, value, state);
     }
 }
 
