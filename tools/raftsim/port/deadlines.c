@@ -37,11 +37,11 @@ static void judge_close(struct actor *actor)
 {
     const struct sim_socket *socket = &actor->client.socket;
     actor->close_is_judged = true;
-    if (socket->closer != CLOSED_BY_PORT || socket->client_has_closed || may_be_cut_off(actor))
+    if (socket->closer != CLOSED_BY_PORT || !socket->closed_first || may_be_cut_off(actor))
         return;
     /* Subscribers are cut off after a gap, and strangers if their login has failed. */
     actor->is_owed_replies = actor->topics == 0 && actor->is_served;
-    if (actor->is_ending || socket->in.is_ended || !actor_is_covered(actor))
+    if (actor->is_ending || actor->client.ending == ENDING_SHUTDOWN || !actor_is_covered(actor))
         return;
     actor_fail(actor, actor->pending,
                actor->topics != 0 ? "port: subscribers stay connected"
