@@ -72,18 +72,6 @@ static void destroy(struct cluster *cluster)
     sim_free(ports);
 }
 
-u64 ports_healthy_since_ns(const struct ports *ports)
-{
-    const struct cluster *cluster = ports->cluster;
-    const struct healthy *healthy = &cluster->checks.healthy;
-    if (ports->workload == NULL || !healthy_is_complete(cluster))
-        return TIME_NEVER;
-    u64 since_ns = healthy->since_ns;
-    for (server_id id = 1; id <= cluster->count; id++)
-        since_ns = u64_max(since_ns, healthy->members[id].serving_ns);
-    return since_ns;
-}
-
 /* ---- what the server reports ---- */
 
 static struct sim_port *port_of(const struct sim_server *server)
@@ -168,6 +156,7 @@ static void open_port(struct sim_server *server)
     options.is_audited = true;
     port->store.report = &server->report;
     struct error error;
+    port->read_account = clients_memory;
     if (clients_create(&options, meter_slot(port), &server->report, &port->clients, &error) !=
             ERROR_NONE ||
         watcher_start(&port->watcher, &live->liveness, &server->report, &watcher_ops, port,

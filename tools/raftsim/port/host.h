@@ -63,6 +63,7 @@ struct sim_port {
     u64 full_ns;        /* when it last had more than max-clients connections */
 
     /* meter.c */
+    u64 (*read_account)(const struct clients *); /* a pointer, because the port calls the meter */
     struct mail_slot slot;
     struct command_sink_ops sink_ops;
     struct command_sink sink;
@@ -110,7 +111,17 @@ static inline struct sim_port *sim_port_running(void)
 
 /* Since when all servers have been free of faults; TIME_NEVER: they are not, or this is a scenario,
  * which states its own expectations. */
-u64 ports_healthy_since_ns(const struct ports *ports);
+static inline u64 ports_healthy_since_ns(const struct ports *ports)
+{
+    const struct cluster *cluster = ports->cluster;
+    const struct healthy *healthy = &cluster->checks.healthy;
+    if (ports->workload == NULL || !healthy_is_complete(cluster))
+        return TIME_NEVER;
+    u64 since_ns = healthy->since_ns;
+    for (server_id id = 1; id <= cluster->count; id++)
+        since_ns = u64_max(since_ns, healthy->members[id].serving_ns);
+    return since_ns;
+}
 
 #define PORT_FAIL(port, property, ...) \
     cluster_fail((port)->ports->cluster, property, cluster_set_of((port)->server->id), __VA_ARGS__)

@@ -176,7 +176,7 @@ void meter_sample(struct sim_port *port)
 {
     if (port->clients == NULL)
         return;
-    u64 account = clients_memory(port->clients);
+    u64 account = port->read_account(port->clients);
     u64 limit = port->ports->values.clients.memory_bytes_max;
     u64 now_ns = ports_now_ns(port->ports);
     if (account > limit / 2)
@@ -208,7 +208,7 @@ void meter_check(struct sim_port *port, bool sleeps)
     /* A refused write can begin a shared block, which is the port's until it submits another. */
     port->may_have_refused |= ports_healthy_since_ns(port->ports) == TIME_NEVER;
     u64 scratch = SCRATCH_BYTES + (port->may_have_refused ? UNSUBMITTED_BYTES : 0);
-    u64 account = clients_memory(port->clients);
+    u64 account = port->read_account(port->clients);
     u64 held = port->server->process->metered_bytes;
     u64 flying = port->flying_bytes[0] + port->flying_bytes[1];
     u64 limit = port->ports->values.clients.memory_bytes_max;
