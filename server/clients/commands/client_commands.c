@@ -222,6 +222,7 @@ struct kill_filter {
     const struct kv_argument *local_address;
     const struct kv_user *user; /* the same */
     enum client_type type;
+    i64 age_s_min; /* 0: any age */
     bool spares_itself;
 };
 
@@ -231,6 +232,7 @@ static bool is_to_kill(const struct call *call, const struct connection *connect
     char address[SOCKET_NAME_SIZE];
     if (!has_type(connection, filter->type) || (filter->id != 0 && filter->id != connection->id) ||
         (filter->user != NULL && filter->user != connection->user) ||
+        (i64)((call->clients->now_ns - connection->created_ns) / NS_PER_S) < filter->age_s_min ||
         (filter->spares_itself && connection == call->connection))
         return false;
     if (filter->address != NULL) {
@@ -286,6 +288,15 @@ static bool read_kill_filter(struct call *call, const struct kv_argument *name,
         reply_error(&call->reply, "ERR client-id should be greater than 0");
         return false;
     }
+    if (kv_word_is(name, "maxage")) {
+        if (!argument_integer(value, &filter->age_s_min))
+            reply_error(&call->reply, "ERR maxage is not an integer or out of range");
+        else if (filter->age_s_min <= 0)
+            reply_error(&call->reply, "ERR maxage should be greater than 0");
+        else
+            return true;
+        return false;
+    }
     if (kv_word_is(name, "type"))
         return read_type(call, value, &filter->type);
     if (kv_word_is(name, "user"))
@@ -306,7 +317,8 @@ static bool read_kill_filter(struct call *call, const struct kv_argument *name,
     return false;
 }
 
-/* CLIENT KILL address, or CLIENT KILL with pairs of ID, ADDR, LADDR, TYPE, USER and SKIPME. */
+/* CLIENT KILL address, or CLIENT KILL with pairs of ID, ADDR, LADDR, TYPE, USER, MAXAGE and SKIPME.
+ */
 static void kill_client(struct call *call)
 {
     if (call->count == 3) {
@@ -434,7 +446,8 @@ void command_run_client(struct call *call)
          "Returns the ID of the client that receives invalidations; 0: this one; -1: none."},
         {"id", 2, get_id, "ID", "Returns this connection's ID."},
         {"info", 2, info, "INFO", "Describes this connection."},
-        {"kill", -3, kill_client, "KILL <address> | (ID|ADDR|LADDR|TYPE|USER|SKIPME) <value> [...]",
+        {"kill", -3, kill_client,
+         "KILL <address> | (ID|ADDR|LADDR|TYPE|USER|MAXAGE|SKIPME) <value> [...]",
          "Closes the connections that match all filters."},
         {"list", -2, list, "LIST [TYPE <type> | ID <id> ...]", "Lists client connections."},
         {"no-evict", 3, no_evict, "NO-EVICT (ON|OFF)",

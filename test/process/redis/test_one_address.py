@@ -161,6 +161,15 @@ class ClientCommands(Case):
         self.assertGreaterEqual(admin("CLIENT KILL USER default SKIPME no"), 5)
         self.assertEqual([wire.read() for wire in (admin, *others)], [""] * 4)
 
+    def test_kill_by_age(self):
+        admin = self.start(STANDALONE + CALM)
+        wait_until("all are listed", lambda: names(admin) == ["a", "b", "c"])
+        self.assertEqual(admin.pipeline(*[f"CLIENT KILL MAXAGE {age}" for age in (99999, 0, -1, "x")]),
+                         [0, *["-ERR maxage should be greater than 0"] * 2,
+                          "-ERR maxage is not an integer or out of range"])
+        wait_until("it is old enough", lambda: admin(f"CLIENT KILL ID {self.ids[1]} MAXAGE 1") == 1)
+        self.assertEqual(names(admin), ["a", "c"])
+
     def test_unreachable_servers_are_omitted(self):
         admin = self.start(STANDALONE)
         wait_until("all are listed", lambda: names(admin) == ["a", "b", "c"])
