@@ -440,7 +440,9 @@ struct mailraft_health {
     /* False if the server thread has been busy for over 10 s. Waiting for the disk does not count,
      * because a restart would not help. */
     bool alive;
-    bool ready; /* it runs, and no check fails */
+    /* It runs, and no check fails. As an exception, "room" may fail on the leader, and on all
+     * servers while the cluster refuses writes for lack of space: they still serve reads. */
+    bool ready;
     uint32_t check_count;
     struct mailraft_check checks[MAILRAFT_CHECKS_MAX];
     bool voting; /* it is a voter whose vote counts, and has caught up since it started */

@@ -341,6 +341,18 @@ static void judge_members(const struct server_status *status, const struct confi
 
 /* ---- all of it ---- */
 
+/* A server that lacks space still serves reads and deletes, and fails `applied` once it falls
+ * behind. It turns its clients away only if the leader has space to offer them. */
+static bool is_ready(const struct server_status *status, const struct health *health)
+{
+    bool stays = status->raft_leader_id == status->raft_id || status->leader_lacks_space;
+    for (u32 kind = 0; kind < HEALTH_KINDS; kind++) {
+        if (health->checks[kind].verdict == HEALTH_IS_FAIL && !(kind == HEALTH_ROOM && stays))
+            return false;
+    }
+    return true;
+}
+
 void health_judge(const struct server_status *status, const struct health_world *world,
                   struct health *health)
 {
@@ -369,9 +381,7 @@ void health_judge(const struct server_status *status, const struct health_world 
     } else {
         COMPLAIN(health, HEALTH_LEADER, "no status is available yet");
     }
-    health->ready = true;
-    for (u32 kind = 0; kind < HEALTH_KINDS; kind++)
-        health->ready &= health->checks[kind].verdict != HEALTH_IS_FAIL;
+    health->ready = is_ready(status, health);
 }
 
 void health_write(const struct health *health, struct buffer *to)

@@ -101,7 +101,7 @@ struct health_check {
 struct health {
     /* Its thread looks into its mailbox, or waits for the disk, which no new start would mend. */
     bool alive;
-    bool ready; /* no check fails */
+    bool ready; /* no check fails, except for a lack of space that the leader shares */
     struct health_check checks[HEALTH_KINDS];
 };
 

@@ -159,7 +159,8 @@ struct server_status {
 #undef DURATIONS
 #undef STATISTIC
     struct status_histogram histograms[STATUS_HISTOGRAMS];
-    u64 last_save_s; /* the reply to LASTSAVE */
+    u64 last_save_s;         /* the reply to LASTSAVE */
+    bool leader_lacks_space; /* it refuses growing writes, as its latest message said */
     /* Only for Redis' sections of INFO. The times are monotonic; 0: never since the start. */
     u64 snapshot_taken_ns;
     u64 snapshot_failed_ns;

@@ -31,12 +31,13 @@ static bool is_unheard(const struct target *target, const struct target *leader)
            stalled_ms(target) == 0 && !answers_leader(target, leader);
 }
 
-/* Whether the server is ready. */
+/* Whether the server is healthy. With full disks, it can be ready although a check fails. */
 static bool print_health(const struct target *target, const char *text, bool lacks_vote,
                          bool unheard)
 {
     bool ready = !lacks_vote && !unheard && strstr(text, "\r\nready:1\r\n") != NULL;
-    printf("%s %s\n", target->address, ready ? "ready" : "NOT READY");
+    bool fails = strstr(text, ":fail ") != NULL;
+    printf("%s %s\n", target->address, !ready ? "NOT READY" : fails ? "DEGRADED" : "ready");
     if (unheard)
         printf("  replies     fail  the leader receives no replies from this server\n");
     if (lacks_vote)
@@ -46,7 +47,7 @@ static bool print_health(const struct target *target, const char *text, bool lac
         print_check(at, size);
         at += size + strspn(at + size, "\r\n");
     }
-    return ready;
+    return ready && !fails;
 }
 
 static bool is_meant(const struct raftctl *raftctl, const struct target *target)
@@ -125,7 +126,7 @@ static enum error_code health_run(struct raftctl *raftctl, struct error *error)
     if (asked == 0)
         return error_set(error, ERROR_USAGE, "%s: there is no such server", raftctl->where);
     if (ready < asked)
-        return error_set(error, ERROR_UNAVAILABLE, "%u of %u servers are not ready", asked - ready,
+        return error_set(error, ERROR_UNAVAILABLE, "%u of %u servers are unhealthy", asked - ready,
                          asked);
     return ERROR_NONE;
 }

@@ -9,7 +9,8 @@ import unittest
 import pytest
 import redis
 
-from cluster import CALM, HEAVY, RAFTCTL, SLOW, WAITS, Case, run, wait_until
+from cluster import CALM, HEAVY, RAFTCTL, SLOW, WAITS, Case, free_ports, run, wait_until
+from observing import get
 from wire import Wire, logged_reads
 from small_disks import MIB, SETTINGS, SmallDisks, resize, see_mounts_alone
 
@@ -92,6 +93,38 @@ class DiskFull(SmallDisks):
         wait_until("disk space is available again", writes)
         wait_until("raftctl is content", lambda: run(RAFTCTL, "status", "-c", cluster.config)[0] == 0)
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
+    def start_with_probes(self):
+        """Returns the cluster, and a function that tells whether a server passes /readyz."""
+        cluster = self.cluster_on_small_disks(12 * MIB, settings=SETTINGS + CALM)
+        cluster.init()
+        ports = dict(zip(cluster.servers, free_ports(3)))
+        for server, port in ports.items():
+            server.start(f"--http-bind=127.0.0.1:{port}")
+        cluster.wait_until_joined()
+        return cluster, lambda server: get(ports[server], "/readyz?voter")[0] == 200
+
+    def test_servers_stay_ready_while_all_disks_are_full(self):
+        cluster, is_ready = self.start_with_probes()
+        for server in cluster.servers:
+            self.fill(server)
+        with cluster.wait_for_leader().client() as client:
+            done = self.write_until(client, "NOSPACE")
+        for server, key in zip(cluster.servers, done):
+            wait_until("it is ready", lambda server=server: is_ready(server))
+            self.assertEqual(Wire(self, server).pipeline(f"GET {key}", f"DEL {key}"), [done[key], 1])
+        code, text = run(RAFTCTL, "health", "-c", cluster.config)
+        self.assertEqual(code, 69, text)
+        self.assertRegex(text, "DEGRADED\n +room +fail")
+
+    def test_one_full_server_is_not_ready(self):
+        cluster, is_ready = self.start_with_probes()
+        leader = cluster.wait_for_leader()
+        full, other = cluster.others(leader)
+        self.fill(full)
+        writer = Wire(self, leader)
+        wait_until("it is full", lambda: writer("SET", "key", "x" * 30000) == "+OK" and full.info()["raft_full"])
+        wait_until("only it is not ready", lambda: list(map(is_ready, (full, other, leader))) == [False, True, True])
 
     def test_a_full_leader_hands_over(self):
         cluster = self.cluster_on_small_disks(24 * MIB, settings=SETTINGS + CALM).start()

@@ -137,6 +137,27 @@ START_TEST(health_judge__trailing_counts_by_time)
 }
 END_TEST
 
+START_TEST(health_judge__a_shared_lack_of_space_leaves_servers_ready)
+{
+    be_well();
+    status.raft_full = 1;
+    status.leader_lacks_space = true;
+    health_judge(&status, &world, &health);
+    ck_assert_int_eq(health.checks[HEALTH_ROOM].verdict, HEALTH_IS_FAIL);
+    ck_assert(health.ready);
+    status.raft_trails_ms = HEALTH_APPLY_MS;
+    health_judge(&status, &world, &health);
+    ck_assert(!health.ready);
+
+    be_well();
+    status.raft_leader_id = status.raft_id;
+    status.raft_writes_blocked = 1;
+    health_judge(&status, &world, &health);
+    ck_assert_int_eq(health.checks[HEALTH_ROOM].verdict, HEALTH_IS_FAIL);
+    ck_assert(health.ready);
+}
+END_TEST
+
 START_TEST(health_judge__room_and_clock)
 {
     be_well();
