@@ -327,8 +327,16 @@ static void note_usage(struct server *server)
                (unsigned long long)usage->memory_bytes, usage->memory_source);
 }
 
+static void note_due_date(struct server *server)
+{
+    const struct machine_ops *ops = server->machine->ops;
+    server->raft.keeps_dates = ops->due_date_ms != NULL;
+    server->raft.due_date_ms = ops->due_date_ms != NULL ? ops->due_date_ms(server->machine) : 0;
+}
+
 void server_note_applied(struct server *server)
 {
+    note_due_date(server); /* a sole voter can take commands before its first flush */
     server->raft.keeps_anchor = server->machine->ops->anchor != NULL;
     server_snapshot_note_request(server);
     if (server->machine->ops->usage != NULL)
@@ -397,7 +405,7 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
     sample_digest(server);
     const struct machine_ops *ops = server->machine->ops;
     raft->due_ns = ops->due_ns != NULL ? ops->due_ns(server->machine) : 0;
-    raft->due_date_ms = ops->due_date_ms != NULL ? ops->due_date_ms(server->machine) : 0;
+    note_due_date(server);
     if (raft->keeps_anchor) {
         const struct machine_anchor anchor = ops->anchor(server->machine);
         raft->anchor_time_ns = anchor.time_ns;

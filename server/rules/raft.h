@@ -134,6 +134,7 @@ struct raft {
     struct quota_usage usage;         /* the state machine's, as of last_applied */
     bool follows_commits;             /* clients here wait for what others write */
     u64 due_date_ms;                  /* the state machine's next expiry date (ticks.h); 0: none */
+    bool keeps_dates;                 /* the state machine can store expiry dates */
     bool keeps_anchor;                /* the state machine supports outages.h */
     u64 anchor_time_ns;               /* its anchor, as of last_applied */
     u64 anchor_date_ms;               /* 0: none */

@@ -5,6 +5,7 @@
 #include "server/rules/install.h"
 #include "server/rules/requests/read_lease.h"
 #include "server/rules/safeguards/lost_commit.h"
+#include "server/rules/time/overdue.h"
 
 enum {
     /* A probe may be refused, and then its entries were sent for nothing: keep them few. */
@@ -27,7 +28,8 @@ static void enter_probe(struct raft *raft, struct progress *progress, u64 next_i
 
 u64 leadership_time_ns(const struct leadership *leadership)
 {
-    return leadership->base_time_ns + (leadership->awake_ns - leadership->began_ns);
+    u64 led_ns = leadership->awake_ns - leadership->began_ns;
+    return leadership->base_time_ns + (led_ns - leadership->held_ns);
 }
 
 /* An entry of the leader's, but for its payload of this size. */
@@ -61,12 +63,14 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     raft->timeouts_skipped = 0;
     leadership->began_ns = now_ns;
     leadership->base_time_ns = log_time_at(&raft->log, raft->log.last_index);
+    leadership->held_ns = 0;
     leadership->tick_index = 0;
     leadership->lacks_space = false;
     leadership->tick_date_ms = 0;
     leadership->stamp_us = 0;
     leadership->date_mark = (struct date_mark){0};
     leadership->outage = (struct outage){.may_skip = true};
+    leadership->overdue = (struct overdue){.polled_ms = raft->date_ms};
     leadership->next_mark_ms = raft_date_ms(raft, now_ns); /* no peer has reported yet */
     leadership->quota_index = 0;
     leadership->round = 0;
@@ -716,6 +720,7 @@ void leadership_note_poll(const struct raft *raft, struct leadership *leadership
         leadership->woke_call =
             raft->next_call - u64_min(leadership->keep_alives, rounds * leadership->count);
     }
+    overdue_note_poll(raft, leadership, now_ns);
     leadership->keep_alives = 0;
     leadership->awake_ns = now_ns;
 }

@@ -52,6 +52,7 @@ struct peer_clock {
     u64 window_ns;    /* when the current window began */
     u64 reported_ns;  /* the latest report */
     struct clock_offset offset;
+    bool has_replied; /* in this term, even without a date */
 };
 
 struct in_flight {
@@ -155,14 +156,23 @@ struct outage {
     u64 end_ns;       /* that tick's time; 0 once everything due by then has expired */
 };
 
+/* The expiry dates that passed before this leadership, or in a pause of it (overdue.h). */
+struct overdue {
+    bool is_expired; /* none of them is left */
+    u64 date_ms;     /* the first majority's date since then; 0: unknown */
+    u64 polled_ms;   /* this server's own date at the latest poll */
+};
+
 struct leadership {
     u64 began_ns;
     u64 base_time_ns; /* of the last entry that the log held then, plus a skipped outage */
+    u64 held_ns;      /* for which log time has stood still (overdue.h) */
     u64 tick_index;   /* of the newest tick (ticks.h); 0: there was none */
     u64 tick_date_ms; /* the date in that tick; 0: none */
     u64 stamp_us;     /* the date in the newest command (dates.h); 0: none */
     struct date_mark date_mark;
     struct outage outage;
+    struct overdue overdue;
     u64 next_mark_ms;      /* the date for the no-op that is about to be appended */
     u64 quota_index;       /* of the newest quota entry (quota.h); 0: none */
     u64 uncommitted_bytes; /* of the records behind commit_index */

@@ -6,7 +6,7 @@
 #include "server/rules/membership/membership.h"
 #include "server/rules/safeguards/reserve.h"
 #include "server/rules/time/dates.h"
-#include "server/rules/time/outages.h"
+#include "server/rules/time/overdue.h"
 
 void pending_begin(struct raft *raft, struct leader_pending *lead, u64 now_ns)
 {
@@ -70,7 +70,7 @@ static u64 clock_of(const struct leader_pending *lead, const struct command *com
 static bool awaits_date(const struct raft *raft, const struct leader_pending *lead,
                         const struct command *command)
 {
-    if (outages_hold_commands(raft, &lead->leadership))
+    if (overdue_holds_commands(raft, &lead->leadership))
         return true;
     return clock_of(lead, command) != 0 && !dates_can_stamp(raft, &lead->leadership);
 }
@@ -364,7 +364,7 @@ struct command *pending_ready_read(const struct raft *raft, struct leader_pendin
     const struct command *first = lead->reads.first;
     if (first == NULL || first->wait_round > confirmed || first->wait_index > raft->last_applied)
         return NULL;
-    if (outages_hold_commands(raft, &lead->leadership))
+    if (overdue_holds_commands(raft, &lead->leadership))
         return NULL;
     return command_list_take(&lead->reads);
 }

@@ -40,6 +40,7 @@ void dates_note_report(const struct raft *raft, struct leadership *leadership,
                        struct progress *progress, u64 date_ms, u64 now_ns)
 {
     struct peer_clock *clock = &progress->clock;
+    clock->has_replied = true;
     if (date_ms == 0 || date_ms > UINT64_MAX / NS_PER_MS)
         return;
     clock->reported_ns = now_ns;
@@ -76,6 +77,15 @@ u64 dates_majority_ms(const struct raft *raft, const struct leadership *leadersh
     u64 dates[SERVERS_MAX] = {0};
     gather_dates(raft, leadership, dates);
     return trust_quorum_value(raft, dates);
+}
+
+bool dates_quorum_has_replied(const struct raft *raft, const struct leadership *leadership)
+{
+    u64 replied[SERVERS_MAX] = {0};
+    for (u32 p = 0; p < raft->configuration.count; p++)
+        replied[p] =
+            leadership->peers[p].id == raft->self || leadership->peers[p].clock.has_replied;
+    return trust_quorum_value(raft, replied) != 0;
 }
 
 /* Unsigned negation reverses the order of dates, and keeps 0 for an unknown one. */

@@ -23,6 +23,8 @@ void dates_note_report(const struct raft *raft, struct leadership *leadership,
 u64 dates_majority_ms(const struct raft *raft, const struct leadership *leadership);
 /* The same for the earliest date that a majority's clocks have not passed. */
 u64 dates_majority_ceiling_ms(const struct raft *raft, const struct leadership *leadership);
+/* Whether a quorum has replied in this term, with or without dates. */
+bool dates_quorum_has_replied(const struct raft *raft, const struct leadership *leadership);
 
 /* Whether a command that carries a date may be appended now. It waits for a new leader's first
  * round trip, and while its stamp would be 2 ms ahead of the majority's date. */

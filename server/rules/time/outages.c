@@ -1,7 +1,6 @@
 /* outages.c - see outages.h. */
 #include "server/rules/time/outages.h"
 
-#include "server/rules/safeguards/reserve.h"
 #include "server/rules/time/dates.h"
 
 /* If the first replies disagree by more, the leader waits briefly for the other clocks. */
@@ -62,10 +61,8 @@ void outages_settle(const struct raft *raft, struct leadership *leadership)
         leadership->outage.end_ns = 0;
 }
 
-bool outages_hold_commands(const struct raft *raft, const struct leadership *leadership)
+bool outages_await_expiry(const struct raft *raft, const struct leadership *leadership)
 {
     return outages_are_counted(raft) &&
-           (leadership->outage.may_skip || is_expiring(raft, &leadership->outage)) &&
-           reserve_admits_routine(raft, leadership, ANCHOR_SIZE) &&
-           !leadership_lacks_disks(raft, leadership);
+           (leadership->outage.may_skip || is_expiring(raft, &leadership->outage));
 }

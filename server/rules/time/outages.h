@@ -4,7 +4,7 @@
  * latest pair. A new leader compares that pair with the majority's date, and adds the missing time
  * to its first tick. So all TTLs shrink at once, and apply extends sessions by the same amount.
  *
- * Commands wait until that tick is applied and the overdue keys are gone, except on full disks.
+ * Commands wait until that tick is applied and the overdue keys are gone (overdue.h).
  * A command that precedes the tick cancels the skip, which would shorten its new TTL. For the same
  * reason, the state machine drops its anchor when a command follows a no-op that is not an anchor.
  *
@@ -48,7 +48,7 @@ void outages_prepare_tick(const struct raft *raft, struct leadership *leadership
 /* Call in each round. Notes when the last overdue key has expired. */
 void outages_settle(const struct raft *raft, struct leadership *leadership);
 
-/* Whether reads and writes must wait. */
-bool outages_hold_commands(const struct raft *raft, const struct leadership *leadership);
+/* Whether the outage is yet to be skipped, or a TTL that it has used up is yet to expire. */
+bool outages_await_expiry(const struct raft *raft, const struct leadership *leadership);
 
 #endif

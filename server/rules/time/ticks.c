@@ -96,7 +96,8 @@ void ticks_before_transfer(struct raft *raft, struct leadership *leadership)
 u64 ticks_next_ns(const struct raft *raft, const struct leadership *leadership)
 {
     u64 at_ns = tick_due_ns(raft, leadership);
-    return at_ns == UINT64_MAX
-               ? UINT64_MAX
-               : leadership->began_ns + (at_ns - u64_min(at_ns, leadership->base_time_ns));
+    if (at_ns == UINT64_MAX)
+        return UINT64_MAX;
+    return leadership->began_ns + leadership->held_ns +
+           (at_ns - u64_min(at_ns, leadership->base_time_ns));
 }

@@ -1,8 +1,10 @@
-"""ttl-counts-outages. The servers restart with their clocks a night ahead."""
+"""Expiry dates and ttl-counts-outages. The servers restart with their clocks a night ahead."""
 import os
+import signal
+import time
 
 import pytest
-from cluster import CALM, RAFTCTL, Case, run, wait_until
+from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
 from wire import Wire
 
 pytestmark = pytest.mark.extended
@@ -10,22 +12,81 @@ COUNTS = "ttl-counts-outages yes\n"
 HOUR = 3600
 
 
-class Outages(Case):
+class Restarts(Case):
     def start(self, count, settings):
         self.group = self.cluster(count, CALM + "leader-wait 30s\nforward-timeout 30s\n" + settings).start()
         return Wire(self, self.group[1])
 
-    def restart(self, hours, *options):
+    def restart(self, hours, *options, waiting=None, delay_ms=0):
+        """`waiting` is a command that each server gets before the election, on a connection in self.waiters."""
         for server in self.group.running():
             server.kill()
         for server in self.group.servers:
             server.start("--allow-faults", "--election-timeout", "50s..60s", *options)
-        for setting in f"fault clock-jump={hours}h", CALM:
-            for server in self.group.servers:
-                wait_until("the server listens", server.info)
-                self.assertEqual(Wire(self, server)("CONFIG SET " + setting), "+OK")
+        self.waiters = []
+        for server in self.group.servers:
+            wait_until("the server listens", server.info)
+            delays = [f" {other.number} delay={delay_ms}ms" for other in self.group.others(server) if delay_ms]
+            self.assertEqual(Wire(self, server)("CONFIG", "SET", "fault", f"clock-jump={hours}h" + "".join(delays)),
+                             "+OK")
+            if waiting:
+                self.waiters.append(Wire(self, server))
+                self.waiters[-1].send(waiting)
+        for server in self.group.servers:
+            self.assertEqual(Wire(self, server)("CONFIG SET " + CALM), "+OK")
         return Wire(self, self.group[1])
 
+
+class Dates(Restarts):
+    def store(self, wire, count, date):
+        for first in range(0, count, 20000):
+            self.assertIsNone(wire("EVAL", "for i = ARGV[1], ARGV[2] do redis.call('set', i, 1, 'exat', ARGV[3]) end",
+                                   0, first + 1, min(count, first + 20000), date))
+
+    def test_the_first_command_finds_no_overdue_key_or_field(self):
+        wire = self.start(3, "")
+        self.assertEqual(wire("SET lock 1 EX 600"), "+OK")
+        firsts = "GET code", "GETDEL code", "HGET codes a", ("EVAL", "return redis.call('hget', 'codes', 'a')", 0)
+        for hours, first in enumerate(firsts, 1):
+            date = int(time.time()) + hours * HOUR - 60
+            self.store(wire, 5000, date - 1)
+            self.assertEqual(wire.pipeline(f"SET code 1 EXAT {date}", f"HSETEX codes EXAT {date} FIELDS 1 a 1"),
+                             ["+OK", 1])
+            wire = self.restart(hours, waiting=first)
+            self.assertEqual([waiter.read() for waiter in self.waiters], [None] * 3)
+            self.assertEqual(wire("KEYS *"), ["lock"])
+        self.group.wait_until_equal()
+
+    def test_a_sole_voter_that_was_paused_serves_no_overdue_key(self):
+        wire = self.start(1, "")
+        writer = Wire(self, self.group[1])
+        date_ms = int((time.time() + 2.5) * 1000)
+        self.assertEqual([writer(f"SET {key} 1 PXAT {date_ms}") for key in "ab"], ["+OK"] * 2)
+        self.group[1].signal(signal.SIGSTOP)
+        time.sleep(3)
+        wire.send("GET a")
+        writer.send("GETDEL b")
+        self.group[1].signal(signal.SIGCONT)
+        self.assertEqual([wire.read(), writer.read()], [None, None])
+
+    @pytest.mark.nightly
+    def test_a_session_outlasts_the_expiry_of_a_million_keys(self):
+        wire = self.start(3, "")
+        self.store(wire, 10 ** 6, int(time.time()) + HOUR)
+        ttl_ms = int(2000 * SLOW)
+        session = wire(f"RAFT.SESSION OPEN TTL {ttl_ms}")
+        self.assertEqual(wire(f"SET lock 1 SESSION {session}"), "+OK")
+        # A thousand ticks, each with a delayed round trip, take twice the TTL.
+        self.restart(8, waiting=f"RAFT.SESSION KEEPALIVE {session}", delay_ms=ttl_ms // 1000)
+        began = time.monotonic()
+        self.assertEqual([waiter.read() for waiter in self.waiters], ["+OK"] * 3)
+        held_ms = (time.monotonic() - began) * 1000
+        self.assertEqual(self.waiters[0].pipeline("DBSIZE", "GET lock"), [1, "1"])
+        print(f"keep-alives were held for {held_ms:.0f} ms")
+        self.assertGreater(held_ms, ttl_ms, "the test must hold them for longer than the session's TTL")
+
+
+class Outages(Restarts):
     def test_the_first_command_finds_no_overdue_key_and_sessions_survive(self):
         wire = self.start(3, COUNTS)
         session = wire("RAFT.SESSION OPEN TTL 600000")

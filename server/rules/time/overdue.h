@@ -1,0 +1,28 @@
+/* overdue.h - after an outage, a leader expires what is overdue before it serves any command.
+ *
+ * Keys and hash fields expire only when a tick is applied (ticks.h), so the first commands after an
+ * outage would find every key whose date has passed in it. A new leader therefore holds reads and
+ * writes until it has applied the inherited log and, if any date is stored, knows the majority's
+ * date. It then holds them while a stored date precedes both that first date and the current one.
+ * The first date ends the wait while more keys keep falling due, and the current one ends it if the
+ * clocks are set back. A leader whose process was paused does the same when it resumes.
+ *
+ * Commands also wait for the TTLs that an outage has used up (outages.h). They never wait if full
+ * disks prevent ticks, or for peers whose replies carry no date.
+ *
+ * Log time stands still while commands wait. Otherwise a long wait would expire the sessions and
+ * locks whose renewals it holds back.
+ *
+ * Thread: as raft.h. Never blocks. */
+#ifndef MAILRAFT_RULES_OVERDUE_H
+#define MAILRAFT_RULES_OVERDUE_H
+
+#include "server/rules/replication.h"
+
+/* Call when the leader polls its mail, before its clock advances to `now_ns`. */
+void overdue_note_poll(const struct raft *raft, struct leadership *leadership, u64 now_ns);
+
+/* Whether reads and writes must wait. */
+bool overdue_holds_commands(const struct raft *raft, const struct leadership *leadership);
+
+#endif
