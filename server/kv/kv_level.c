@@ -74,6 +74,11 @@
     .charges_undo_records = true, \
     .charges_renewals = true
 
+#define LEVEL_11 LEVEL_10, \
+    .has_active_times = true, \
+    .orders_zscan = true, \
+    .dates_first_save = true
+
 const struct kv_level kv_levels[] = {
     [FEATURE_NONE] = {LEVEL_0},
     [FEATURE_IDENTITY] = {LEVEL_0},
@@ -86,7 +91,7 @@ const struct kv_level kv_levels[] = {
     [FEATURE_LIBRARIES] = {LEVEL_8},
     [FEATURE_REFUSALS] = {LEVEL_9},
     [FEATURE_VOLUME] = {LEVEL_10},
-    [FEATURE_VERSIONS] = {LEVEL_10},
+    [FEATURE_VERSIONS] = {LEVEL_11},
 };
 /* clang-format on */
 

@@ -38,6 +38,9 @@ struct kv_level {
     bool has_xread_last;         /* XREAD accepts the ID + */
     bool counts_stream_removals; /* for the lag of consumer groups */
     bool cuts_stream_replies;    /* XREAD and XAUTOCLAIM return the entries that fit */
+    bool has_active_times;       /* of consumers, in XINFO */
+    bool orders_zscan;           /* a small sorted set is scanned by score */
+    bool dates_first_save;       /* LASTSAVE begins at the log's time, not at 0 */
     bool has_logged_reads;       /* an entry may be a read-only command */
     bool rewords_errors;         /* see kv_wording.h */
 

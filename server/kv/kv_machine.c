@@ -258,6 +258,9 @@ static void begin_entry(struct kv *kv, const struct machine_context *context)
     kv->forest.debt_bytes = 0;
     if (!kv_level_at(context->level)->has_quotas)
         kv->quota.logged.advisory = true;
+    /* Redis begins with its start time. This date must be the same on every server. */
+    if (kv->save.date_s == 0 && kv_level_at(context->level)->dates_first_save)
+        kv->save.date_s = context->time_ns / NS_PER_S;
 }
 
 static void kv_set_quota(struct machine *machine, const struct machine_context *context,

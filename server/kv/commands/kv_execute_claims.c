@@ -90,7 +90,7 @@ static void take(struct claim *claim, struct kv_pending *pending)
     if (claim->consumer == 0)
         claim->has_new_consumer =
             kv_consumer_touch(stream, claim->group.number, &claim->execution->arguments[2],
-                              kv_log_time_ms(claim->execution), &claim->consumer);
+                              kv_log_time_ms(claim->execution), true, &claim->consumer);
     pending->consumer = claim->consumer;
     pending->delivered_ms = claim->delivered_ms;
     pending->deliveries =

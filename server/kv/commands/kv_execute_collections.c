@@ -1,6 +1,7 @@
 /* kv_execute_collections.c - see kv_execute_collections.h. */
 #include "server/kv/commands/kv_execute_collections.h"
 
+#include "server/kv/commands/kv_execute_zsets.h"
 #include "server/kv/kv_glob.h"
 #include "server/kv/types/kv_fields.h"
 
@@ -217,6 +218,9 @@ void kv_reply_all(const struct execution *execution, const struct kv_collection 
 
 /* ---- scans ---- */
 
+enum { ORDERED_MEMBERS_MAX = 128 }; /* Redis' default zset-max-listpack-entries */
+_Static_assert((int)ORDERED_MEMBERS_MAX <= (int)KV_ORDERED_FIELDS_MAX, "they share an array");
+
 struct entry_scan {
     struct kv_scan_options options;
     u64 steps_max; /* of matching */
@@ -242,16 +246,38 @@ static void gather_entry(struct kv *kv, const struct kv_entry *entry,
     }
 }
 
-/* Gathers all of an ordered hash. Returns false, with nothing gathered, unless that is one page. */
-static bool gather_in_order(const struct execution *execution, const struct kv_collection *hash,
+static bool is_scanned_in_order(const struct kv *kv, const struct kv_collection *collection)
+{
+    if (collection->type != KV_TYPE_ZSET)
+        return kv_fields_are_ordered(collection);
+    return kv_level(kv)->orders_zscan && kv_collection_count(collection) <= ORDERED_MEMBERS_MAX;
+}
+
+/* Lists the entries of a small sorted set by score, and returns their number. */
+static u32 list_by_score(const struct kv_collection *zset, struct kv_entry *entries)
+{
+    struct kv_cursor cursor;
+    struct kv_entry ranked;
+    u32 count = 0;
+    kv_cursor_open(&cursor, &zset->index, 0, false);
+    while (count < ORDERED_MEMBERS_MAX && kv_cursor_next(&cursor, &ranked))
+        entries[count++] =
+            (struct kv_entry){kv_zset_member(&ranked), {ranked.key.data, KV_SCORE_SIZE}};
+    return count;
+}
+
+/* Gathers all of an ordered hash or a small sorted set. Returns false, with nothing gathered,
+ * unless that is one page. */
+static bool gather_in_order(const struct execution *execution, const struct kv_collection *small,
                             const struct kv_format *format, struct entry_scan *scan)
 {
-    u64 framing = kv_collection_count(hash) * format->strings * VALUE_AROUND_SIZE;
-    if (!kv_fields_are_ordered(hash) || scan->options.cursor != 0 ||
-        kv_tree_bytes(&hash->entries) + framing > page_bytes_max(execution))
+    u64 framing = kv_collection_count(small) * format->strings * VALUE_AROUND_SIZE;
+    if (!is_scanned_in_order(execution->kv, small) || scan->options.cursor != 0 ||
+        kv_tree_bytes(&small->entries) + framing > page_bytes_max(execution))
         return false;
     struct kv_entry fields[KV_ORDERED_FIELDS_MAX];
-    u32 count = kv_fields_list(hash, fields);
+    u32 count =
+        small->type == KV_TYPE_ZSET ? list_by_score(small, fields) : kv_fields_list(small, fields);
     for (u32 i = 0; i < count && scan->steps_left > 0; i++) {
         if (scan->steps_max - scan->steps_left > KV_SCAN_STEPS_MAX / 2) {
             buffer_clear(&execution->kv->gathered);

@@ -191,13 +191,17 @@ static void deliver_again(struct delivery *delivery, const struct buffer *select
     }
 }
 
+static bool adds_pending(const struct delivery *delivery)
+{
+    return !delivery->is_history && !delivery->read->no_ack;
+}
+
 /* Returns false if the stream is left out of the reply, or the command is refused. */
 static bool pay(const struct delivery *delivery, bool follows_delivery)
 {
     const struct execution *execution = delivery->execution;
-    bool adds_pending = !delivery->is_history && !delivery->read->no_ack;
     const char *error = kv_delivery_quota_error(&delivery->stream, &delivery->group,
-                                                delivery->read->consumer, adds_pending);
+                                                delivery->read->consumer, adds_pending(delivery));
     if (follows_delivery && kv_may_return_part(execution->kv) &&
         (error != NULL || exceeds_budget(delivery, delivery->count, delivery->bytes)))
         return false;
@@ -222,9 +226,11 @@ static bool deliver(struct delivery *delivery, bool follows_delivery, struct buf
     bool delivers = fits && pay(delivery, follows_delivery);
     if (delivers) {
         u64 consumer;
+        bool is_active =
+            adds_pending(delivery) || !kv_level(delivery->execution->kv)->has_active_times;
         bool is_new = kv_consumer_touch(kv_edit(&delivery->stream), delivery->group.number,
                                         delivery->read->consumer,
-                                        kv_log_time_ms(delivery->execution), &consumer);
+                                        kv_log_time_ms(delivery->execution), is_active, &consumer);
         value_bytes(to, key->data, key->size);
         if (delivery->is_history)
             deliver_again(delivery, &selected, to);

@@ -194,7 +194,8 @@ static void create_consumer(struct xgroup *call)
     bool exists = kv_consumer_find(&call->stream.value, call->group.number, name, &consumer);
     if (!exists)
         (void)kv_consumer_touch(kv_edit(&call->stream), call->group.number, name,
-                                kv_log_time_ms(execution), &consumer.number);
+                                kv_log_time_ms(execution),
+                                !kv_level(execution->kv)->has_active_times, &consumer.number);
     kv_commit(&call->stream, kv_delivery_event(true));
     value_integer(execution->answer, !exists);
 }

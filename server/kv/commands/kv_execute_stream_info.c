@@ -80,6 +80,11 @@ static void write_owner(struct xinfo *report, u64 group, const struct kv_pending
     value_bytes(report->to, name.data, name.size);
 }
 
+static bool shows_activity(const struct xinfo *report)
+{
+    return kv_level(report->execution->kv)->has_active_times;
+}
+
 /* ---- XINFO GROUPS and CONSUMERS ---- */
 
 static bool list_groups(struct xinfo *report)
@@ -113,10 +118,15 @@ static bool list_consumers(struct xinfo *report)
     }
     value_array(report->to, kv_consumers_open(&consumers, stream, group.number));
     while (kv_consumers_next(&consumers, &consumer)) {
-        put_name(report, 3, &consumer.name);
+        put_name(report, shows_activity(report) ? 4 : 3, &consumer.name);
         put_integer(report, "pending",
                     (i64)kv_pending_count(stream, group.number, consumer.number));
         put_integer(report, "idle", kv_idle_ms(report->execution, consumer.seen_ms));
+        if (shows_activity(report))
+            put_integer(report, "inactive",
+                        consumer.active_ms == KV_NEVER_ACTIVE
+                            ? -1
+                            : kv_idle_ms(report->execution, consumer.active_ms));
         if (!pay(report))
             return false;
     }
@@ -167,8 +177,12 @@ static bool write_full_group(struct xinfo *report, const struct kv_group *group,
     value_string(report->to, "consumers");
     value_array(report->to, kv_consumers_open(&consumers, &report->stream.value, group->number));
     while (kv_consumers_next(&consumers, &consumer)) {
-        put_name(report, 4, &consumer.name);
+        put_name(report, shows_activity(report) ? 5 : 4, &consumer.name);
         put_integer(report, "seen-time", date_of(report, consumer.seen_ms));
+        if (shows_activity(report))
+            put_integer(
+                report, "active-time",
+                consumer.active_ms == KV_NEVER_ACTIVE ? -1 : date_of(report, consumer.active_ms));
         if (!put_pending(report, group->number, consumer.number))
             return false;
     }

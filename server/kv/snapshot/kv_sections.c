@@ -227,7 +227,7 @@ static void write_save(const struct kv *kv, struct buffer *to)
     store_u64(bytes, kv->save.index);
     store_u64(bytes + 8, kv->save.date_s);
     store_u64(bytes + 16, kv->save.previous_s);
-    if (kv->save.index != 0)
+    if (kv->save.date_s != 0)
         buffer_append(to, bytes, sizeof(bytes));
 }
 
@@ -236,7 +236,7 @@ static bool read_save(struct kv *kv, const u8 *data, size_t size)
     if (size != 24)
         return false;
     kv->save = (struct machine_save){load_u64(data), load_u64(data + 8), load_u64(data + 16)};
-    return kv->save.index != 0;
+    return kv->save.date_s != 0;
 }
 
 /* ---- databases and scripts ---- */

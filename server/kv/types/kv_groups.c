@@ -201,6 +201,13 @@ void kv_group_remove(struct kv_collection *stream, const struct kv_group *group)
 
 /* ---- consumers ---- */
 
+static struct kv_consumer consumer_of(struct kv_argument name, const struct kv_entry *entry)
+{
+    size_t active = entry->value.size > 2 * sizeof(u64) ? 2 : 1;
+    return (struct kv_consumer){name, field(entry, 0), (i64)field(entry, 1),
+                                (i64)field(entry, active)};
+}
+
 bool kv_consumer_find(const struct kv_collection *stream, u64 group, const struct kv_argument *name,
                       struct kv_consumer *consumer)
 {
@@ -209,7 +216,7 @@ bool kv_consumer_find(const struct kv_collection *stream, u64 group, const struc
     named_key_init(&key, group, TAG_CONSUMER, name);
     bool found = get(stream, key.bytes, &entry);
     memory_free(key.allocated);
-    *consumer = (struct kv_consumer){*name, field(&entry, 0), (i64)field(&entry, 1)};
+    *consumer = consumer_of(*name, &entry);
     return found;
 }
 
@@ -225,18 +232,20 @@ static u64 add_name(struct kv_collection *stream, u64 group, const struct kv_arg
 }
 
 bool kv_consumer_touch(struct kv_collection *stream, u64 group, const struct kv_argument *name,
-                       i64 now_ms, u64 *number)
+                       i64 now_ms, bool is_active, u64 *number)
 {
     struct named_key key;
     struct kv_path path;
     named_key_init(&key, group, TAG_CONSUMER, name);
     bool is_new = !kv_tree_seek(&stream->index, &key.bytes, &path);
     *number = is_new ? add_name(stream, group, name) : field(&path.entry, 0);
-    const u64 fields[] = {*number, (u64)now_ms};
+    i64 active_ms = is_new ? KV_NEVER_ACTIVE : consumer_of(*name, &path.entry).active_ms;
+    const u64 fields[] = {*number, (u64)now_ms, (u64)active_ms};
+    size_t count = is_active || active_ms == now_ms ? 2 : 3;
     if (is_new) /* the path is no longer valid */
-        put(stream, key.bytes, fields, ARRAY_LENGTH(fields));
+        put(stream, key.bytes, fields, count);
     else
-        put_at(stream, &path, key.bytes, fields, ARRAY_LENGTH(fields));
+        put_at(stream, &path, key.bytes, fields, count);
     memory_free(key.allocated);
     return is_new;
 }
@@ -388,8 +397,7 @@ bool kv_consumers_next(struct kv_records *records, struct kv_consumer *consumer)
     struct kv_entry entry;
     if (!next_record(records, &entry))
         return false;
-    *consumer =
-        (struct kv_consumer){suffix_of(records, &entry), field(&entry, 0), (i64)field(&entry, 1)};
+    *consumer = consumer_of(suffix_of(records, &entry), &entry);
     return true;
 }
 

@@ -4,7 +4,7 @@
  * quotas and undo cover them as they cover entries. Every operation on one record takes O(log n).
  *
  *   key              value, as little-endian u64
- *   G 'c' name       a consumer: C, time of its last delivery
+ *   G 'c' name       a consumer: C, when it was seen, and when it was active if that differs
  *   G 'n' C          the name of consumer C
  *   G 'o' C ID       nothing: consumer C owns this pending entry
  *   G 'p' ID         a pending entry: C, time of its last delivery, number of deliveries
@@ -24,7 +24,7 @@
 #include "server/kv/types/kv_collection.h"
 #include "server/kv/types/kv_stream.h"
 
-enum { KV_ENTRIES_READ_UNKNOWN = -1 };
+enum { KV_ENTRIES_READ_UNKNOWN = -1, KV_NEVER_ACTIVE = -1 };
 
 struct kv_stream_totals {
     u64 removed;                     /* entries ever added, minus those that exist */
@@ -43,6 +43,7 @@ struct kv_consumer {
     struct kv_argument name;
     u64 number; /* 1 and up */
     i64 seen_ms;
+    i64 active_ms; /* when it last got a pending entry, or KV_NEVER_ACTIVE */
 };
 
 struct kv_pending {
@@ -70,7 +71,7 @@ bool kv_consumer_find(const struct kv_collection *stream, u64 group, const struc
                       struct kv_consumer *consumer);
 /* Adds or updates the consumer, and stores its number. Returns whether it is new. */
 bool kv_consumer_touch(struct kv_collection *stream, u64 group, const struct kv_argument *name,
-                       i64 now_ms, u64 *number);
+                       i64 now_ms, bool is_active, u64 *number);
 struct kv_argument kv_consumer_name(const struct kv_collection *stream, u64 group, u64 consumer);
 /* Also removes its pending entries, at the cost of one removal each. */
 void kv_consumer_remove(struct kv_collection *stream, u64 group,

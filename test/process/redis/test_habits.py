@@ -16,8 +16,10 @@ class Saves(Case):
     def test_every_server_saves_and_reports_the_same_date(self):
         cluster = self.cluster(settings=CALM + "trailing-entries 0\n").start()
         wires = [Wire(self, server) for server in cluster.servers]
-        self.assertEqual([wire("LASTSAVE") for wire in wires], [0, 0, 0])
-        date = 0
+        self.assertEqual(wires[0]("SET n 0"), "+OK")
+        cluster.wait_until_equal()
+        date, = {wire("LASTSAVE") for wire in wires}
+        self.assertAlmostEqual(date, time.time(), delta=600)
         for origin in wires:
             origin("INCR n")
             index = cluster.wait_for_leader().info()["raft_commit_index"]

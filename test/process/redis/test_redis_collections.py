@@ -34,6 +34,18 @@ class HashOrder(Comparison):
         self.compare(["hash"], 3000, 500)
 
 
+class ScoreOrder(Comparison):
+    redis_options = (*Comparison.redis_options, "--zset-max-listpack-value", "100000")
+
+    @staticmethod
+    def comparable(words, reply):
+        is_page = words[0] == b"ZSCAN" and reply[0] == "*"
+        return comparable(words, reply), is_page and reply[1][1][1][::2]
+
+    def test_small_sorted_sets(self):
+        self.compare(["zset"], 3000, 500)
+
+
 @pytest.mark.nightly
 class FieldsInCurrentRedis(Comparison):
     redis_program = os.path.join(TOP, "build", "references", "redis", "bin", "redis-server")

@@ -56,4 +56,51 @@ START_TEST(xdel__is_counted_only_from_level_9_on)
 }
 END_TEST
 
+static void expect_consumer(struct machine *machine, u64 time_ms, const char *ending)
+{
+    context.time_ns = time_ms * NS_PER_MS;
+    const char *reply = run(machine, "xinfo consumers s g");
+    ck_assert_str_eq(strstr(reply, "idle"), ending);
+}
+
+static struct machine *with_consumer(u32 level)
+{
+    struct machine *machine = kv_create();
+    context.level = level;
+    context.time_ns = 100 * NS_PER_MS;
+    static const char *const commands[] = {"xadd s 1 f v", "xadd s 2 f v", "xgroup create s g 0",
+                                           "xgroup createconsumer s g c"};
+    for (size_t i = 0; i < ARRAY_LENGTH(commands); i++)
+        ck_assert(run(machine, commands[i])[0] != '-');
+    return machine;
+}
+
+START_TEST(xinfo__a_consumer_is_active_when_it_gets_a_pending_entry)
+{
+    struct machine *machine = with_consumer(FEATURE_VERSIONS);
+    expect_consumer(machine, 110, "idle :10 $8 inactive :-1");
+    (void)run(machine, "xreadgroup group g c count 1 noack streams s >");
+    expect_consumer(machine, 130, "idle :20 $8 inactive :-1");
+    (void)run(machine, "xreadgroup group g c streams s >");
+    expect_consumer(machine, 160, "idle :30 $8 inactive :30");
+    (void)run(machine, "xreadgroup group g c streams s 0");
+    expect_consumer(machine, 200, "idle :40 $8 inactive :70");
+    (void)run(machine, "xclaim s g c 0 2");
+    expect_consumer(machine, 250, "idle :50 $8 inactive :50");
+    machine->ops->destroy(machine);
+}
+END_TEST
+
+START_TEST(xinfo__a_consumer_from_level_10_was_active_when_last_seen)
+{
+    struct machine *machine = with_consumer(FEATURE_VOLUME);
+    expect_consumer(machine, 110, "idle :10");
+    context.level = FEATURE_VERSIONS;
+    expect_consumer(machine, 120, "idle :20 $8 inactive :20");
+    (void)run(machine, "xreadgroup group g c streams s 0");
+    expect_consumer(machine, 150, "idle :30 $8 inactive :50");
+    machine->ops->destroy(machine);
+}
+END_TEST
+
 UNIT_MAIN("kv_groups")

@@ -474,7 +474,7 @@ bool model_is_too_new(const struct model *model, enum kv_command code)
 
 struct model_answer model_collection_command(struct model *model, const struct model_call *call)
 {
-    if ((call->code >= KV_XGROUP && call->code <= KV_XAUTOCLAIM) || call->code == KV_RAFT_XREADY)
+    if ((call->code >= KV_XGROUP && call->code <= KV_XINFO) || call->code == KV_RAFT_XREADY)
         return model_group_command(model, call);
     const struct access access = {model, call, model_item(model, &call->arguments[0]),
                                   commands[call->code].type};

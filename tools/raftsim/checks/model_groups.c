@@ -2,11 +2,14 @@
  *
  * Simulated clients give a stream one group, whose name is a letter, and send each command in
  * the one form that is named above its function. */
+#include <string.h>
+
 #include "tools/raftsim/checks/model_state.h"
 #include "tools/raftsim/world/world.h"
 
 /* Logical sizes of the records of server/kv/types/kv_groups.h, without IDs and consumers' names. */
-enum { GROUP_BYTES = 42, CONSUMER_BYTES = 40, PENDING_BYTES = 48, CONSUMERS_MAX = 16 };
+enum { GROUP_BYTES = 42, CONSUMER_BYTES = 40, INACTIVE_BYTES = 8, PENDING_BYTES = 48 };
+enum { CONSUMERS_MAX = 16, NAME_SIZE = 32 };
 
 struct pending {
     struct kv_stream_id id;
@@ -15,9 +18,15 @@ struct pending {
     u64 delivered_ms;
 };
 
+struct consumer {
+    char name[NAME_SIZE];
+    u64 seen_ms;
+    bool is_active; /* since seen_ms; otherwise it never was */
+};
+
 struct model_consumer_group {
     struct kv_stream_id delivered;
-    u32 consumers[CONSUMERS_MAX];
+    struct consumer consumers[CONSUMERS_MAX]; /* by name */
     u32 consumer_count;
     u32 count;
     struct pending pending[]; /* by ID */
@@ -63,36 +72,65 @@ static void remove_pending(const struct access *access, u32 at)
             (--group->count - at) * sizeof(struct pending));
 }
 
-static bool has_consumer(const struct model_consumer_group *group, u32 consumer)
+/* Sets `*at` to the consumer's position, or to the one that it would get. */
+static bool find_consumer(const struct model_consumer_group *group, const struct kv_argument *name,
+                          u32 *at)
 {
-    for (u32 i = 0; i < group->consumer_count; i++)
-        if (group->consumers[i] == consumer)
-            return true;
+    char text[NAME_SIZE] = "";
+    ASSERT(name->size < NAME_SIZE);
+    memcpy(text, name->data, name->size);
+    for (*at = 0; *at < group->consumer_count; ++*at) {
+        int order = strcmp(group->consumers[*at].name, text);
+        if (order >= 0)
+            return order == 0;
+    }
     return false;
 }
 
-static void add_consumer(const struct access *access, const struct kv_argument *name)
+static void touch_consumer(const struct access *access, const struct kv_argument *name,
+                           bool is_active)
 {
     struct model_consumer_group *group = access->item->group;
-    if (has_consumer(group, checksum(name)))
-        return;
-    ASSERT(group->consumer_count < CONSUMERS_MAX);
-    group->consumers[group->consumer_count++] = checksum(name);
-    model_resize(access->model, access->item, CONSUMER_BYTES + 2 * (u64)name->size, 0);
+    u32 at;
+    bool exists = find_consumer(group, name, &at);
+    struct consumer *consumer = &group->consumers[at];
+    if (!exists) {
+        ASSERT(group->consumer_count < CONSUMERS_MAX);
+        memmove(consumer + 1, consumer, (group->consumer_count++ - at) * sizeof(*consumer));
+        *consumer = (struct consumer){.is_active = true};
+        memcpy(consumer->name, name->data, name->size);
+        model_resize(access->model, access->item, CONSUMER_BYTES + 2 * (u64)name->size, 0);
+    }
+    model_resize(access->model, access->item, is_active ? 0 : INACTIVE_BYTES,
+                 consumer->is_active ? 0 : INACTIVE_BYTES);
+    consumer->is_active = is_active;
+    consumer->seen_ms = access->now_ms;
 }
 
 /* XGROUP CREATE key group ms */
 static struct model_answer create(const struct access *access)
 {
     struct model_item *item = access->item;
-    if (item->value == NULL || item->group != NULL)
-        return model_error(item->value == NULL ? "ERR" : "BUSYGROUP");
+    if (item->group != NULL)
+        return model_error("BUSYGROUP");
     item->group = sim_alloc_zero(1, sizeof(*item->group));
     item->group->delivered.ms = model_argument(access->call, 3);
     model_add_totals(access->model, item);
     model_resize(access->model, item, GROUP_BYTES, 0);
     model_touch(access->model, item);
     return model_number(MODEL_OK);
+}
+
+/* XGROUP CREATECONSUMER key group consumer */
+static struct model_answer create_consumer(const struct access *access)
+{
+    const struct kv_argument *name = &access->call->arguments[3];
+    u32 at;
+    if (find_consumer(access->item->group, name, &at))
+        return model_number(0);
+    touch_consumer(access, name, access->model->now.level < FEATURE_VERSIONS);
+    model_touch(access->model, access->item);
+    return model_number(1);
 }
 
 static bool find_undelivered(const struct model_item *item, struct model_entry *entry)
@@ -115,7 +153,7 @@ static struct model_answer deliver(const struct access *access)
     struct model_entry entry;
     if (!find_undelivered(item, &entry))
         return model_number(MODEL_ABORTED); /* a null array */
-    add_consumer(access, name);
+    touch_consumer(access, name, true);
     i64 entries = 0;
     for (u64 i = 0; i < model_argument(access->call, 4) && find_undelivered(item, &entry); i++) {
         item->group = sim_resize(item->group, sizeof(*item->group) + (item->group->count + 1U) *
@@ -168,6 +206,31 @@ static struct model_answer list_pending(const struct access *access)
     return model_number(rows);
 }
 
+static i64 field_of(const char *name, i64 value)
+{
+    return array_of((const i64[]){crc32c(0, name, strlen(name)), value}, 2);
+}
+
+/* XINFO CONSUMERS key group */
+static struct model_answer list_consumers(const struct access *access)
+{
+    const struct model_consumer_group *group = access->item->group;
+    i64 rows = 0;
+    for (u32 i = 0; i < group->consumer_count; i++) {
+        const struct consumer *consumer = &group->consumers[i];
+        u32 name = crc32c(0, consumer->name, strlen(consumer->name));
+        i64 idle_ms = (i64)(access->now_ms - consumer->seen_ms);
+        i64 pending = 0;
+        for (u32 j = 0; j < group->count; j++)
+            pending += group->pending[j].consumer == name;
+        i64 row = field_of("name", name) + field_of("pending", pending) + field_of("idle", idle_ms);
+        if (access->model->now.level >= FEATURE_VERSIONS)
+            row += field_of("inactive", consumer->is_active ? idle_ms : -1);
+        rows = model_answer_add(rows, row);
+    }
+    return model_number(rows);
+}
+
 /* Finds the stream's entry, or else drops it from the pending ones. */
 static bool find_or_drop(const struct access *access, u32 at, struct model_entry *entry)
 {
@@ -190,7 +253,7 @@ static void transfer(const struct access *access, u32 at, bool is_delivery)
 {
     const struct kv_argument *name = &access->call->arguments[2];
     struct pending *pending = &access->item->group->pending[at];
-    add_consumer(access, name);
+    touch_consumer(access, name, true);
     *pending = (struct pending){pending->id, checksum(name), pending->deliveries + is_delivery,
                                 access->now_ms};
     model_touch(access->model, access->item);
@@ -238,15 +301,21 @@ struct model_answer model_group_command(struct model *model, const struct model_
 {
     enum kv_command code = call->code;
     bool reads_group = code == KV_XREADGROUP || code == KV_RAFT_XREADY;
-    u32 key = code == KV_XGROUP ? 1 : reads_group ? call->count - 2 : 0;
+    u32 key = code == KV_XGROUP || code == KV_XINFO ? 1 : reads_group ? call->count - 2 : 0;
     const struct access access = {model, call, model_item(model, &call->arguments[key]),
                                   model->now.time_ns / NS_PER_MS};
     if (model_is_too_new(model, code))
         return model_error("ERR");
-    if (code == KV_XGROUP || code == KV_XACK)
-        return code == KV_XGROUP ? create(&access) : acknowledge(&access);
+    if (code == KV_XACK)
+        return acknowledge(&access);
+    if ((code == KV_XGROUP || code == KV_XINFO) && access.item->value == NULL)
+        return model_error("ERR");
+    if (code == KV_XGROUP && kv_word_is(&call->arguments[0], "create"))
+        return create(&access);
     if (access.item->group == NULL)
         return model_error("NOGROUP");
+    if (code == KV_XGROUP || code == KV_XINFO)
+        return code == KV_XGROUP ? create_consumer(&access) : list_consumers(&access);
     if (code == KV_RAFT_XREADY)
         return model_number(model_group_is_ready(access.item));
     return code == KV_XREADGROUP ? deliver(&access)

@@ -65,8 +65,8 @@ static const char *const collection_scripts[] = {
      "xreadgroup group g M count 9 streams stream >;xclaim stream g M 0 I justid;xack stream g I"),
     ("xadd stream maxlen 20 * f V;raft.do S N xreadgroup group g M count 2 streams stream >;"
      "xclaim stream g M T I;xautoclaim stream g M T 0 count 1;exec xpending stream g - + 5"),
-    ("xadd stream maxlen 20 * f V;"
-     "exec xreadgroup group g M count 9 streams stream >,xack stream g I"),
+    ("xadd stream maxlen 20 * f V;xgroup createconsumer stream g M;"
+     "exec xreadgroup group g M count 9 streams stream >,xack stream g I;xinfo consumers stream g"),
 };
 
 /* The order and expiry of hash fields. Only `hash` can predate FEATURE_VOLUME. */
