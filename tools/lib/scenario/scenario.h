@@ -127,6 +127,7 @@ enum comparison { COMPARE_AT_LEAST, COMPARE_AT_MOST, COMPARE_EQUAL, COMPARE_LESS
     X(PIPE, "pipe")                     \
     X(LOAD, "load")                     \
     X(LEASES, "leases")                 \
+    X(DATES, "dates")                   \
     X(TRANSFER, "transfer")             \
     X(READMIT, "readmit")               \
     X(DIVERGE, "diverge")               \

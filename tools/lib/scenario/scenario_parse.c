@@ -54,7 +54,7 @@
  *
  *   work        = "elect" , server | "timeout" , servers
  *               | command | ( "async" | "pipe" ) , name , command
- *               | "load" , number "/s" , "for" , time | "leases" , "for" , time
+ *               | "load" , number "/s" , "for" , time | ( "leases" | "dates" ) , "for" , time
  *               | [ "async" , name ] , admin
  *               | ( "snapshot" | "diverge" | "flip" | "repair" ) , servers ;
  *   admin       = "transfer" , server | "readmit" , server

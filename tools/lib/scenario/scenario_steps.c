@@ -417,6 +417,7 @@ static const struct step_rule step_rules[] = {
     {"pipe", STATEMENT_PIPE, parse_async},
     {"load", STATEMENT_LOAD, parse_load},
     {"leases", STATEMENT_LEASES, parse_leases},
+    {"dates", STATEMENT_DATES, parse_leases},
     {"transfer", STATEMENT_TRANSFER, parse_server},
     {"diverge", STATEMENT_DIVERGE, parse_servers},
     {"flip", STATEMENT_FLIP, parse_servers},

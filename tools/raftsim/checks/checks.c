@@ -5,6 +5,7 @@
 #include "server/storage/inside.h"
 #include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/checks/checks_see.h"
+#include "tools/raftsim/checks/overdue.h"
 #include "tools/raftsim/faults/diverge.h"
 
 /* ---- Figure 3 ---- */
@@ -452,6 +453,8 @@ void checks_ran(struct cluster *cluster, struct sim_server *server)
         leader_completeness(cluster, server, judged, raft->current_term);
         checks_begins_to_lead(cluster, judged);
     }
+    if (leads)
+        overdue_see_leader(server, begins);
     look_at_commit(cluster, server, judged);
     if (judged->configuration_index != raft->configuration.index) {
         checks_faults_changed(cluster); /* others may be needed to elect a leader */

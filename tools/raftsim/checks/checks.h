@@ -98,6 +98,10 @@ struct judged {
 struct term_leader {
     u64 term;
     server_id leader;
+    /* For overdue.h */
+    u64 elected_ns;  /* by the slowest monotonic clock */
+    u64 clean_index; /* from which on no overdue date is left; 0: unknown */
+    bool is_exempt;
 };
 
 struct checks {

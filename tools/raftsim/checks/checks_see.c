@@ -18,7 +18,8 @@ server_id *checks_leader_of(struct checks *checks, u64 term)
     }
     checks->leaders = sim_grow(checks->leaders, &checks->leader_capacity, checks->leader_count,
                                sizeof(*checks->leaders));
-    checks->leaders[checks->leader_count] = (struct term_leader){term, SERVER_NONE};
+    checks->leaders[checks->leader_count] =
+        (struct term_leader){.term = term, .leader = SERVER_NONE};
     return &checks->leaders[checks->leader_count++].leader;
 }
 

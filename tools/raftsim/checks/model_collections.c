@@ -327,6 +327,17 @@ void model_expire_fields(struct model *model, struct model_item *item, bool date
         commit(model, item);
 }
 
+u64 model_first_date_ms(const struct model_item *item)
+{
+    u64 first_ms = item->date_ms;
+    for (u32 i = 0; item->type == KV_TYPE_HASH && i < length_of(item); i++) {
+        const struct element *field = &elements_of(item)[i];
+        if (field->dated && field->due_ms != 0 && (first_ms == 0 || field->due_ms < first_ms))
+            first_ms = field->due_ms;
+    }
+    return first_ms;
+}
+
 static bool precedes(const struct element *one, const struct element *other)
 {
     u32 differing = one->order[0] == other->order[0];

@@ -74,6 +74,8 @@ struct model_answer model_key_command(struct model *model, const struct model_ca
 struct model_answer model_collection_command(struct model *model, const struct model_call *call);
 /* If the item is a hash, deletes the fields whose date, or else log time, has come. */
 void model_expire_fields(struct model *model, struct model_item *item, bool dated);
+/* The earliest expiry date of the key or of its fields; 0: none. */
+u64 model_first_date_ms(const struct model_item *item);
 /* Executes a command on a bitmap or HyperLogLog: model_bitmaps.c. */
 struct model_answer model_bitmap_command(struct model *model, const struct model_call *call);
 /* Executes a command on a consumer group: model_groups.c. */

@@ -3,6 +3,7 @@
 
 #include "tools/raftsim/checks/checks_see.h"
 #include "tools/raftsim/checks/model_state.h"
+#include "tools/raftsim/checks/overdue.h"
 
 static const struct {
     const char *property;
@@ -73,6 +74,8 @@ struct model_answer oracle_apply(struct sim_server *server, const struct machine
         sim_grow(oracle->commands, &oracle->commands_capacity, oracle->commands_size, 1);
     if (size > 0)
         memcpy(oracle->commands + entry->offset, command, size);
+    if (size > 0)
+        overdue_check(server, context, model);
     struct model_answer answer = replay(oracle, entry, model);
     entry->changes = model->changes;
     u32 id = operation_of(oracle, command, size);
@@ -151,6 +154,7 @@ void oracle_read(struct sim_server *server, const struct machine_context *contex
         return;
     check_read_time(server, context, &ledger->operations[id]);
     causes_read(server, ledger->operations[id].invoked_ns);
+    overdue_check(server, context, model_at(checks, context->id.index));
     struct model_answer expected =
         server->witness.is_over_budget
             ? model_error("ERR")

@@ -407,7 +407,8 @@ static void act_member(struct player *player, const struct statement *statement,
 
 static void act_as_client(struct player *player, const struct statement *statement, bool wait)
 {
-    if (cluster_has_guest(player->cluster) && statement->kind == STATEMENT_LEASES) {
+    bool expires = statement->kind == STATEMENT_LEASES || statement->kind == STATEMENT_DATES;
+    if (cluster_has_guest(player->cluster) && expires) {
         player_fail(player, statement, "action", 0, "only the key-value store supports key expiry");
         return;
     }
@@ -419,6 +420,8 @@ static void act_as_client(struct player *player, const struct statement *stateme
         cluster_load(player->cluster, statement->per_second, statement->time_ns, 0, 0);
     else if (statement->kind == STATEMENT_LEASES)
         cluster_leases(player->cluster, statement->time_ns);
+    else if (statement->kind == STATEMENT_DATES)
+        cluster_dates(player->cluster, statement->time_ns);
     else
         act_command(player, statement, wait);
 }
@@ -473,6 +476,7 @@ void player_act(struct player *player, const struct statement *statement, bool w
     case STATEMENT_MEMBER:
     case STATEMENT_LOAD:
     case STATEMENT_LEASES:
+    case STATEMENT_DATES:
         act_as_client(player, statement, wait);
         break;
     default: /* the other actions name servers */

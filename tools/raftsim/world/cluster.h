@@ -505,6 +505,8 @@ void cluster_load_pipelined(struct cluster *cluster, u64 per_second, u64 duratio
 void cluster_leases(struct cluster *cluster, u64 duration_ns);
 /* Whether the leader's machine has keys that are to end. */
 bool cluster_has_leases(const struct cluster *cluster);
+/* For so long, a client stores and reads keys and hash fields that have expiry dates. */
+void cluster_dates(struct cluster *cluster, u64 duration_ns);
 /* Whether some load still runs. */
 bool cluster_is_loaded(const struct cluster *cluster);
 

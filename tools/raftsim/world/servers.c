@@ -532,6 +532,8 @@ void cluster_clock_jump(struct cluster *cluster, server_id id, i64 by_ns)
     server->clock.wall_offset_ns += by_ns;
     if (server->clock.wall_offset_ns > server->wall_offset_ns_max)
         server->wall_offset_ns_max = server->clock.wall_offset_ns;
+    if (server->clock.wall_offset_ns < server->wall_offset_ns_min)
+        server->wall_offset_ns_min = server->clock.wall_offset_ns;
     story_note(cluster, id, "ClockJump");
 }
 
