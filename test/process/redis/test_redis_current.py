@@ -1,0 +1,104 @@
+"""Runs the random comparisons against Redis 8, which `tools/setup newer` installs. test_redis_collections.py describes
+the method. Each exception here is a difference that docs/redis.md lists under "Newer versions of Redis"."""
+import os
+import re
+
+import pytest
+
+import collection_commands
+import group_commands
+import redis_comparison
+import string_commands
+import test_redis_groups
+import test_redis_strings
+from test_redis_strings import REFERENCES, called
+
+pytestmark = pytest.mark.nightly
+
+NUMBER = re.compile(rb"-?[0-9.]+(e[-+]?[0-9]+)?")
+BIT_RANGE = re.compile(rb"( (0|-?[1-9][0-9]{0,17})){2}( bit| byte)?|", re.I)
+OTHER_FIELDS = (b"idmp-duration", b"idmp-maxsize", b"pids-tracked", b"iids-tracked", b"iids-added", b"iids-duplicates",
+                b"nacked-count", b"entries-read", b"lag")
+
+
+def as_number(text):
+    return b"%r" % (float(text) + 0) if NUMBER.fullmatch(text) else text
+
+
+def is_avoided(words):
+    """Whether the command can have another effect or error in Redis 8."""
+    if words[0] in (b"BITCOUNT", b"BITPOS"):  # Redis 8 rejects a bad range before it looks at the key.
+        limits = words[2:] if words[0] == b"BITCOUNT" else words[3:] * (1 + (len(words) == 4))
+        return not BIT_RANGE.fullmatch(b"".join(b" " + word for word in limits))
+    if words[0] == b"XSETID":  # Redis 8 rejects an ID below the largest deleted one.
+        return True
+    if words[0] == b"LSET":  # Redis 8.8 truncates the index of a small list to 32 bits.
+        return any(NUMBER.fullmatch(word) and len(word) > 9 for word in words[2:3])
+    return b"Z" in words[0][:2] and any(word.endswith((b"2e-324", b"1e-400", b"1e-5000")) for word in words)
+
+
+def consumer_creations(words):
+    """Redis 8 creates a consumer even if it delivers nothing to it."""
+    upper = [word.upper() for word in words]
+    if words[0] in (b"XCLAIM", b"XAUTOCLAIM") and len(words) > 3:
+        return [[b"XGROUP", b"CREATECONSUMER", *words[1:4]]]
+    if words[0] != b"XREADGROUP":
+        return []
+    return [[b"XGROUP", b"CREATECONSUMER", key, *words[at + 1:at + 3]]
+            for at in range(len(words) - 2) if upper[at] == b"GROUP"
+            for key in dict.fromkeys(words[at + 3:]) if key in collection_commands.SHARED_KEYS]
+
+
+def adapted(draw_steps):
+    def draw_adapted(draw, count):
+        return [[command for words in step if not is_avoided(called(words))
+                 for command in (*consumer_creations(called(words)), words)] for step in draw_steps(draw, count)]
+    return staticmethod(draw_adapted)
+
+
+class Current(redis_comparison.Comparison):
+    redis_program = os.path.join(REFERENCES, "redis", "bin", "redis-server")
+
+    def setUp(self):
+        self.assertTrue(os.path.exists(self.redis_program), "run tools/setup newer")
+        super().setUp()
+
+    @staticmethod
+    def comparable(words, reply):
+        name, (kind, content) = called(words)[0], reply
+        if kind == "-" and content.startswith(b"ERR Unbalanced"):
+            return "unbalanced"
+        if name == b"XINFO":
+            return test_redis_groups.comparable_xinfo(words, reply, OTHER_FIELDS)
+        if kind != "-" and b"Z" in name[:2]:
+            reply = redis_comparison.map_leaves(reply, as_number)
+        return test_redis_groups.Groups.comparable(words, reply)
+
+
+class Collections(Current):
+    draw_steps = adapted(collection_commands.draw_steps)
+
+    def test_all_types(self):
+        self.compare(collection_commands.TYPES, 50000, 1500)
+
+
+class Groups(Current, test_redis_groups.Groups):
+    draw_steps = adapted(group_commands.draw_steps)
+
+    def test_groups(self):
+        self.compare(["stream"], 50000, 1500)
+
+
+class Bitmaps(Current):
+    draw_steps = adapted(string_commands.bitmap_steps)
+
+    def test_bitmaps(self):
+        self.compare(["string"], 50000, 20000)
+
+
+class HyperLogLogs(Current):
+    draw_steps = adapted(string_commands.hll_steps)
+    comparable = staticmethod(test_redis_strings.HyperLogLogs.comparable)
+
+    def test_hyperloglogs(self):
+        self.compare(["string"], 50000, 20000)
