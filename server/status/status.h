@@ -160,7 +160,7 @@ struct server_status {
 #undef STATISTIC
     struct status_histogram histograms[STATUS_HISTOGRAMS];
     u64 last_save_s;         /* the reply to LASTSAVE */
-    bool leader_lacks_space; /* it refuses growing writes, as its latest message said */
+    bool leader_lacks_space; /* full logs or the disk quota make it refuse growing writes */
     /* Only for Redis' sections of INFO. The times are monotonic; 0: never since the start. */
     u64 snapshot_taken_ns;
     u64 snapshot_failed_ns;

@@ -129,7 +129,9 @@ static void take_log(const struct server *server, struct server_status *status)
     status->raft_disk_bytes = storage.disk_bytes + raft->snapshot.size;
     status->raft_out_of_descriptors = raft->shortage == SHORTAGE_DESCRIPTORS;
     status->raft_full = server_disk_is_full(server);
-    status->leader_lacks_space = server->raft.leader_lacks_space;
+    status->leader_lacks_space =
+        server->raft.leader_lacks_space ||
+        quota_lacks_disk(&server->raft.usage.quota, server->raft.usage.used_bytes);
     status->raft_log_deleted = server->observed.log_deleted;
     status->raft_snapshot_deleted = server->observed.snapshot_deleted;
     take_repair(raft, status);

@@ -106,13 +106,16 @@ class DiskFull(SmallDisks):
 
     def test_servers_stay_ready_while_all_disks_are_full(self):
         cluster, is_ready = self.start_with_probes()
+        writer = Wire(self, cluster.wait_for_leader())
+        self.assertEqual(writer("MSET a 1 b 1 c 1 kept 1"), "+OK")
         for server in cluster.servers:
             self.fill(server)
-        with cluster.wait_for_leader().client() as client:
-            done = self.write_until(client, "NOSPACE")
-        for server, key in zip(cluster.servers, done):
+        # Unlike a SET, this uses up the log even above the disk quota.
+        wait_until("all are full", lambda: writer("DEL", "x" * 30000) is not None
+                   and all(server.info()["raft_full"] for server in cluster.servers))
+        for server, key in zip(cluster.servers, "abc"):
             wait_until("it is ready", lambda server=server: is_ready(server))
-            self.assertEqual(Wire(self, server).pipeline(f"GET {key}", f"DEL {key}"), [done[key], 1])
+            self.assertEqual(Wire(self, server).pipeline(f"GET {key}", f"DEL {key}"), ["1", 1])
         code, text = run(RAFTCTL, "health", "-c", cluster.config)
         self.assertEqual(code, 69, text)
         self.assertRegex(text, "DEGRADED\n +room +fail")
@@ -123,7 +126,7 @@ class DiskFull(SmallDisks):
         full, other = cluster.others(leader)
         self.fill(full)
         writer = Wire(self, leader)
-        wait_until("it is full", lambda: writer("SET", "key", "x" * 30000) == "+OK" and full.info()["raft_full"])
+        wait_until("it is full", lambda: writer("DEL", "x" * 30000) == 0 and full.info()["raft_full"])
         wait_until("only it is not ready", lambda: list(map(is_ready, (full, other, leader))) == [False, True, True])
 
     def test_a_full_leader_hands_over(self):
