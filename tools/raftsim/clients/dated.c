@@ -20,10 +20,10 @@ static void format_command(struct dated_client *self, char *line, size_t size)
     u64 name = self->sent / COMMANDS % NAMES;
     switch (self->sent++ % COMMANDS) {
     case 0:
-        (void)snprintf(line, size, "getdel code" U64, name);
+        (void)snprintf(line, size, "set code" U64 " " U64 " pxat " U64, name, self->sent, date_ms);
         break;
     case 1:
-        (void)snprintf(line, size, "set code" U64 " " U64 " pxat " U64, name, self->sent, date_ms);
+        (void)snprintf(line, size, "getdel code" U64, (name + 1) % NAMES);
         break;
     case 2:
         (void)snprintf(line, size, "hsetex codes fields 1 f" U64 " " U64, name, self->sent);
@@ -32,7 +32,7 @@ static void format_command(struct dated_client *self, char *line, size_t size)
         (void)snprintf(line, size, "hpexpireat codes " U64 " fields 1 f" U64, date_ms, name);
         break;
     case 4:
-        (void)snprintf(line, size, "get code" U64, (name + 1) % NAMES);
+        (void)snprintf(line, size, "get code" U64, (name + 2) % NAMES);
         break;
     default:
         (void)snprintf(line, size, "hgetall codes");
