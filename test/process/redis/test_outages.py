@@ -73,12 +73,14 @@ class Dates(Restarts):
     def test_a_session_outlasts_the_expiry_of_a_million_keys(self):
         wire = self.start(3, "")
         self.store(wire, 10 ** 6, int(time.time()) + HOUR)
-        ttl_ms = int(2000 * SLOW)
+        ttl_ms = int(5000 * SLOW)
         session = wire(f"RAFT.SESSION OPEN TTL {ttl_ms}")
         self.assertEqual(wire(f"SET lock 1 SESSION {session}"), "+OK")
         # A thousand ticks, each with a delayed round trip, take twice the TTL.
-        self.restart(8, waiting=f"RAFT.SESSION KEEPALIVE {session}", delay_ms=ttl_ms // 1000)
+        self.restart(8, "--forward-timeout", "600s", waiting=f"RAFT.SESSION KEEPALIVE {session}",
+                     delay_ms=ttl_ms // 1000)
         began = time.monotonic()
+        self.waiters[0].socket.settimeout(600)
         self.assertEqual([waiter.read() for waiter in self.waiters], ["+OK"] * 3)
         held_ms = (time.monotonic() - began) * 1000
         self.assertEqual(self.waiters[0].pipeline("DBSIZE", "GET lock"), [1, "1"])
