@@ -63,9 +63,9 @@ void overdue_check(const struct sim_server *server, const struct machine_context
     /* Below that level, a new date can be compared with its origin's outdated clock. */
     if (context->level < FEATURE_REFUSALS || server->stray)
         return;
-    if (server->server != NULL && server->server->lead != NULL)
-        overdue_see_leader(server, false);
     bool is_read = context->id.term == 0;
+    if (is_read) /* the leader may have run out of space within this step */
+        overdue_see_leader(server, false);
     struct term_leader *term =
         find_term(&cluster->checks, is_read ? admitting_term(server->server) : context->id.term);
     if (term == NULL || term->is_exempt ||
