@@ -4,7 +4,7 @@ import signal
 import time
 
 import pytest
-from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
+from cluster import CALM, PATIENCE, RAFTCTL, SLOW, Case, run, wait_until
 from wire import Wire
 
 pytestmark = pytest.mark.extended
@@ -25,7 +25,7 @@ class Restarts(Case):
             server.start("--allow-faults", "--election-timeout", "50s..60s", *options)
         self.waiters = []
         for server in self.group.servers:
-            wait_until("the server listens", server.info)
+            wait_until("the server listens", server.info, 10 * PATIENCE)  # it may replay a million keys
             delays = [f" {other.number} delay={delay_ms}ms" for other in self.group.others(server) if delay_ms]
             self.assertEqual(Wire(self, server)("CONFIG", "SET", "fault", f"clock-jump={hours}h" + "".join(delays)),
                              "+OK")
