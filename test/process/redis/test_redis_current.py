@@ -7,11 +7,11 @@ import pytest
 
 import collection_commands
 import group_commands
+import group_comparison
 import redis_comparison
 import string_commands
-import test_redis_groups
-import test_redis_strings
-from test_redis_strings import REFERENCES, called
+from cluster import TOP
+from collection_commands import CALL, CALL_RESP3
 
 pytestmark = pytest.mark.nightly
 
@@ -19,6 +19,10 @@ NUMBER = re.compile(rb"-?[0-9.]+(e[-+]?[0-9]+)?")
 BIT_RANGE = re.compile(rb"( (0|-?[1-9][0-9]{0,17})){2}( bit| byte)?|", re.I)
 OTHER_FIELDS = (b"idmp-duration", b"idmp-maxsize", b"pids-tracked", b"iids-tracked", b"iids-added", b"iids-duplicates",
                 b"nacked-count", b"entries-read", b"lag")
+
+
+def called(words):
+    return words[3:] if words[0] == b"EVAL" and words[1] in (CALL, CALL_RESP3) else words
 
 
 def as_number(text):
@@ -57,7 +61,7 @@ def adapted(draw_steps):
 
 
 class Current(redis_comparison.Comparison):
-    redis_program = os.path.join(REFERENCES, "redis", "bin", "redis-server")
+    redis_program = os.path.join(TOP, "build", "references", "redis", "bin", "redis-server")
 
     def setUp(self):
         self.assertTrue(os.path.exists(self.redis_program), "run tools/setup newer")
@@ -69,10 +73,10 @@ class Current(redis_comparison.Comparison):
         if kind == "-" and content.startswith(b"ERR Unbalanced"):
             return "unbalanced"
         if name == b"XINFO":
-            return test_redis_groups.comparable_xinfo(words, reply, OTHER_FIELDS)
+            return group_comparison.comparable_xinfo(words, reply, OTHER_FIELDS)
         if kind != "-" and b"Z" in name[:2]:
             reply = redis_comparison.map_leaves(reply, as_number)
-        return test_redis_groups.Groups.comparable(words, reply)
+        return group_comparison.Groups.comparable(words, reply)
 
 
 class Collections(Current):
@@ -82,7 +86,7 @@ class Collections(Current):
         self.compare(collection_commands.TYPES, 50000, 1500)
 
 
-class Groups(Current, test_redis_groups.Groups):
+class Groups(Current, group_comparison.Groups):
     draw_steps = adapted(group_commands.draw_steps)
 
     def test_groups(self):
@@ -98,7 +102,12 @@ class Bitmaps(Current):
 
 class HyperLogLogs(Current):
     draw_steps = adapted(string_commands.hll_steps)
-    comparable = staticmethod(test_redis_strings.HyperLogLogs.comparable)
+
+    @staticmethod
+    def comparable(words, reply):
+        """Only Redis' PFCOUNT writes its estimate into the value."""
+        kind, content = reply
+        return content[:8] + content[16:] if kind == "$" and content and content.startswith(b"HYLL") else reply
 
     def test_hyperloglogs(self):
         self.compare(["string"], 50000, 20000)
