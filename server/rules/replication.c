@@ -5,7 +5,6 @@
 #include "server/rules/install.h"
 #include "server/rules/requests/read_lease.h"
 #include "server/rules/safeguards/lost_commit.h"
-#include "server/rules/time/overdue.h"
 
 enum {
     /* A probe may be refused, and then its entries were sent for nothing: keep them few. */
@@ -708,21 +707,6 @@ u64 leadership_trip_ns(const struct raft *raft, const struct leadership *leaders
         left_ns[position] = progress->id == raft->self ? longest_ns : longest_ns - trip_ns;
     }
     return longest_ns - u64_min(trust_quorum_value(raft, left_ns), longest_ns);
-}
-
-void leadership_note_poll(const struct raft *raft, struct leadership *leadership, u64 now_ns)
-{
-    if (now_ns >= leadership->awake_ns + raft->election_timeout_ns_min) {
-        leadership->slept_ns = leadership->awake_ns;
-        leadership->woke_ns = now_ns;
-        /* Replies to the keep-alives of the last election timeout are as fresh as any. */
-        u64 rounds = raft->election_timeout_ns_min / u64_max(raft->heartbeat_ns, 1);
-        leadership->woke_call =
-            raft->next_call - u64_min(leadership->keep_alives, rounds * leadership->count);
-    }
-    overdue_note_poll(raft, leadership, now_ns);
-    leadership->keep_alives = 0;
-    leadership->awake_ns = now_ns;
 }
 
 u64 leadership_heard_ns(const struct leadership *leadership, const struct message *reply,

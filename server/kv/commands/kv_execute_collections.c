@@ -1,9 +1,9 @@
 /* kv_execute_collections.c - see kv_execute_collections.h. */
 #include "server/kv/commands/kv_execute_collections.h"
 
-#include "server/kv/commands/kv_execute_zsets.h"
 #include "server/kv/kv_glob.h"
 #include "server/kv/types/kv_fields.h"
+#include "server/kv/types/kv_score.h"
 
 bool kv_passes(const struct execution *execution, const char *error)
 {
@@ -262,7 +262,8 @@ static u32 list_by_score(const struct kv_collection *zset, struct kv_entry *entr
     kv_cursor_open(&cursor, &zset->index, 0, false);
     while (count < ORDERED_MEMBERS_MAX && kv_cursor_next(&cursor, &ranked))
         entries[count++] =
-            (struct kv_entry){kv_zset_member(&ranked), {ranked.key.data, KV_SCORE_SIZE}};
+            (struct kv_entry){{ranked.key.data + KV_SCORE_SIZE, ranked.key.size - KV_SCORE_SIZE},
+                              {ranked.key.data, KV_SCORE_SIZE}};
     return count;
 }
 
