@@ -418,6 +418,7 @@ static const struct step_rule step_rules[] = {
     {"client", STATEMENT_CLIENT, parse_client},
     {"load", STATEMENT_LOAD, parse_load},
     {"leases", STATEMENT_LEASES, parse_leases},
+    {"dates", STATEMENT_DATES, parse_leases},
     {"transfer", STATEMENT_TRANSFER, parse_server},
     {"diverge", STATEMENT_DIVERGE, parse_servers},
     {"flip", STATEMENT_FLIP, parse_servers},

@@ -327,6 +327,17 @@ void model_expire_fields(struct model *model, struct model_item *item, bool date
         commit(model, item);
 }
 
+u64 model_first_date_ms(const struct model_item *item)
+{
+    u64 first_ms = item->date_ms;
+    for (u32 i = 0; item->type == KV_TYPE_HASH && i < length_of(item); i++) {
+        const struct element *field = &elements_of(item)[i];
+        if (field->dated && field->due_ms != 0 && (first_ms == 0 || field->due_ms < first_ms))
+            first_ms = field->due_ms;
+    }
+    return first_ms;
+}
+
 static bool precedes(const struct element *one, const struct element *other)
 {
     u32 differing = one->order[0] == other->order[0];
@@ -474,7 +485,7 @@ bool model_is_too_new(const struct model *model, enum kv_command code)
 
 struct model_answer model_collection_command(struct model *model, const struct model_call *call)
 {
-    if ((call->code >= KV_XGROUP && call->code <= KV_XAUTOCLAIM) || call->code == KV_RAFT_XREADY)
+    if ((call->code >= KV_XGROUP && call->code <= KV_XINFO) || call->code == KV_RAFT_XREADY)
         return model_group_command(model, call);
     const struct access access = {model, call, model_item(model, &call->arguments[0]),
                                   commands[call->code].type};
