@@ -46,17 +46,65 @@ struct sentinel_port {
     bool is_offset; /* `number` is added to the client port */
 };
 
+struct sentinel_options {
+    char name[CLUSTER_ID_SIZE];
+    struct sentinel_port port;
+    bool is_open; /* that port needs no password */
+};
+
+struct secure_options {
+    struct tls *tls; /* borrowed; NULL: there are no certificates, and `mode` is TLS_OFF */
+    enum tls_mode mode;
+    bool asks_for_certificates;
+};
+
+struct login_options {
+    bool is_protected;                    /* without a password, only local clients are accepted */
+    const struct kv_users *written_users; /* written_users.h; borrowed; NULL: none */
+    const char *acl_file;                 /* the path for ACL LOAD; borrowed; NULL or "": none */
+    struct password password;
+    struct password rescue;       /* of the user "rescue", for this start only (credentials.h) */
+    struct kv_users_board *users; /* borrowed; NULL: `password` alone decides */
+};
+
+/* The port's access to the server's settings. CONFIG SET itself goes to the server thread. */
+struct config_hooks {
+    /* CONFIG GET: appends name and value of each key that matches the glob pattern to `to` as RESP
+     * bulk strings and returns the number of pairs. */
+    u32 (*get)(void *context, const char *pattern, struct buffer *to);
+    /* Validates the body of a COMMAND_SETTING. On failure, `*key` is the offending setting. */
+    enum error_code (*check)(void *context, const char *change, size_t size, const char **key,
+                             struct error *error);
+    void *context;
+    /* CONFIG REWRITE: consumes the command, whose body names the caller. Another thread answers it
+     * later and flushes its sink. NULL: there is no file. */
+    void (*rewrite)(void *context, struct command *command);
+    void *rewrite_context;
+};
+
+/* The port's access to the other servers. No function may block, and each may be NULL. */
+struct peer_hooks {
+    /* Sends a message, which stays the caller's. Returns how many servers had no room for it. */
+    u32 (*publish)(void *context, const struct publication *publication);
+    bool (*is_congested)(void *context); /* whether publishers must wait */
+    void *publish_context;
+    struct publications *publications; /* their messages; borrowed; NULL: none arrive */
+    /* health_judge, with what is known outside the server thread. */
+    void (*judge)(void *context, const struct server_status *status, struct health *health);
+    bool (*is_connected)(void *context, server_id peer);   /* in both directions; NULL: assumed */
+    bool (*is_unreachable)(void *context, server_id peer); /* for a long time */
+    void *judge_context;
+};
+
 struct clients_options {
     server_id self;
     u32 idle_timeout_s;                        /* 0: none */
     const struct configuration *configuration; /* client addresses, for redirects; copied */
     const char *listen_address;                /* "host:port" */
     struct announced_addresses announced;
-    char sentinel_name[CLUSTER_ID_SIZE];
     enum redis_mode mode;
     enum redis_version version;
-    struct sentinel_port sentinel_port;
-    bool sentinel_is_open; /* that port needs no password */
+    struct sentinel_options sentinel;
     bool sheds_clients;
     u64 election_ns;      /* the longest election timeout; 0: the server is never cut off */
     u64 leader_wait_ns;   /* for how long commands wait for a stalled server */
@@ -77,47 +125,17 @@ struct clients_options {
     bool redirect;            /* answer -MOVED instead of forwarding, for all clients */
     bool admin_only;          /* the state machine is not the key-value store */
     bool is_audited;          /* for tests: invariants are asserted after every change */
-    bool is_protected;        /* without a password, clients of this machine alone are let in */
-    const struct kv_users *written_users; /* written_users.h; borrowed; NULL: none */
-    const char *acl_file;                 /* the path for ACL LOAD; borrowed; NULL or "": none */
-    struct password password;
-    struct password rescue; /* of user "rescue", who may do all; of this start (credentials.h) */
-    struct kv_users_board *users; /* who may do what; borrowed; NULL: `password` alone says that */
-    /* CONFIG GET: appends name and value of each key that matches the glob pattern to `to` as RESP
-     * bulk strings and returns the number of pairs. CONFIG SET goes to the server thread. */
-    u32 (*config_get)(void *context, const char *pattern, struct buffer *to);
-    /* Whether a change of settings, the body of a COMMAND_SETTING, can be done; `*key` is the one
-     * that is to blame. */
-    enum error_code (*config_check)(void *context, const char *change, size_t size,
-                                    const char **key, struct error *error);
-    void *config_context;
-    /* CONFIG REWRITE: answers the command some time, and flushes its sink, from another thread. Its
-     * body is the text of who wants it. NULL: there is no file. Consumes it. */
-    void (*config_rewrite)(void *context, struct command *command);
-    void *rewrite_context;
-    /* Sends a message to the other servers, as far as they have room; returns how many had none.
-     * The message stays the caller's. Never blocks. NULL: there are no others. */
-    u32 (*publish)(void *context, const struct publication *publication);
-    bool (*is_congested)(void *context); /* whether publishers must wait; NULL: never */
-    void *publish_context;
-    /* health_judge with what is known around the server; must not block. NULL: nothing is. */
-    void (*judge)(void *context, const struct server_status *status, struct health *health);
-    /* Whether the connections to and from that peer are established. NULL: assume so. */
-    bool (*is_connected)(void *context, server_id peer);
-    bool (*is_unreachable)(void *context, server_id peer); /* for long; may be NULL */
-
-    void *judge_context;               /* for the functions above */
-    struct publications *publications; /* what comes from them; borrowed; NULL: nothing does */
-    struct kv_history *history;        /* of the machine's changes; borrowed; NULL: none is kept */
-    u32 keyspace_classes;              /* of notifications (keyspace.h), of changes of */
-    u64 keyspace_from;                 /* later revisions than this */
-    struct kv_quota_view *quota;       /* borrowed; NULL: none */
-    struct kv_view *store;             /* borrowed; NULL: none */
+    struct login_options logins;
+    struct config_hooks config;
+    struct peer_hooks peers;
+    struct kv_history *history;  /* of the machine's changes; borrowed; NULL: none is kept */
+    u32 keyspace_classes;        /* of notifications (keyspace.h), of changes of */
+    u64 keyspace_from;           /* later revisions than this */
+    struct kv_quota_view *quota; /* borrowed; NULL: none */
+    struct kv_view *store;       /* borrowed; NULL: none */
     enum publish_path publish_path;
     struct slow_log_bounds slow_log;
-    struct tls *tls;           /* borrowed; NULL: there are no certificates, */
-    enum tls_mode tls_mode;    /* and this is TLS_OFF */
-    bool tls_clients_show;     /* certificates of their own */
+    struct secure_options secure;
     struct liveness *liveness; /* of the server's thread; borrowed until clients_stop. NULL: it
                                 * never stalls */
 };

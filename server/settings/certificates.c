@@ -52,7 +52,7 @@ enum error_code settings_tls(const struct settings_values *values, server_id id,
     files.own_name = name;
     files.client_address = self->client_address;
     files.peer_address = self->peer_address;
-    files.roles = (values->clients.tls_mode != TLS_OFF ? TLS_ROLE_CLIENTS : 0U) |
+    files.roles = (values->clients.secure.mode != TLS_OFF ? TLS_ROLE_CLIENTS : 0U) |
                   (values->peers.tls_mode != TLS_OFF ? TLS_ROLE_PEERS : 0U);
     enum error_code code = tls_create(&files, report, tls, error);
     release(paths);
@@ -67,8 +67,8 @@ enum error_code settings_tool_tls(const struct settings_values *values, struct t
     const struct tls_files own =
         files_of(values, id != SERVER_NONE ? id : values->configuration.members[0].id, paths);
     tls_files_find(&files);
-    bool offered = values->clients.tls_mode == TLS_OFFER;
-    bool required = files.authorities != NULL || values->clients.tls_mode == TLS_REQUIRE ||
+    bool offered = values->clients.secure.mode == TLS_OFFER;
+    bool required = files.authorities != NULL || values->clients.secure.mode == TLS_REQUIRE ||
                     (offered && has_password);
     if (files.authorities == NULL)
         files.authorities = own.authorities;
@@ -83,8 +83,8 @@ enum error_code settings_tool_tls(const struct settings_values *values, struct t
         code = tls_create(&files, NULL, &result->tls, error);
     else if (files.authorities[0] != '\0')
         (void)!tls_create(&files, NULL, &result->tls, &ignored);
-    bool possible =
-        result->tls != NULL && (!values->clients.tls_clients_show || files.certificate != NULL);
+    bool possible = result->tls != NULL &&
+                    (!values->clients.secure.asks_for_certificates || files.certificate != NULL);
     result->at_once = required || (offered && possible);
     release(paths);
     return code;

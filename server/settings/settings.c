@@ -372,14 +372,14 @@ enum error_code settings_set(void *context, const char *change, size_t size,
             peers_spoil(peers, &changed.faults);
     }
     if (clients != NULL) {
-        clients_set_tls(clients, changed.clients.tls_mode);
+        clients_set_tls(clients, changed.clients.secure.mode);
         if (is_in_change("notify-keyspace-events", change, size))
             clients_tell_keyspace(clients, changed.clients.keyspace_classes);
         changed.clients.leader_wait_ns = changed.server.leader_wait_ns;
         changed.clients.election_ns = changed.server.election_timeout_ns_max;
         changed.clients.window_period_ns = changed.server.election_timeout_ns_min;
         clients_tune(clients, &changed.clients);
-        clients_protect(clients, changed.clients.is_protected);
+        clients_protect(clients, changed.clients.logins.is_protected);
         clients_bound_slow_log(clients, &changed.clients.slow_log);
         clients_set_budgets(clients, &changed.clients.budgets);
         clients_bound_memory(clients, changed.clients.memory_bytes_max);
@@ -398,13 +398,13 @@ void settings_clients_options(struct settings *settings, struct clients_options 
     options->election_ns = values->server.election_timeout_ns_max;
     options->window_bytes_max = values->server.client_mail_bytes_max / COMMAND_WINDOW_PARTS;
     options->window_period_ns = values->server.election_timeout_ns_min;
-    options->written_users = values->users;
-    options->acl_file = values->acl_file;
-    options->password = settings_password(values);
+    options->logins.written_users = values->users;
+    options->logins.acl_file = values->acl_file;
+    options->logins.password = settings_password(values);
     options->arguments_max = KV_ARGUMENTS_MAX + 1;
-    options->config_get = config_get;
-    options->config_check = settings_check;
-    options->config_context = settings;
-    (void)snprintf(options->sentinel_name, sizeof(options->sentinel_name), "%s",
+    options->config.get = config_get;
+    options->config.check = settings_check;
+    options->config.context = settings;
+    (void)snprintf(options->sentinel.name, sizeof(options->sentinel.name), "%s",
                    values->sentinel_name[0] != '\0' ? values->sentinel_name : values->cluster_id);
 }

@@ -13,7 +13,7 @@ static enum error_code check_tls(const struct settings_values *values, struct er
     if (has_certificate != (values->tls_key_file[0] != '\0'))
         return error_set(error, ERROR_CONFIG,
                          "tls-cert-file and tls-key-file must be set together");
-    if (values->clients.tls_mode != TLS_OFF && !has_certificate)
+    if (values->clients.secure.mode != TLS_OFF && !has_certificate)
         return error_set(error, ERROR_CONFIG,
                          "client-tls needs a certificate: tls-cert-file and tls-key-file");
     if (values->peers.tls_mode != TLS_OFF &&
@@ -21,7 +21,7 @@ static enum error_code check_tls(const struct settings_values *values, struct er
         return error_set(error, ERROR_CONFIG,
                          "peer-tls needs tls-cert-file, tls-key-file and tls-ca-cert-file for "
                          "mutual authentication");
-    if (values->clients.tls_clients_show && values->tls_ca_cert_file[0] == '\0' &&
+    if (values->clients.secure.asks_for_certificates && values->tls_ca_cert_file[0] == '\0' &&
         values->tls_client_ca_cert_file[0] == '\0')
         return error_set(error, ERROR_CONFIG,
                          "tls-auth-clients needs tls-ca-cert-file to verify client certificates");

@@ -33,7 +33,7 @@ static void list(struct settings *settings, struct buffer *to)
 {
     struct clients_options options;
     settings_clients_options(settings, &options);
-    (void)options.config_get(options.config_context, "*", to);
+    (void)options.config.get(options.config.context, "*", to);
 }
 
 /* Takes the next bulk string of the list. */

@@ -35,8 +35,8 @@ bool cluster_member_is_down(const struct clients *clients, const struct server_s
             return true;
     }
     /* Once the port is stopping, the peers may have been destroyed. */
-    return options->is_connected != NULL && !clients->stopping &&
-           !options->is_connected(options->judge_context, id);
+    return options->peers.is_connected != NULL && !clients->stopping &&
+           !options->peers.is_connected(options->peers.judge_context, id);
 }
 
 /* A member as the answers show it. */

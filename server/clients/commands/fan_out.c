@@ -57,8 +57,8 @@ static void write_reply(struct fan_out_result *result, struct reply *reply)
 static bool is_reachable(const struct clients *clients, server_id peer)
 {
     const struct clients_options *options = &clients->options;
-    return !clients->stopping && options->is_connected != NULL &&
-           options->is_connected(options->judge_context, peer);
+    return !clients->stopping && options->peers.is_connected != NULL &&
+           options->peers.is_connected(options->peers.judge_context, peer);
 }
 
 static bool contains(const server_id *ids, u32 count, server_id id)

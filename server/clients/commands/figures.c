@@ -23,7 +23,7 @@ static u64 disconnected(const struct clients_counters *counters)
 
 static u64 lost_messages(struct clients *clients)
 {
-    struct publications *publications = clients->options.publications;
+    struct publications *publications = clients->options.peers.publications;
     return clients->feeds.pubsub.lost +
            (publications != NULL ? publications_dropped(publications) : 0);
 }

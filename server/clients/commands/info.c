@@ -419,16 +419,17 @@ static void write_raft(struct clients *clients, const struct server_status *stat
 {
     const struct clients_options *options = &clients->options;
     status_write(status, to);
-    for (u32 i = 0; options->is_unreachable != NULL && is_known(status) && i < status->raft_members;
+    for (u32 i = 0;
+         options->peers.is_unreachable != NULL && is_known(status) && i < status->raft_members;
          i++) {
         server_id id = status->member[i].head.server;
-        if (options->is_unreachable(options->judge_context, id))
+        if (options->peers.is_unreachable(options->peers.judge_context, id))
             buffer_append_format(to, "raft_unreachable_%u:1\r\n", id);
     }
     char why[ERROR_TEXT_SIZE];
-    if (clients->options.tls == NULL)
+    if (clients->options.secure.tls == NULL)
         return;
     put_figures(clients, FIGURES_RAFT_WITH_TLS, to);
-    if (tls_has_trouble(clients->options.tls, why, sizeof(why)))
+    if (tls_has_trouble(clients->options.secure.tls, why, sizeof(why)))
         buffer_append_format(to, "raft_certificate_warning:%s\r\n", why);
 }

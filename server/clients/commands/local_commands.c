@@ -262,8 +262,8 @@ static void write_health(struct completion *completion)
     static const struct health_world nothing;
     const struct clients_options *options = &completion->clients->options;
     struct health health;
-    if (options->judge != NULL)
-        options->judge(options->judge_context, completion->status, &health);
+    if (options->peers.judge != NULL)
+        options->peers.judge(options->peers.judge_context, completion->status, &health);
     else
         health_judge(completion->status, &nothing, &health);
     struct buffer text;
@@ -440,7 +440,7 @@ static void config_get(struct call *call)
             continue;
         for (char *at = pattern; *at != '\0'; at++)
             *at = (char)tolower((unsigned char)*at);
-        count += options->config_get(options->config_context, pattern, &pairs);
+        count += options->config.get(options->config.context, pattern, &pairs);
         count += get_redis_parameters(call->clients, pattern, &to);
     }
     reply_map(&call->reply, count);
@@ -505,7 +505,7 @@ static void config_set(struct call *call)
     error_clear(&error);
     buffer_init(&change);
     if (take_pairs(call, &change, key, &error) == ERROR_NONE)
-        (void)options->config_check(options->config_context, (const char *)change.data, change.size,
+        (void)options->config.check(options->config.context, (const char *)change.data, change.size,
                                     &to_blame, &error);
     if (error.code != ERROR_NONE) {
         reply_error(&call->reply, "ERR CONFIG SET failed (possibly related to argument '%s') - %s",
@@ -538,7 +538,7 @@ static void config_reset_statistics(struct call *call)
 
 static void config_rewrite(struct call *call)
 {
-    if (call->clients->options.config_rewrite == NULL) {
+    if (call->clients->options.config.rewrite == NULL) {
         reply_error(&call->reply, "ERR The server is running without a config file");
         return;
     }

@@ -58,7 +58,7 @@ static void put_master(const struct clients *clients, struct reply *reply)
     const struct sentinel *sentinel = &clients->sentinel;
     u32 voters = (u32)__builtin_popcountll(clients->configuration.voters);
     reply_map(reply, INSTANCE_FIELDS + 5);
-    put_instance(reply, clients->options.sentinel_name, sentinel->master, sentinel->address,
+    put_instance(reply, clients->options.sentinel.name, sentinel->master, sentinel->address,
                  "master", sentinel->down_since_ns != 0);
     put_text(reply, "role-reported", "master");
     put_number(reply, "config-epoch", atomic_load(&sentinel->term));
@@ -155,7 +155,7 @@ static void write_members(struct completion *completion)
 
 static bool check_name(struct call *call, enum query query)
 {
-    const char *name = call->clients->options.sentinel_name;
+    const char *name = call->clients->options.sentinel.name;
     const struct kv_argument *given = &call->arguments[2];
     if (given->size == strlen(name) && memcmp(given->data, name, given->size) == 0)
         return true;
@@ -271,7 +271,7 @@ void sentinel_write_info(struct clients *clients, struct buffer *to)
     buffer_append_format(to, "sentinel_masters:%d\r\n", has_master);
     if (has_master)
         buffer_append_format(to, "master0:name=%s,status=%s,address=%s,slaves=%u,sentinels=%u\r\n",
-                             clients->options.sentinel_name,
+                             clients->options.sentinel.name,
                              sentinel->down_since_ns != 0 ? "sdown" : "ok", sentinel->address,
                              count_others(clients, sentinel->master),
                              count_others(clients, SERVER_NONE));
@@ -347,5 +347,5 @@ void command_run_role(struct call *call)
     reply_array(&call->reply, 2);
     reply_string(&call->reply, "sentinel");
     reply_array(&call->reply, 1);
-    reply_string(&call->reply, call->clients->options.sentinel_name);
+    reply_string(&call->reply, call->clients->options.sentinel.name);
 }

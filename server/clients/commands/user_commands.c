@@ -248,7 +248,7 @@ static void submit_change(struct call *call, const struct kv_argument *words, u3
 
 static bool is_seeding(struct call *call)
 {
-    if (call->clients->access.is_of_log || !call->clients->options.password.is_set)
+    if (call->clients->access.is_of_log || !call->clients->options.logins.password.is_set)
         return false;
     reply_error(&call->reply, "BUSY requirepass is still being replicated; try again");
     return true;
@@ -403,7 +403,7 @@ static void submit_load(struct call *call, const struct kv_users *written)
             words[next - 1].size++;
     }
     words[0] = (struct kv_argument){(const u8 *)"load", 4};
-    call->clients->options.written_users = NULL; /* the file as it was at startup */
+    call->clients->options.logins.written_users = NULL; /* the file as it was at startup */
     if (kv_command_size(words, count) > call->clients->limits.bytes_max)
         reply_error(&call->reply,
                     "ERR the users of the aclfile exceed %llu bytes (client-input-bytes)",
@@ -416,7 +416,7 @@ static void submit_load(struct call *call, const struct kv_users *written)
 
 static void load_users(struct call *call)
 {
-    const char *path = call->clients->options.acl_file;
+    const char *path = call->clients->options.logins.acl_file;
     if (path == NULL || path[0] == '\0') {
         reply_error(&call->reply,
                     "ERR This server is not configured to use an ACL file: set aclfile");

@@ -73,7 +73,7 @@ static void admit(struct clients *clients, int fd, bool is_sentinel)
     admission_enter(clients, connection);
     connection->interest = EPOLLIN;
     connection->modes.redirect = clients->options.redirect;
-    connection->user = is_sentinel && clients->options.sentinel_is_open
+    connection->user = is_sentinel && clients->options.sentinel.is_open
                            ? access_guest(&clients->access)
                            : clients->access.first;
     connection->input.guard =

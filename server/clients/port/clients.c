@@ -95,8 +95,8 @@ void clients_bound_slow_log(struct clients *clients, const struct slow_log_bound
 
 void clients_set_tls(struct clients *clients, enum tls_mode mode)
 {
-    tls_set_role(clients->options.tls, TLS_ROLE_CLIENTS, mode != TLS_OFF);
-    atomic_store(&clients->port->tls_mode, clients->options.tls != NULL ? mode : TLS_OFF);
+    tls_set_role(clients->options.secure.tls, TLS_ROLE_CLIENTS, mode != TLS_OFF);
+    atomic_store(&clients->port->tls_mode, clients->options.secure.tls != NULL ? mode : TLS_OFF);
 }
 
 /* ---- opening ---- */
@@ -107,7 +107,7 @@ static enum error_code open_listener(struct clients *clients, struct error *erro
     if (sockets_listen(&clients->port->listeners, address, error) != ERROR_NONE)
         return error_add(error, "client port");
     clients->tcp_port = sockets_listening_port(&clients->port->listeners);
-    const struct sentinel_port *wanted = &clients->options.sentinel_port;
+    const struct sentinel_port *wanted = &clients->options.sentinel.port;
     if (wanted->number == 0)
         return ERROR_NONE;
     u32 port = wanted->number + (wanted->is_offset ? clients->tcp_port : 0U);
@@ -161,10 +161,10 @@ static void init_push(struct clients *clients)
     clients->feeds.pubsub = (struct pubsub){.push = &clients->feeds.push,
                                             .may_deliver = login_has_caught_up,
                                             .clients = clients,
-                                            .send = options->publish,
-                                            .is_congested = options->is_congested,
-                                            .send_context = options->publish_context,
-                                            .incoming = options->publications};
+                                            .send = options->peers.publish,
+                                            .is_congested = options->peers.is_congested,
+                                            .send_context = options->peers.publish_context,
+                                            .incoming = options->peers.publications};
     subscribers_init(&clients->feeds.pubsub.subscribers);
     clients->feeds.sentinel_pubsub = (struct pubsub){
         .push = &clients->feeds.push, .may_deliver = login_has_caught_up, .clients = clients};
@@ -200,15 +200,15 @@ static struct clients *make_clients(const struct clients_options *options, struc
     flow_init(&clients->flow, &clients->account, options->window_bytes_max);
     clients->limits.arguments_max = options->arguments_max;
     clients->limits.bytes_max = u64_min(options->input_bytes_max, UINT32_MAX);
-    access_init(&clients->access, &options->password, &options->rescue);
-    atomic_init(&clients->users.is_protected, options->is_protected);
+    access_init(&clients->access, &options->logins.password, &options->logins.rescue);
+    atomic_init(&clients->users.is_protected, options->logins.is_protected);
     clients->slot = slot;
     clients->report = report;
     clients->started_ns = clock_monotonic_ns();
     clients->shedding.failing_since_ns = clients->started_ns;
-    if (options->publish != NULL) /* there can be other servers */
+    if (options->peers.publish != NULL) /* there can be other servers */
         clients->port->last_id = client_id_first(options->self, clock_wall_ns() / NS_PER_MS);
-    clients_set_tls(clients, options->tls_mode);
+    clients_set_tls(clients, options->secure.mode);
     store_tunables(clients, options);
     clients->port->sentinel_listeners.set = -1;
     clients->poller.set = clients->poller.wake = clients->port->listeners.set =
@@ -358,12 +358,12 @@ enum error_code clients_create(const struct clients_options *options, struct mai
         free_clients(clients);
         return code;
     }
-    if (options->publications != NULL)
-        publications_serve(options->publications, note_publication, clients);
+    if (options->peers.publications != NULL)
+        publications_serve(options->peers.publications, note_publication, clients);
     if (options->history != NULL)
         kv_history_serve(options->history, clients_wake, clients);
-    if (options->users != NULL)
-        kv_users_board_serve(options->users, clients_wake, clients);
+    if (options->logins.users != NULL)
+        kv_users_board_serve(options->logins.users, clients_wake, clients);
     if (options->store != NULL) { /* the server thread has not started yet */
         options->store->publish = publish_applied;
         options->store->skipped = note_skipped_entries;
@@ -421,12 +421,12 @@ void clients_stop(struct clients *clients)
 void clients_destroy(struct clients *clients)
 {
     clients_stop(clients);
-    if (clients->options.publications != NULL)
-        publications_serve(clients->options.publications, NULL, NULL);
+    if (clients->options.peers.publications != NULL)
+        publications_serve(clients->options.peers.publications, NULL, NULL);
     if (clients->options.history != NULL)
         kv_history_serve(clients->options.history, NULL, NULL);
-    if (clients->options.users != NULL)
-        kv_users_board_serve(clients->options.users, NULL, NULL);
+    if (clients->options.logins.users != NULL)
+        kv_users_board_serve(clients->options.logins.users, NULL, NULL);
     clients_flush(clients);
     mutex_lock(&clients->shared.lock);
     clients->shared.end_asked = true;

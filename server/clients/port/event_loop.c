@@ -36,8 +36,8 @@ static void stop_input(struct clients *clients)
     clients->stopping = true;
     pubsub_flush(&clients->feeds.pubsub);
     clients->feeds.pubsub.send = NULL; /* the peers may now be destroyed */
-    clients->options.is_unreachable = NULL;
-    clients->options.judge = NULL;
+    clients->options.peers.is_unreachable = NULL;
+    clients->options.peers.judge = NULL;
     port_close_listeners(clients);
     dispatch_post(clients);
     mutex_lock(&clients->shared.lock);

@@ -84,8 +84,8 @@ void pushes_count_subscribers(struct clients *clients)
     if (clients->configuration.feature < FEATURE_QUOTAS)
         dispatch_take_members(clients);
     if (clients->configuration.feature >= FEATURE_QUOTAS)
-        census_work(census, clients->now_ns, clients->stopping ? NULL : options->is_connected,
-                    options->judge_context);
+        census_work(census, clients->now_ns, clients->stopping ? NULL : options->peers.is_connected,
+                    options->peers.judge_context);
 }
 
 int pushes_census_timeout_ms(struct clients *clients)

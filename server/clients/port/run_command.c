@@ -247,7 +247,7 @@ static bool confirm_login(struct clients *clients, struct connection *connection
  * cut off does not try. */
 static bool awaits_users(struct clients *clients, struct connection *connection)
 {
-    if (clients->options.users == NULL || clients->shedding.is_cut_off ||
+    if (clients->options.logins.users == NULL || clients->shedding.is_cut_off ||
         connection->login.checked_at == connection->input.received ||
         dispatch_refuses(clients, connection, NULL))
         return false;

@@ -42,11 +42,12 @@ enum got secure_take(struct clients *clients, struct connection *connection, u8 
     }
     if (connection->input.guard == GUARD_UNDECIDED) {
         connection->input.guard = GUARD_TLS;
-        replies_set_tls(&connection->replies, tls_stream_create(clients->options.tls,
-                                                                clients->options.tls_clients_show
-                                                                    ? TLS_SERVER_ASKING_CLIENT
-                                                                    : TLS_SERVER,
-                                                                NULL));
+        replies_set_tls(&connection->replies,
+                        tls_stream_create(clients->options.secure.tls,
+                                          clients->options.secure.asks_for_certificates
+                                              ? TLS_SERVER_ASKING_CLIENT
+                                              : TLS_SERVER,
+                                          NULL));
     }
     struct error error;
     tls_feed(connection->replies.tls, to, *size);

@@ -11,10 +11,11 @@ static bool has_leader(struct clients *clients)
     const struct clients_options *options = &clients->options;
     struct shedding *shedding = &clients->shedding;
     server_id leader = clients->sentinel.leader;
-    if (options->is_unreachable != NULL && clients->now_ns >= shedding->next_link_check_ns) {
+    if (options->peers.is_unreachable != NULL && clients->now_ns >= shedding->next_link_check_ns) {
         shedding->next_link_check_ns = clients->now_ns + CHECK_INTERVAL_MS * NS_PER_MS;
-        shedding->unreachable =
-            options->is_unreachable(options->judge_context, leader) ? leader : SERVER_NONE;
+        shedding->unreachable = options->peers.is_unreachable(options->peers.judge_context, leader)
+                                    ? leader
+                                    : SERVER_NONE;
     }
     return leader != SERVER_NONE && leader != shedding->unreachable;
 }

@@ -59,7 +59,7 @@ static void follow(struct clients *clients, struct connection *connection)
 /* Warns if the cluster's user default does not accept the password of cluster.conf. */
 static void compare_password(struct clients *clients)
 {
-    const struct password *given = &clients->options.password;
+    const struct password *given = &clients->options.logins.password;
     const struct kv_user *user = kv_users_find(clients->access.users, &default_name);
     bool fits = !given->is_set || user->needs_no_password; /* then the file's applies */
     fits |= access_find_password(user, &given->digest) != NULL;
@@ -75,7 +75,7 @@ static void compare_password(struct clients *clients)
 /* The same for its `user` lines: logged whenever more of them differ than before. */
 static void compare_written(struct clients *clients)
 {
-    const struct kv_users *written = clients->options.written_users;
+    const struct kv_users *written = clients->options.logins.written_users;
     const struct kv_user *example = NULL;
     u32 count = 0;
     for (u32 i = 0; written != NULL && i < written->count; i++) {
@@ -95,7 +95,7 @@ static void compare_written(struct clients *clients)
 
 void users_take(struct clients *clients)
 {
-    struct kv_users_board *board = clients->options.users;
+    struct kv_users_board *board = clients->options.logins.users;
     if (board == NULL || atomic_load(&board->changes) == clients->access.changes)
         return;
     struct kv_users *before = access_take(&clients->access, board);
@@ -135,8 +135,9 @@ static struct command_sink seed_sink = {.ops = &seed_ops};
 
 int users_timeout_ms(struct clients *clients)
 {
-    bool seeds = clients->options.password.is_set && !clients->access.is_of_log &&
-                 clients->options.users != NULL && !clients->drain.active && !clients->stopping;
+    bool seeds = clients->options.logins.password.is_set && !clients->access.is_of_log &&
+                 clients->options.logins.users != NULL && !clients->drain.active &&
+                 !clients->stopping;
     return seeds ? SEED_AGAIN_MS / 4 : -1;
 }
 

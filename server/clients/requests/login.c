@@ -47,14 +47,15 @@ void login_end_transaction(struct clients *clients, struct connection *connectio
 
 bool login_has_caught_up(struct clients *clients)
 {
-    if (clients->options.users == NULL)
+    if (clients->options.logins.users == NULL)
         return true;
     if (!clients->users.were_current && !clients->stopping) {
         struct server_status status = {0};
         status_take_stalled(clients->options.liveness, clients->now_ns, &status);
         /* The session of this start is registered by an entry that was appended after it. */
         clients->users.were_current =
-            status.raft_session != 0 && clients->options.users->changes == clients->access.changes;
+            status.raft_session != 0 &&
+            clients->options.logins.users->changes == clients->access.changes;
     }
     return clients->users.were_current;
 }
@@ -95,7 +96,7 @@ static bool delays_fan_out(struct clients *clients, const struct kv_argument *ar
 bool login_is_due(struct clients *clients, const struct connection *connection,
                   const struct local_command *local, const struct kv_argument *arguments, u32 count)
 {
-    if (clients->options.users == NULL || connection->user == NULL ||
+    if (clients->options.logins.users == NULL || connection->user == NULL ||
         (connection->is_sentinel && connection->user == access_guest(&clients->access)))
         return false;
     /* Passwords are translated into the salted digests of the table, which must be current. */

@@ -52,7 +52,7 @@ static void publish_master(struct clients *clients, const char *channel)
 {
     struct buffer text;
     buffer_init(&text);
-    buffer_append_format(&text, "master %s", clients->options.sentinel_name);
+    buffer_append_format(&text, "master %s", clients->options.sentinel.name);
     append_address(&text, clients->sentinel.address);
     publish(clients, channel, &text);
 }
@@ -62,7 +62,7 @@ static void publish_switch(struct clients *clients, const char *from, const char
 {
     struct buffer text;
     buffer_init(&text);
-    buffer_append_string(&text, clients->options.sentinel_name);
+    buffer_append_string(&text, clients->options.sentinel.name);
     append_address(&text, from);
     append_address(&text, to);
     publish(clients, "+switch-master", &text);
@@ -70,7 +70,7 @@ static void publish_switch(struct clients *clients, const char *from, const char
     buffer_init(&text);
     buffer_append_format(&text, "slave %s", from);
     append_address(&text, from);
-    buffer_append_format(&text, " @ %s", clients->options.sentinel_name);
+    buffer_append_format(&text, " @ %s", clients->options.sentinel.name);
     append_address(&text, to);
     publish(clients, "+slave", &text);
 }

@@ -184,7 +184,7 @@ void submit(struct clients *clients, struct connection *connection,
         if (connection->tracked != NULL)
             tracking_submit(connection, command);
         if (submission->to_config_writer) {
-            clients->options.config_rewrite(clients->options.rewrite_context, command);
+            clients->options.config.rewrite(clients->options.config.rewrite_context, command);
             return;
         }
     } else if (clients->batch.row.first == NULL) {

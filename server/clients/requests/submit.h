@@ -38,7 +38,7 @@ struct submission {
     enum reply_kind reply_kind;      /* of a write */
     bool logged_read;                /* a read with the class of a write (ordering.h) */
     bool by_own_log;                 /* a write that completes when this server has applied it */
-    bool to_config_writer;           /* goes to options.config_rewrite, not to the server thread */
+    bool to_config_writer;           /* goes to options.config.rewrite, not to the server thread */
 };
 
 /* Adds a command to the batch, and reserves the connection's next reply slot for it. A read or

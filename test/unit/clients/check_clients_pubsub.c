@@ -53,7 +53,7 @@ START_TEST(publish__what_others_have_published_is_heard)
     struct publications publications;
     publications_init(&publications, MIB);
     struct clients_options options = rig_usual_options();
-    options.publications = &publications;
+    options.peers.publications = &publications;
     struct rig *rig = rig_create_from(options);
     int fd = dial(rig);
     ask(fd, "SUBSCRIBE a\r\n", "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n");
@@ -142,8 +142,8 @@ START_TEST(clients_stop__ends_the_queries_of_links)
     u32 queries = 0;
     struct clients_options options = rig_usual_options();
     options.election_ns = NS_PER_S;
-    options.is_unreachable = count_query;
-    options.judge_context = &queries;
+    options.peers.is_unreachable = count_query;
+    options.peers.judge_context = &queries;
     struct rig *rig = rig_create_from(options);
     clients_stop(rig->clients);
     u32 before = queries;

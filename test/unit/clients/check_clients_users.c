@@ -16,7 +16,7 @@ static struct rig *rig_create_patient(u64 stall_ns)
                                  .output_bytes_max = MIB,
                                  .memory_bytes_max = 512 * MIB,
                                  .stall_ns_max = stall_ns,
-                                 .password = access_password_of("secret", false)});
+                                 .logins.password = access_password_of("secret", false)});
 }
 
 static struct rig *rig_create_guarded(void)

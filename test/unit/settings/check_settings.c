@@ -63,7 +63,7 @@ static void list(struct settings *settings, const char *pattern, struct listing 
     settings_clients_options(settings, &options);
     struct buffer answer;
     buffer_init(&answer);
-    listing->count = options.config_get(options.config_context, pattern, &answer);
+    listing->count = options.config.get(options.config.context, pattern, &answer);
     ck_assert_uint_le(listing->count, CONFIG_KEYS_MAX);
     const char *at = (const char *)answer.data;
     const char *end = at + answer.size;
@@ -402,7 +402,7 @@ static enum error_code check_one(const struct clients_options *clients, const ch
     const char *to_blame;
     buffer_init(&change);
     settings_change(&change, key, value, "a test");
-    enum error_code code = clients->config_check(clients->config_context, (const char *)change.data,
+    enum error_code code = clients->config.check(clients->config.context, (const char *)change.data,
                                                  change.size, &to_blame, error);
     ck_assert_str_eq(to_blame, key);
     buffer_deinit(&change);

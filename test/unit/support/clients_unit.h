@@ -347,15 +347,15 @@ UNIT_HELPER struct rig *rig_create_from(struct clients_options options)
     rig->machine = kv_create();
     rig->users = kv_users_board_create();
     kv_show_users(rig->machine, rig->users);
-    options.users = rig->users;
+    options.logins.users = rig->users;
     options.self = 1;
     options.configuration = &rig->configuration;
     options.listen_address = "127.0.0.1:0";
     options.limits = limits;
     options.input_bytes_max = 16 * MIB;
     options.arguments_max = 1024;
-    options.config_get = rig_config_get;
-    options.config_check = rig_config_check;
+    options.config.get = rig_config_get;
+    options.config.check = rig_config_check;
     options.liveness = &rig->liveness;
     options.window_bytes_max = 16 * MIB;
     options.window_period_ns = 600 * NS_PER_S;
