@@ -313,7 +313,7 @@ static void time_out_commands(struct server *server, struct leader_pending *lead
     else
         why = COMMAND_UNKNOWN_OUTCOME;
     u64 checked_ns = lead->deadlines_checked_ns;
-    if (now_ns < checked_ns + server->raft.heartbeat_ns)
+    if (checked_ns != 0 && now_ns < checked_ns + server->raft.heartbeat_ns)
         return;
     lead->deadlines_checked_ns = now_ns;
     fail_overdue(server, &lead->writes, true, COMMAND_UNKNOWN_OUTCOME, checked_ns);

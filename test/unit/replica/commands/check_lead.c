@@ -579,6 +579,7 @@ END_TEST
 START_TEST(lead_look_for_room__fails_commands_that_full_followers_block)
 {
     begin_leading("1");
+    begun_ns = 1; /* the host has just booted */
     struct command *write = numbered(command_of('A', COMMAND_WRITE, 1, "x"), 1);
     struct command *read = command_of('A', COMMAND_READ, 2, "y");
     write->arrived_ns = read->arrived_ns = begun_ns;
