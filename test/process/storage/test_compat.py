@@ -3,13 +3,14 @@ import json
 import os
 import re
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
 import redis
 
 import interface
-from cluster import RAFTCTL, RAFTDUMP, Case, run, wait_until
+from cluster import RAFTCTL, RAFTDUMP, TOP, Case, run, wait_until
 from fixtures import (FIXTURES, LEVEL_EXPIRY, LEVEL_GROUPS, LEVEL_RELEASED, LEVEL_USERS, contents, fixture_cluster,
                       fixture_file, lua_fingerprint, newest_level, state)
 
@@ -109,6 +110,12 @@ class Interface(Case):
         self.assertEqual(sorted(listed - found), [])
         self.assertEqual(sorted(name for name in found - listed if name.split()[0] in interface.COMPLETE_KINDS), [],
                          "run `make interface` to list these names")
+
+    def test_the_python_import_of_0_3_0_works(self):
+        program = ("from lib.harness import resp; import lib.harness.resp, mailraft.harness.resp as new\n"
+                   "from lib.harness.resp import Error\n"
+                   "print(resp is new, lib.harness.resp is new, Error is new.Error)")
+        self.assertEqual(run(sys.executable, "-Bc", program, cwd=Path(TOP, "tools")), (0, "True True True\n"))
 
     def library(self, members):
         """A library with one public structure, and the folder of its header."""
