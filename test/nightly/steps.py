@@ -79,7 +79,7 @@ def ci() -> Iterator[Step]:
     yield ci_step("model", Load.BACKGROUND, setup("model"), "make -s model")
     yield ci_step("test", Load.ALL_CORES, (),
                   "grep -qx ' *tools/setup test' README.md || { echo 'README.md lacks the test command'; exit 1; }",
-                  "tools/setup test")
+                  "test/at-boot tools/setup test")
     yield ci_step("test/docs", Load.ALL_CORES, (), f"{MAKE} check-docs")
     yield ci_step("extended/unit", Load.ALL_CORES, extended, f"{MAKE} unit-slow")
     yield ci_step("extended/process", Load.ALL_CORES, extended, f"{MAKE} process TIER=extended")
@@ -245,6 +245,10 @@ def platforms() -> Iterator[Step]:
     for platform, load in (("debian-13", Load.ALL_CORES), ("arm64", Load.ALL_CORES), ("image", Load.ONE_CORE)):
         yield Step(f"platforms/{platform}", f"make -s platform-test PLATFORM={platform}", load,
                    (*RELEASE, *setup("platforms")))
+    yield Step("platforms/unusual-host", "test/platforms/unusual-host", Load.ALL_CORES, (*RELEASE, *setup("platforms")))
+    # In CI, the build has advanced the clock by the time a suite starts.
+    yield Step("platforms/at-boot", "find test/unit -name 'check_*.c' | xargs basename -s .c | "
+               "xargs -n 1 -P 3 test/at-boot test/run-unit build/release", Load.ALL_CORES, RELEASE)
     yield Step("binaries", "make -s binaries-test", Load.ALL_CORES, (*RELEASE, *setup("platforms", "binaries")))
 
 

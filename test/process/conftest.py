@@ -3,12 +3,13 @@ import functools
 import os
 import re
 import resource
+import shlex
 import signal
 import subprocess
 
 import pytest
 
-from cluster import SLOW, die_with_parent
+from cluster import BUILD, SLOW, TOP, die_with_parent
 
 # A skip is expected only for what no package can supply. A missing program is a failure.
 SANITIZER_SKIPS = r"sanitizer|loaded first|uses the release build"
@@ -25,7 +26,9 @@ def pytest_addoption(parser):
 
 
 def full_name(item):
-    return item.nodeid[item.nodeid.index(item.path.name):].replace(".py::", ".").replace("::", ".")
+    """Of a test, or of the report of a test or a file."""
+    path, _, case = item.nodeid.partition("::")
+    return os.path.basename(path).removesuffix(".py") + "." + case.replace("::", ".")
 
 
 def tier_of(item):
@@ -55,6 +58,13 @@ def pytest_collection_modifyitems(session, config, items):
     items[:] = [item for item in items if not any(name in full_name(item) for name in config.getoption("omit"))]
     number, count = map(int, config.getoption("part").split("/"))
     items[:] = items[number - 1::count]
+
+
+def pytest_terminal_summary(terminalreporter):
+    build = os.path.relpath(BUILD, TOP)
+    failures = terminalreporter.getreports("failed") + terminalreporter.getreports("error")
+    for name in sorted(set(map(full_name, failures))):
+        terminalreporter.write_line("repeat: " + shlex.join(["test/run-process", build, name]))
 
 
 def pytest_runtest_setup():

@@ -223,10 +223,7 @@ unit-slow: ## the unit suites that `make test` and `make check` omit
 	@$(MAKE) --no-print-directory unit UNIT="$(SLOW_SUITES)"
 
 test: ## unit, scenario and whole-process tests
-	@$(MAKE) --no-print-directory unit QUICK=yes
-	@$(MAKE) --no-print-directory check-table
-	@$(MAKE) --no-print-directory scenarios DESIGNS=per-state
-	@$(MAKE) --no-print-directory process
+	@MAKE=$(MAKE) test/run-parts "unit QUICK=yes" check-table "scenarios DESIGNS=per-state" process
 
 .PHONY: check nightly
 check: lint-quick ## before each commit: lint, unit tests, scenarios and a few process tests
