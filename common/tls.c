@@ -17,6 +17,7 @@
 #include "common/sync.h"
 #include "common/tls_client.h"
 #include "common/tls_inside.h"
+#include "common/tls_system_cas.h"
 
 #define LOOK_NS (5 * NS_PER_S) /* between two looks at the files */
 
@@ -139,7 +140,7 @@ static enum error_code load_files(SSL_CTX *context, char *const paths[FILES], st
     if (paths[1][0] != '\0' && load_key(context, paths[1], error) != ERROR_NONE)
         return error->code;
     if (paths[2][0] == '\0')
-        (void)SSL_CTX_set_default_verify_paths(context);
+        tls_system_cas_load(context);
     else if (SSL_CTX_load_verify_locations(context, paths[2], NULL) != 1)
         return fail_to_load("authorities", paths[2], error);
     return ERROR_NONE;

@@ -11,7 +11,7 @@ RUN make -j"$(nproc)" build/release/raftd build/release/raftctl build/release/ra
 
 FROM debian:bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends \
-    curl libjansson4 libmicrohttpd12 libssl3 && \
+    ca-certificates curl libjansson4 libmicrohttpd12 libssl3 && \
     rm -rf /var/lib/apt/lists/* && \
     install -d -m 700 -o 10001 -g 10001 /var/lib/mailraft
 COPY --from=build /src/build/release/raftd /src/build/release/raftctl /src/build/release/raftdump /usr/local/bin/
