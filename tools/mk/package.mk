@@ -14,7 +14,8 @@ deb: ## build Debian packages from the tracked files, in build/package (tools/se
 BINARY_ARCHIVE = build/binaries/mailraft-$(VERSION)-linux-$(shell uname -m).tar.gz
 binaries: all check-lua ## pack a relocatable archive of the programs in build/binaries (tools/setup binaries)
 	@tools/package/binaries $(B) $(BINARY_ARCHIVE) $(BINARIES)
-binaries-test: binaries ## test it in fresh Debian 12 and 13 roots (root; tools/setup platforms)
+binaries-test: binaries ## test it in fresh Debian 12 and 13 roots, and on glibc 2.34 (root, micromamba; tools/setup platforms)
+	@test/platforms/old-glibc $(BINARY_ARCHIVE)
 	@test/platforms/binaries $(BINARY_ARCHIVE)
 
 .PHONY: package-test trial reproducible

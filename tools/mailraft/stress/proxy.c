@@ -21,6 +21,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -441,7 +442,9 @@ int main(void)
         for (int i = 0; i < net.count; i++)
             next_ns = u64_min(next_ns, look_after(&net.links[i], now_ns));
         struct timespec wait = time_until(next_ns, clock_monotonic_ns());
-        int count = epoll_pwait2(net.epoll, events, ARRAY_LENGTH(events), &wait, NULL);
+        /* epoll_wait counts whole milliseconds, and epoll_pwait2 needs glibc 2.35. */
+        (void)ppoll(&(struct pollfd){.fd = net.epoll, .events = POLLIN}, 1, &wait, NULL);
+        int count = epoll_wait(net.epoll, events, ARRAY_LENGTH(events), 0);
         now_ns = clock_monotonic_ns();
         for (int i = 0; i < count; i++)
             more = take_event(&events[i], now_ns) && more;
