@@ -86,7 +86,7 @@ SIM_SOURCES   := $(filter-out tools/raftsim/live/%,$(wildcard tools/raftsim/*/*.
 HISTORY_SOURCES := $(wildcard tools/lib/history/*.c)
 # Of raftpipe only what reads: the rest of it is a storage room of its own.
 FUZZ_SOURCES  := $(filter-out test/fuzz/libfuzzer.c,$(wildcard test/fuzz/*.c)) tools/raftpipe/input.c tools/raftpipe/json.c tools/raftpipe/state.c
-FUZZ_TARGETS  := $(shell sed -n 's/^    X(\([a-z_]*\)).*/fuzz_\1/p' test/fuzz/fuzz.h)
+FUZZ_TARGETS  := $(shell LC_ALL=C sed -n 's/^    X(\([a-z_]*\)).*/fuzz_\1/p' test/fuzz/fuzz.h)
 TOOLS_C       := $(patsubst tools/%/main.c,%,$(wildcard tools/raft*/main.c))
 PYTHON_TOOLS  := raftbench raftcompare raftlab raftrecord raftstress
 INSTALLED_SCRIPTS := raftcluster $(PYTHON_TOOLS)
@@ -112,7 +112,7 @@ HELPERS := $(addprefix $(B)/,proxy switch disk.so machine count.so slow.so \
 all: $(BINARIES) $(HELPERS) ## build raftd and the tools (VARIANT=release|asan|tsan|coverage)
 
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z][a-z-]*:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@LC_ALL=C awk -F ':.*## ' '/^[a-z][a-z-]*:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # ---- building ----
 # Rewritten only when the compiler, a flag or a library changes, which then rebuilds everything.
@@ -275,7 +275,7 @@ $(B)/libmailraft.a: $(LIBRARY) $(LIBRARY_MAP)
 	@echo "  LINK  $@"
 	@mkdir -p $(B)/library
 	$(Q)$(CC) -r -nostdlib $(if $(CLANG),,-flinker-output=nolto-rel) -o $(B)/library/mailraft.o $(LIBRARY) $(filter-out $(SHARED_LIBS),$(LIBS))
-	$(Q)sed -n 's/^ *\(mailraft_[a-z_]*\);.*/\1/p' $(LIBRARY_MAP) >$(B)/library/names
+	$(Q)LC_ALL=C sed -n 's/^ *\(mailraft_[a-z_]*\);.*/\1/p' $(LIBRARY_MAP) >$(B)/library/names
 	$(Q)objcopy --keep-global-symbols=$(B)/library/names $(B)/library/mailraft.o
 	$(Q)rm -f $@ && ar rcs $@ $(B)/library/mailraft.o
 $(B)/libmailraft.so.0: $(LIBRARY) $(LIBRARY_MAP)
@@ -338,11 +338,11 @@ install-library: library
 			>$(DESTDIR)$(LIBDIR)/pkgconfig/$$library.pc || exit; \
 	done
 	install -d $(DESTDIR)$(PREFIX)/share/man/man3
-	@for header in $(basename $(notdir $(LIBRARY_HEADERS))); do \
+	@export LC_ALL=C; for header in $(basename $(notdir $(LIBRARY_HEADERS))); do \
 	    awk -f tools/package/man.awk -v name=$$header -v version=$(VERSION) server/include/$$header.h \
 	        >$(DESTDIR)$(PREFIX)/share/man/man3/$$header.3 || exit; \
 	done
-	@for name in $$(sed -n 's/^ *\(mailraft_[a-z_]*\);.*/\1/p; s/^[a-z].*\(mailraft_http_[a-z_]*\)(.*/\1/p' \
+	@export LC_ALL=C; for name in $$(sed -n 's/^ *\(mailraft_[a-z_]*\);.*/\1/p; s/^[a-z].*\(mailraft_http_[a-z_]*\)(.*/\1/p' \
 	    $(LIBRARY_MAP) $(filter %_http.h,$(LIBRARY_HEADERS))); do \
 	    header=$$(grep -l "^[a-z].*\<$$name(" $(LIBRARY_HEADERS)) && \
 	    echo ".so man3/$$(basename "$$header" .h).3" >$(DESTDIR)$(PREFIX)/share/man/man3/$$name.3 || exit; \
