@@ -24,6 +24,8 @@ PREVIOUS = os.environ.get("PREVIOUS_RAFTD")
 FROM_0_1 = bool(PREVIOUS) and " 0.1." in run(PREVIOUS, "--version")[1]
 # 0.3.0 has the commands, error texts, readmission and disputes of level 9.
 FROM_BEFORE_0_3 = FROM_0_1 or bool(PREVIOUS) and " 0.2." in run(PREVIOUS, "--version")[1]
+# 0.4.0 accepts values of 32 MiB.
+FROM_BEFORE_0_4 = FROM_BEFORE_0_3 or bool(PREVIOUS) and " 0.3." in run(PREVIOUS, "--version")[1]
 FROM_0_2 = FROM_BEFORE_0_3 and not FROM_0_1
 # Snapshots all the time; and files so small that who was away lacks what the others' logs have let go.
 SMALL_LOGS = "snapshot-log-bytes 64KiB\nsnapshot-ratio 0\ntrailing-entries 20\n"
@@ -137,6 +139,8 @@ class Rolling(SmallDisks):
         self.change(cluster[3])
         wait_until("the new limit applies", lambda: client.info("clients")["max_value_bytes"] == 32 * MIB)
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
+    test_larger_default_values_wait_for_the_last_server.__test__ = FROM_BEFORE_0_4
 
     def test_bitmaps_and_conditions_wait_for_the_last_server(self):
         cluster = self.old_cluster()
