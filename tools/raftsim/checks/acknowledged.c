@@ -310,7 +310,7 @@ static void witness_pass_time(struct machine *machine, const struct machine_cont
         acknowledged->passed = context->id.index;
         (void)oracle_apply(server, context, NULL, 0);
         checks_date(server, context, context->date_ms * NS_PER_MS);
-        checks_outage(server, context);
+        checks_outage(server, machine, context);
     }
     if (server->witness.inner->pass_time != NULL)
         server->witness.inner->pass_time(machine, context);

@@ -47,10 +47,37 @@ void checks_stamp(const struct sim_server *server, const struct machine_context 
     seen->stamp_term = context->id.term;
 }
 
-void checks_outage(const struct sim_server *server, const struct machine_context *context)
+/* No clock has shown a later date, and no leader has extrapolated one. */
+static u64 latest_date_ns(const struct cluster *cluster)
+{
+    u64 offset_ns = 0;
+    for (server_id id = 1; id <= cluster->count; id++)
+        offset_ns = u64_max(offset_ns, (u64)cluster->servers[id].wall_offset_ns_max);
+    return SIM_WALL_BEGIN_NS + offset_ns +
+           skewed_clock_local_ns(&cluster->checks.fastest, cluster->world.now_ns);
+}
+
+/* The real outage is the time since the last anchor that the log had not counted. */
+static void check_skip(const struct sim_server *server, const struct machine_context *context,
+                       struct machine_anchor anchor)
+{
+    u64 passed_ns = latest_date_ns(server->cluster) - anchor.date_ms * NS_PER_MS;
+    u64 counted_ns = context->time_ns - context->skipped_ns - anchor.time_ns;
+    u64 outage_ns = anchor.date_ms != 0 ? passed_ns - u64_min(passed_ns, counted_ns) : 0;
+    if (context->skipped_ns > outage_ns + NS_PER_MS)
+        cluster_fail(server->cluster, "valid log time", cluster_set_of(server->id),
+                     "entry " U64 " skips " U64 " ms, but the outage lasted at most " U64 " ms",
+                     context->id.index, context->skipped_ns / NS_PER_MS, outage_ns / NS_PER_MS);
+}
+
+void checks_outage(const struct sim_server *server, const struct machine *machine,
+                   const struct machine_context *context)
 {
     struct cluster *cluster = server->cluster;
+    if (context->skipped_ns == 0)
+        return;
     cluster->checks.skipped_ns += context->skipped_ns;
+    check_skip(server, context, server->witness.inner->anchor(machine));
     if (context->skipped_ns <= cluster->world.now_ns + TOLERANCE_NS || cluster->members.requested ||
         cluster->checks.base != 0 || server->stray)
         return;

@@ -15,7 +15,9 @@ void checks_date(const struct sim_server *server, const struct machine_context *
 void checks_stamp(const struct sim_server *server, const struct machine_context *context,
                   u64 stamp_us);
 
-/* A minority of wrong clocks does not lengthen the outage that a tick skips. */
-void checks_outage(const struct sim_server *server, const struct machine_context *context);
+/* A tick skips no more than the real outage, and a minority of wrong clocks does not lengthen it.
+ * The machine has not applied the tick yet. */
+void checks_outage(const struct sim_server *server, const struct machine *machine,
+                   const struct machine_context *context);
 
 #endif
