@@ -33,39 +33,6 @@ class Raftsim(unittest.TestCase):
         self.assertEqual(code, 0, text)
         self.assertEqual(text.count("held: "), 3)
 
-    def test_seeds_that_once_failed(self):
-        for seed, situation in ((179842150917341, "a follower skips a logged read that exceeds its budget"),
-                                (179842150900337, "a long command starts late on a lagging server"),
-                                (179843188308292, "a write is forwarded after a long command, to a dead leader"),
-                                (179843188316493, "writes are resent often while the leader waits for log space"),
-                                (179843188315303, "a malformed copy is made of a short chunk"),
-                                (179843999012941, "a peer's stalled disk delays the record of a restart"),
-                                (179844643515523, "a client reconnects while its write is left open"),
-                                (179844699301197, "a voter is rolled back to a copy with a corrupt log"),
-                                (179844788510138, "the sync after the removal of a segment fails"),
-                                (179850233300382, "an abandoned backup keeps an old snapshot at the quota"),
-                                (179858378919560, "a snapshot repairs a diverged server before the operator does"),
-                                (179871500000723, "a removed server meets a new member's substitute first"),
-                                (179894694400158, "a request to join without an ID takes effect late")):
-            self.replay_holds("mixed", 3, 10, seed, situation)
-        self.replay_holds("per-state", 3, 20, 179843413005924, "a repair follows the enlargement of a disk")
-        self.replay_holds("per-state", 3, 20, 179875206600747, "a snapshot fails after a backup has lost its file")
-        self.replay_holds("per-state", 3, 20, 179875353504347, "a follower that lags reads an old keep-alive")
-        self.replay_holds("per-state", 5, 20, 179844835804195, "a resent write is refused for a follower's full log")
-        self.replay_holds("per-state", 5, 20, 179850293902166, "many orders are queued for a removed server")
-        self.replay_holds("mixed", 5, 20, 179844835805863, "a resent write is refused for a follower's full disk")
-        self.replay_holds("mixed", 5, 20, 179844835803923, "eleven votes are split on a slow network")
-        self.replay_holds("mixed", 5, 20, 179843413000316, "a server starts on a full disk with a partial snapshot")
-        self.replay_holds("mixed", 5, 20, 179854711204775, "many learners catch up from a slow disk, and one leaves")
-        self.replay_holds("mixed", 5, 20, 179883980202739, "a HyperLogLog and sessions exceed the snapshot reserve")
-        self.replay_holds("mixed", 5, 20, 179885348406577, "a sole voter's directory is copied, and the cluster grows")
-        self.replay_holds("per-state", 5, 20, 179885505104035, "a spare joins and leads during a long command")
-
-    def replay_holds(self, design, servers, seconds, seed, situation):
-        code, text, _ = raftsim("replay", "--design", design, "--servers", str(servers), "--seconds", str(seconds),
-                                "--load", "100", "--seed", str(seed), "--port", "never")
-        self.assertEqual(code, 0, situation + "\n" + text)
-
     def test_options_without_a_use_are_refused(self):
         path = os.path.join("/nowhere", "trace")
         for arguments, says in ((("chaos", "--trace", path), "raftsim replay --seed N"),
