@@ -403,10 +403,43 @@ START_TEST(server_answer_reads__a_crowd_of_large_ones_is_answered_in_batches)
     server_answer_reads(server, &lead);
     CK_TAPE("read k, answer A1:+read k, read k, answer A2:+read k");
     ck_assert(lead.reads_left);
+    ck_assert_uint_ne(server->long_work.backlog_ns, 0);
     server_answer_reads(server, &lead);
     CK_TAPE("read k, answer A3:+read k");
     ck_assert(!lead.reads_left);
+    ck_assert_uint_eq(server->long_work.backlog_ns, 0);
     end_leading();
+}
+END_TEST
+
+/* A follower that the leader does not hear must still time out its clients. */
+START_TEST(server_answer_reads__a_backlog_pauses_timeouts_here_and_at_reachable_followers)
+{
+    begin_leading("1 1");
+    time_out_after(WORK_BATCH_NS_MAX);
+    leadership_peer(&lead.leadership, 2)->contact_ns = clock_monotonic_ns() + 3600 * NS_PER_S;
+    server->apply_lags = true;
+    server_answer_reads(server, &lead);
+    (void)nanosleep(&(struct timespec){.tv_nsec = 2 * WORK_BATCH_NS_MAX}, NULL);
+    server_answer_reads(server, &lead);
+    ck_assert_uint_ge(pauses_since(&server->pauses, 0), 2 * WORK_BATCH_NS_MAX);
+    ck_assert_uint_ge(leadership_peer(&lead.leadership, 2)->relay_ns, 2 * WORK_BATCH_NS_MAX);
+    ck_assert_uint_eq(leadership_peer(&lead.leadership, 3)->relay_ns, 0);
+    end_leading();
+}
+END_TEST
+
+START_TEST(server_answer_reads__a_follower_has_a_backlog_only_if_a_client_waits_for_it)
+{
+    begin("1 1");
+    server->apply_lags = true;
+    server_answer_reads(server, NULL);
+    ck_assert_uint_eq(server->long_work.backlog_ns, 0);
+    command_list_put(&server->barriers, command_of('A', COMMAND_READ, 1, ""));
+    server_answer_reads(server, NULL);
+    ck_assert_uint_ne(server->long_work.backlog_ns, 0);
+    command_list_fail(&server->barriers, COMMAND_STOPPING);
+    end();
 }
 END_TEST
 

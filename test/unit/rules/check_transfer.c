@@ -70,6 +70,19 @@ static void reports_backlog(server_id id, u64 age_ns, u64 busy_ns)
     backlog_take_reply(&raft, &leadership, peer(id), &reply);
 }
 
+START_TEST(backlog_report__counts_a_single_committed_entry)
+{
+    lead(3, "1", 2);
+    leadership_note_poll(&raft, &leadership, T_BEGIN + T_MS);
+    append_commands(1);
+    raft.last_applied = raft.commit_index = raft.log.last_index - 1;
+    ck_assert_uint_eq(backlog_report(&raft), 0);
+    raft.commit_index++;
+    ck_assert_uint_eq(backlog_report(&raft), leadership_time_ns(&leadership));
+    release();
+}
+END_TEST
+
 START_TEST(transfer_choose__the_least_backlog_before_the_longest_log)
 {
     lead_in_peace(3);

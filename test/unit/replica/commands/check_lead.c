@@ -5,6 +5,7 @@
 #include "server/replica/commands/forward_format.h"
 #include "server/replica/commands/parked.h"
 #include "server/replica/round.h"
+#include "server/rules/identity/trust.h"
 #include "test/unit/support/server_unit.h"
 
 static struct leader_pending lead;
@@ -345,6 +346,67 @@ START_TEST(lead_take_forward__bytes_that_are_no_commands_are_refused_and_said)
 }
 END_TEST
 
+/* Server 3, which forms a quorum with the leader, forwards reads with these bodies. */
+static void take_reads(bool after_write, u32 count, const char *const *bodies)
+{
+    struct raft sender;
+    struct forwarding forwarding;
+    static struct taker taker = {.start = 1};
+    struct message forward;
+    server->raft.configuration.feature = FEATURE_NEWEST;
+    (void)trust_meet(&server->raft, 3,
+                     &(struct identity){.directory_id = 7, .start_count = 1, .starts = {9}});
+    leadership_peer(&lead.leadership, 3)->mode = PROGRESS_PIPELINE;
+    raft_of(&sender, 3, 3, "1 1");
+    sender.current_term = 2;
+    sender.leader = 1;
+    forwarding_init(&forwarding, &taker);
+    for (u32 i = 0; i < count; i++) {
+        struct command *read = command_of('C', COMMAND_READ, i, bodies[i]);
+        read->after_write = after_write;
+        forwarding_put(&forwarding, read);
+    }
+    ck_assert(forwarding_next(&forwarding, &sender, MIB, 0, &forward));
+    lead_take_forward(server, &lead, &forward, begun_ns);
+    struct command_list again = {0};
+    forwarding_unsent(&forwarding, forward.call, &(struct forwarding_outcome){.again = &again});
+    for (struct command *command; (command = command_list_take(&again)) != NULL;)
+        command_destroy(command);
+    message_release(&forward);
+    raft_deinit(&sender);
+}
+
+/* Until its no-op is committed, a leader's commit index may lack acknowledged writes. */
+START_TEST(lead_take_forward__an_index_request_needs_no_round_but_the_no_op)
+{
+    begin_leading("1 1");
+    take_reads(false, 1, (const char *[]){""});
+    ck_assert_uint_eq(lead.reads.count, 1);
+    ck_assert_uint_eq(lead.reads.first->wait_round, 0);
+    ck_assert_uint_eq(lead.reads.first->wait_index, 3);
+    ck_assert_uint_eq(leadership_peer(&lead.leadership, 3)->commit_awaited, 3);
+    end_leading();
+}
+END_TEST
+
+START_TEST(lead_take_forward__every_other_read_needs_a_round)
+{
+    static const struct {
+        bool after_write;
+        u32 count;
+        const char *bodies[2];
+    } cases[] = {{true, 1, {""}}, {false, 1, {"k"}}, {false, 2, {"", "k"}}};
+    for (u32 i = 0; i < ARRAY_LENGTH(cases); i++) {
+        begin_leading("1 1");
+        take_reads(cases[i].after_write, cases[i].count, cases[i].bodies);
+        ck_assert_uint_eq(lead.reads.count, cases[i].count);
+        for (const struct command *read = lead.reads.first; read != NULL; read = read->next)
+            ck_assert_uint_ne(read->wait_round, 0);
+        end_leading();
+    }
+}
+END_TEST
+
 /* ---- lead_replicate ---- */
 
 START_TEST(lead_replicate__tells_everybody_before_its_own_sync)
@@ -617,6 +679,20 @@ START_TEST(lead_look_for_room__times_out_commands_that_nothing_commits)
     ck_assert_uint_eq(lead.writes.count + lead.reads.count, 0);
     ck_assert_ptr_nonnull(strstr(tape, "A1:-TIMEOUT"));
     ck_assert_ptr_nonnull(strstr(tape, "A2:-TIMEOUT"));
+    end_leading();
+}
+END_TEST
+
+START_TEST(lead_look_for_room__times_out_a_held_write)
+{
+    begin_leading("1");
+    server->raft.uncommitted_bytes_max = 1;
+    take(command_of('A', COMMAND_WRITE, 1, "x"));
+    u64 late_ns = server_deadline_ns(server, lead.held.first);
+    lead_look_for_room(server, &lead, late_ns);
+    lead_look_for_room(server, &lead, late_ns + server->raft.heartbeat_ns);
+    ck_assert_uint_eq(lead.held.count, 0);
+    ck_assert_ptr_nonnull(strstr(tape, "A1:-TIMEOUT"));
     end_leading();
 }
 END_TEST
