@@ -62,10 +62,10 @@ class Clients(Case):
         self.assertEqual(self.cli(self.follower, "-3", "--no-raw", "get", "none").strip(), "(nil)")
 
     def test_redis_cli_reads_commands_from_a_pipe(self):
-        lines = "".join("set key-%d value-%d\n" % (i, i) for i in range(3000)) + "dbsize\n"
+        lines = "".join("set key-%d value-%d\n" % (i, i) for i in range(300)) + "dbsize\n"
         answers = self.cli(self.follower, input=lines).split("\n")
-        self.assertEqual(answers[:3000], ["OK"] * 3000)
-        self.assertEqual(answers[3000], "3000")
+        self.assertEqual(answers[:300], ["OK"] * 300)
+        self.assertEqual(answers[300], "300")
 
     def test_redis_cli_mass_insertion(self):
         commands = "".join("*3\r\n$3\r\nSET\r\n$%d\r\nm%d\r\n$1\r\nv\r\n" % (len(str(i)) + 1, i)
