@@ -183,28 +183,13 @@ $(B)/raftctl $(B)/raftsim: $(PAGE)
 
 # What raftctl web and raftsim live show; where libmicrohttpd is missing they say so.
 $(B)/raftctl $(B)/raftsim: $(B)/tools/page/$(if $(MICROHTTPD),site,site_absent).o
-# The live page runs copies of two designs, with probes and planted mistakes.
-LIVE := tools/raftsim/live
-LIVE_VARIANTS := $(foreach name,unchanged $(sort $(basename $(basename $(notdir $(wildcard $(LIVE)/mistakes/*.scn))))), \
-	$(B)/variants/per-state.$(name).c $(B)/variants/dispatch-mailbox.$(name).c)
-$(LIVE_VARIANTS) $(B)/variants/catalog.js &: tools/mailraft/harness/edits.py \
-		$(wildcard $(LIVE)/generate/*.py $(LIVE)/*/*.scn server/per_state/*.c server/dispatch/*.c test/planted/designs/flow-*.edit)
-	$(Q)PYTHONPATH=tools:$(LIVE) python3 -B -m generate $(B)/variants
-$(LIVE_VARIANTS:.c=.o): %.o: %.c $(B)/flags | $(B)/proto/raft.pb.h
-	$(Q)$(CC) $(COMPILE_GENERATED) -w -O0 -MMD -MP -c $< -o $@
-$(B)/raftsim: $(LIVE_VARIANTS:.c=.o)
-include $(LIVE)/wasm/playground.mk
-$(B)/$(LIVE)/page.html: tools/page/assemble tools/page/colours.css $(B)/variants/catalog.js \
-		$(addprefix $(LIVE)/,page.html page.css ring.js panels.js rules.js code.js lessons.js control.js)
-	@mkdir -p $(@D)
-	$(Q)$< $(filter %.html,$^) $(filter %.css %.js,$^) >$@
-$(B)/raftsim: $(call object,$(wildcard tools/raftsim/live/*.c)) $(B)/tools/raftsim/live/page.o
 $(B)/tools/raftctl/web/live.o: tools/raftctl/web/live.html
 	@mkdir -p $(@D)
 	$(Q)ld -r -b binary -z noexecstack $< -o $@
 $(B)/raftctl: $(call object,$(wildcard tools/raftctl/*/*.c)) $(B)/tools/raftctl/web/live.o
 LIBS_raftctl := $(WEB_LIBS) -ljansson
 LIBS_raftsim := $(WEB_LIBS) -ljansson
+include tools/raftsim/live/live.mk
 
 LIBS_raftcheck := -ljansson
 LIBS_raftdump := -ljansson

@@ -25,8 +25,10 @@ static const struct {
     {"its term would not be new", "its term is not newer"},
     {"a leader is heard", "the current leader is active"},
     {"the vote of this term is given away", "it has already voted in this term"},
+    {"its log is behind", "the candidate's log is behind"},
+    {"its log is up to date", "the candidate's log is up to date"},
     {"its log is up to date and no leader is heard",
-     "its log is up to date and no leader is active"},
+     "the candidate's log is up to date and no leader is active"},
 };
 
 const char *reason_text(const char *key)

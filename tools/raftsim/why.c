@@ -95,6 +95,10 @@ static void ask_server(struct cluster *cluster, server_id id, struct target *tar
     memory_free(info);
     target->health = take_text(&answers.health);
     target->faults = take_text(&answers.faults);
+    if (cluster_is_paper(cluster)) { /* the paper has no health checks */
+        memory_free(target->health);
+        target->health = NULL;
+    }
     if (silence != NULL)
         (void)snprintf(target->trouble, sizeof(target->trouble), "%.*s", WORD_SIZE - 1, silence);
 }
@@ -184,6 +188,27 @@ static bool explain_by_trace(struct cluster *cluster, const struct audit *audit,
     return false;
 }
 
+/* The paper has no step-down, no remarks on speed or connections, and no raftctl. */
+static void keep_to_the_paper(struct reasons *reasons)
+{
+    u32 kept = 0;
+    for (u32 i = 0; i < reasons->count; i++) {
+        struct reason reason = reasons->list[i];
+        if (reason.kind == REASON_SLOW_DISK || reason.kind == REASON_SLOW_CPU ||
+            reason.kind == REASON_SLOW_TRIP || reason.kind == REASON_DISCONNECTED)
+            continue;
+        if (reason.kind == REASON_NOT_FOLLOWED)
+            reason.rule = "§5.3: a leader commits nothing without a majority";
+        if (reason.kind == REASON_FAULTS) {
+            reason.kind = REASON_LINK;
+            (void)snprintf(reason.text, sizeof(reason.text), "its links to these servers fail%s",
+                           strchr(reasons->list[i].text, ':'));
+        }
+        reasons->list[kept++] = reason;
+    }
+    reasons->count = kept;
+}
+
 static void answer(struct cluster *cluster, const struct past *past, const struct audit *audit,
                    const struct question *question, struct reasons *reasons)
 {
@@ -203,6 +228,8 @@ static void answer(struct cluster *cluster, const struct past *past, const struc
     if (question->term == 0)
         explain(&asked, &verdict, question, reasons);
     past_explain(past, question, reasons);
+    if (cluster_is_paper(cluster))
+        keep_to_the_paper(reasons);
     if (unexplained && question->kind == WHY_ANYTHING)
         (void)reasons_add(reasons, REASON_UNKNOWN, SERVER_NONE, NO_RULE);
     targets_forget(&asked);

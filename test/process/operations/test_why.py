@@ -110,7 +110,7 @@ class Why(Case):
         for server in cluster.servers:
             server.kill()
         question = "vote %(nid)s %(candidate)s in term %(term)d" % vote
-        self.assertIn("it replied yes: its log is up to date", run(RAFTCTL, "why", trace, question)[1])
+        self.assertRegex(run(RAFTCTL, "why", trace, question)[1], r"it replied yes: server \d's log is up to date")
         others = [other for other in traces.values() if other != trace]
         for words, status, says in (([], 64, "raftd --trace"), (["--trace", cluster.config], 65, "holds no events"),
                                     (["--trace", "none"], 66, "open trace none")):

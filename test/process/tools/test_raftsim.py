@@ -90,7 +90,7 @@ class Raftsim(unittest.TestCase):
         """Figure 7: (c) refuses its vote. Figure 8 (c): a majority has entry 3, and it is not committed."""
         wrong, text = self.why("16-figure-7", "why", "did", "server 4 not vote for server 1?")
         self.assertTrue(wrong)
-        self.assertRegex(text, r"server 4: asked by server 1 .* it replied no: its log is behind .*§5.4.1")
+        self.assertRegex(text, r"server 4: asked by server 1 .* it replied no: server 1's log is behind .*§5.4.1")
         self.assertFalse(self.why("16-figure-7", "vote", "3", "1")[0])
         wrong, text = self.why("17-figure-8", "--at", "618ms", "why is index 3 not committed")
         self.assertTrue(wrong)
@@ -98,7 +98,7 @@ class Raftsim(unittest.TestCase):
 
     def test_why_tells_from_the_trace_what_servers_have_forgotten(self):
         for scenario, question, says in (
-                ("17-figure-8", "why did server 2 not vote for server 5 in term 3?", "no: its log is behind .*§5.4.1"),
+                ("17-figure-8", "why did server 2 not vote for server 5 in term 3?", "no: server 5's log is behind .*§5.4.1"),
                 ("17-figure-8", "vote 3 5", "term 5, .* yes.*\n.*term 4, it replied no: .* in this term, for server 1"),
                 ("17-figure-8", "vote 1 5 in term 3", "server 1: server 5 asked .* has not reached it"),
                 ("17-figure-8", "vote 1 2 in term 3", "server 2: it did not ask server 1"),

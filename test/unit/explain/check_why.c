@@ -218,8 +218,8 @@ START_TEST(explain__an_election_that_nobody_wins)
                                               .why = vote_reasons[VOTE_LOG_BEHIND].words};
     ck_assert(why("123", "leader"));
     CK_SAYS("server 3: it is campaigning in term 5: the election timed out");
-    CK_SAYS("server 1: asked by server 3 for its pre-vote in term 6, 40ms ago, it replied no: its "
-            "log is behind [RequestVote 2, §5.4.1");
+    CK_SAYS("server 1: asked by server 3 for its pre-vote in term 6, 40ms ago, it replied no: "
+            "server 3's log is behind [RequestVote 2, §5.4.1");
     CK_SAYS("server 2: no vote request has arrived from server 3");
 }
 END_TEST
@@ -233,7 +233,8 @@ START_TEST(explain__every_reason_for_a_vote)
         status[2].votes[0] = (struct status_vote){
             .head = {3, 0}, .granted = i >= VOTE_WOULD_GET, .why = vote_reasons[i].words};
         ck_assert_int_eq(why("123", "vote 2 3"), i < VOTE_WOULD_GET);
-        CK_SAYS(reason_text(vote_reasons[i].words));
+        const char *about_log = strstr(reason_text(vote_reasons[i].words), "'s log");
+        CK_SAYS(about_log != NULL ? "server 3's log" : reason_text(vote_reasons[i].words));
         CK_SAYS(vote_reasons[i].rule);
     }
     begin();

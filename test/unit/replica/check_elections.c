@@ -49,10 +49,10 @@ START_TEST(elections_answer__says_who_got_a_vote_and_why)
     say_debug();
     struct message request = vote_of(2, 1, (struct entry_id){1, 1}); /* lacks entry 2 */
     ck_assert(!elections_answer(server, &request, false));
-    CK_SAID("vote for server 2 in term 1: no, its log is behind");
+    CK_SAID("vote for server 2 in term 1: no, the candidate's log is behind");
     request.as.vote_request.last.index = 2;
     ck_assert(elections_answer(server, &request, false));
-    CK_SAID("vote for server 2 in term 1: yes, its log is up to date");
+    CK_SAID("vote for server 2 in term 1: yes, the candidate's log is up to date");
     ck_assert(server_flush(server, NULL));
     ck_assert(newest(MESSAGE_REQUEST_VOTE_REPLY)->as.vote_reply.granted);
     end();

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "common/quantity.h"
-#include "server/rules/reason_text.h"
 #include "server/status/health.h"
 #include "tools/lib/explain/links.h"
 #include "tools/lib/explain/refusals.h"
@@ -239,16 +238,18 @@ static bool explain_answer(const struct target *voter, server_id candidate, stru
 {
     char row[WORD_SIZE];
     char ago[24];
+    char words[REASON_SIZE];
     if (row_of(voter, "raft_vote_", candidate, row)[0] == '\0')
         return false;
     const char *why = strstr(row, ",why=");
     why = why != NULL ? why + strlen(",why=") : "";
     bool granted = row_number(row, "granted") != 0;
-    reasons_add(
-        reasons, granted ? REASON_VOTED : REASON_REFUSED_VOTE, target_known_id(voter),
-        "asked by server %" PRIu32 " for its %s in term %" PRIu64 ", %s ago, it replied %s: %s",
-        candidate, row_number(row, "pre_vote") != 0 ? "pre-vote" : "vote", row_number(row, "term"),
-        reason_ms(row_number(row, "ago_ms"), ago), granted ? "yes" : "no", reason_text(why))
+    reasons_add(reasons, granted ? REASON_VOTED : REASON_REFUSED_VOTE, target_known_id(voter),
+                "asked by server %" PRIu32 " for its %s in term %" PRIu64
+                ", %s ago, it replied %s: %s",
+                candidate, row_number(row, "pre_vote") != 0 ? "pre-vote" : "vote",
+                row_number(row, "term"), reason_ms(row_number(row, "ago_ms"), ago),
+                granted ? "yes" : "no", reason_of_vote(why, candidate, words))
         ->rule = reason_rule_of_vote(why);
     return true;
 }

@@ -60,12 +60,13 @@ static const char *vote_word(const struct fact *fact)
 static void tell_answer(const struct fact *answer, enum reason_kind kind, struct reasons *reasons)
 {
     char to[32] = "";
+    char words[REASON_SIZE];
     if (strcmp(answer->why, vote_reasons[VOTE_GIVEN_AWAY].words) == 0)
         (void)snprintf(to, sizeof(to), ", for server %" PRIu32, answer->voted_for);
     reasons_add(reasons, kind, answer->server,
                 "asked by server %" PRIu32 " for its %s in term %" PRIu64 ", it replied %s: %s%s",
                 answer->peer, vote_word(answer), answer->term, answer->granted ? "yes" : "no",
-                reason_text(answer->why), to)
+                reason_of_vote(answer->why, answer->peer, words), to)
         ->rule = reason_rule_of_vote(answer->why);
 }
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "server/rules/election.h"
+#include "server/rules/reason_text.h"
 #include "tools/lib/explain/advice.h"
 
 static const struct {
@@ -98,6 +99,18 @@ const char *reason_rule_of_vote(const char *why)
             return vote_reasons[i].rule;
     }
     return "";
+}
+
+const char *reason_of_vote(const char *why, server_id candidate, char text[REASON_SIZE])
+{
+    static const char owner[] = "the candidate's";
+    const char *words = reason_text(why);
+    if (strncmp(words, owner, strlen(owner)) == 0)
+        (void)snprintf(text, REASON_SIZE, "server %" PRIu32 "'s%s", candidate,
+                       words + strlen(owner));
+    else
+        (void)snprintf(text, REASON_SIZE, "%s", words);
+    return text;
 }
 
 const char *reason_ms(u64 ms, char text[24])

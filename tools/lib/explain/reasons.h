@@ -118,6 +118,9 @@ json_t *reasons_json(const struct reasons *reasons);
 /* The rule behind the words with which a server gives or refuses its vote; "": none. */
 const char *reason_rule_of_vote(const char *why);
 
+/* Those words for users. They name the candidate if they are about its log. Returns `text`. */
+const char *reason_of_vote(const char *why, server_id candidate, char text[REASON_SIZE]);
+
 /* "40ms", "1.2s" */
 const char *reason_ms(u64 ms, char text[24]);
 

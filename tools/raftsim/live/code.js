@@ -1,23 +1,36 @@
-// ---- the chosen server's mail, and the code that handles it in each of the two designs ----
-/* global CATALOG, RULES, UNTAGGED, add, by, changed, chosen, ms, play, state, update */
-/* exported DESIGN_NAMES, drawCode, showChanges, stepThroughMail */
-const DESIGN_NAMES = {"per-state": "per-state loops", "dispatch-mailbox": "dispatch handler"};
-const MAIL_NAMES = {vote: "RequestVote", "vote-reply": "Vote", "pre-vote": "Pre-vote", "pre-vote-reply": "Pre-vote",
-  append: "AppendEntries", "append-reply": "Append", commands: "Command", timer: "Timer"};
-const CHANGES = "the mistake", TOGETHER_NS = 3e6;
-const TOKENS = /(\/\*|\*\/|"[^"]*"|->\w+|\b(?:if|else|for|do|while|switch|case|break|return)\b)/;
+// ---- the code that handles the chosen server's mail in each design, or the rule that both call ----
+/* global CATALOG, DECISIONS, STATES, TABLE, add, addPrimerLink, brokenProperty, by, cellsOf, changed, changesOf, chosen,
+   drawDecision, drawListing, drawPile, drawTable, filesOf, handlerOf, isGuided, keyOf, loopOf, play, ruleOf, state, update */
+/* exported drawCode, pick, showView, stepThroughMail */
+const TOGETHER_NS = 3e6;
+const LISTINGS = {"per-state": loopOf, "dispatch-mailbox": handlerOf};
 let code = null; // the latest reply to /code. Its first side is the run on screen.
-let picked = {}; // the turn and the branch that the user has clicked, until new mail arrives
+// A "turn" or a "cell" lasts until new mail arrives. A "view" is a decision, an input or "change", and stays.
+let picked = {};
 
-const keyOf = turn => turn ? `${turn.at} ${turn.from} ${turn.words}` : "";
-const isInput = branch => /^[A-Z]/.test(branch.label);
-const fileName = file => file.path.split("/").pop();
+const isCell = (one, other) => one.state === other.state && one.input === other.input;
+const hasChangedRule = () => Boolean(state.mistake && CATALOG.code.rules[state.mistake]);
 
-// Of mail that arrived together, the one that changed the state matters most.
+function fitsChoice(turn) {
+  const {cell, view} = picked, cells = cellsOf(turn);
+  if (view === "commit") return turn.commit && (turn.commit.yes || cells.some(each => each.input === "APPEND_REPLY"));
+  if (DECISIONS[view]) return turn[view];
+  return cell ? cells.some(each => isCell(each, cell)) : !TABLE[view] || cells.some(each => each.input === view);
+}
+
+// Of mail that arrived together, the one that changed the state or committed an entry matters most.
 function shownTurn() {
-  const {turns} = code.sides[0];
+  const {turns} = code.sides[0], fitting = turns.filter(fitsChoice), last = fitting.at(-1);
   return turns.find(turn => keyOf(turn) === picked.turn) ||
-    turns.findLast(turn => turns.at(-1).at - turn.at <= TOGETHER_NS && turn.state !== turns.at(-1).state) || turns.at(-1);
+    fitting.findLast(turn => last.at - turn.at <= TOGETHER_NS && (turn.state !== last.state || turn.commit?.yes)) || last;
+}
+
+// A follower's new term is less interesting than its reply. In the other states, it is the main event.
+function shownCell(turn) {
+  const cells = cellsOf(turn), now = state.servers.find(server => server.id === chosen)?.state;
+  return picked.cell || cells.find(cell => cell.input === picked.view) ||
+    (turn?.state === "follower" || DECISIONS[picked.view] ? cells.at(-1) : cells[0]) ||
+    {state: [turn?.state, now].find(each => STATES.includes(each)) || "follower"};
 }
 
 function pick(choice) {
@@ -26,145 +39,75 @@ function pick(choice) {
   drawCode(code);
 }
 
-function showChanges() {
-  pick({label: CHANGES});
+function showView(view) {
+  picked = {view};
 }
 
 function stepThroughMail(offset) {
-  if (code.error) return;
+  if (!code || code.error) return;
   const {turns} = code.sides[0], turn = turns[turns.indexOf(shownTurn()) + offset];
   if (turn) pick({turn: keyOf(turn)});
 }
 
-function addMail(mail, tag) {
-  const [kind] = mail.words.split(" "), [, term] = mail.words.match(/ t(\d+)/) || [];
-  const heartbeat = mail.words.endsWith(" +0"), refused = / (no$|refused)/.test(mail.words);
-  const colour = refused ? "refused" : kind.includes("vote") ? "votes" : heartbeat || kind === "timer" ? "heartbeat" :
-    kind.startsWith("append") ? "append" : "forward";
-  const card = add(by("pile"), tag, {class: "mail " + colour, title: mail.at ? "Taken at " + ms(mail.at) : "Waiting"});
-  const outcome = refused ? " refused" : / (yes$|ok )/.test(mail.words) ? " OK" : "";
-  add(card, "b", {}, (heartbeat ? "Heartbeat" : MAIL_NAMES[kind] || kind) + outcome);
-  add(card, "small", {}, mail.from ? `S${mail.from}, term ${term}` : mail.at ? ms(mail.at) : "client");
-  return card;
+function drawDesign(side, shown, cell) {
+  const article = by(side.design), files = filesOf(side.design, side.mistake);
+  const turn = shown && side.turns.findLast(each => keyOf(each) === keyOf(shown));
+  const hasWon = cell.input === "VOTE_REPLY" && turn?.state === "candidate" && Boolean(turn.commit);
+  if (picked.view === "change") drawListing(article.lastElementChild, changesOf(files));
+  else drawListing(article.lastElementChild, LISTINGS[side.design](files, cell, hasWon), turn?.lines);
+  const place = side.design === "per-state" ? `one column: the ${cell.state}'s loop` :
+    cell.input ? `one row: “${TABLE[cell.input][0]}” in every state` : "one row at a time";
+  update(article.querySelector("h3 small"), {}, picked.view === "change" ? "the mistake" :
+    shown && !turn ? "its run had no such mail" : place);
 }
 
-function drawPile({waiting, turns}) {
-  const hadFocus = by("pile").querySelector(":focus-visible");
-  by("pile").replaceChildren();
-  if (waiting.length) add(by("pile"), "small", {}, "waiting");
-  for (const mail of [...waiting].reverse()) addMail(mail, "span");
-  add(by("pile"), "small", {}, turns.length ? "handled, newest first" : "none handled yet");
-  for (const turn of [...turns].reverse()) {
-    const card = update(addMail(turn, "button"), {"aria-pressed": turn === shownTurn()});
-    card.onclick = () => pick({turn: keyOf(turn)});
-    if (turn !== shownTurn()) continue;
-    if (hadFocus) card.focus();
-    by("pile").scrollLeft = waiting.length && !picked.turn ? 0 : card.offsetLeft + card.offsetWidth - by("pile").clientWidth;
-  }
-}
-
-// In the order in which they ran.
-function branchesTaken(files, turn) {
-  const taken = new Map();
-  for (const [position, line] of turn ? turn.lines : []) {
-    const file = files[position], branch = file.branches.find(each => each.trigger <= line && line <= each.last);
-    if (branch && !(branch.label === "EXTENSION" && turn.words === "timer")) taken.set(branch, {...branch, file});
-  }
-  return [...taken.values()];
-}
-
-// A change of state is more interesting than what precedes it. A follower's new term is less so than its reply.
-function mainBranch(branches, turn) {
-  const inputs = branches.filter(isInput);
-  return branches.find(branch => ["to leader", "to candidate"].includes(branch.label)) ||
-    (turn.state === "follower" ? inputs.at(-1) : inputs[0]) || branches[0];
-}
-
-function buildListing(listing, file) {
-  let number = 0, inComment = false;
-  listing.replaceChildren();
-  for (const row of file.rows) {
-    const line = add(listing, {"+": "ins", "-": "del", " ": "div"}[row[0]], {"data-line": row[0] === "-" ? "" : ++number});
-    const text = row.slice(1).trimStart(), depth = Math.min(12, (row.length - 1 - text.length) / 2);
-    const body = add(line, "code", {style: `--depth: ${depth}ch`, title: text});
-    for (const [index, token] of text.split(TOKENS).entries()) {
-      if (token === "/*") inComment = true;
-      const kind = inComment ? "comment" : index % 2 === 0 ? "" : {'"': "string", "-": "member"}[token[0]] || "keyword";
-      if (token) add(body, "span", {class: kind}, token);
-      if (token === "*/") inComment = false;
-    }
-  }
-}
-
-function markListing(listing, ran, branch) {
-  for (const line of listing.children) {
-    const number = +line.dataset.line;
-    line.classList.toggle("ran", ran.includes(number));
-    line.classList.toggle("branch", number >= branch.first && number <= branch.last);
-  }
-  const marked = [...listing.querySelectorAll(branch.label === CHANGES ? "ins, del" : ".branch")];
-  const fallback = [...listing.children].find(line => line.textContent.startsWith("switch")) || listing.firstChild;
-  const top = (marked[0] || fallback).offsetTop, last = marked.at(-1) || listing.lastChild;
-  listing.scrollTop = top - Math.max(16, (listing.clientHeight - (last.offsetTop + last.offsetHeight - top)) / 2);
-}
-
-function drawPath(path, design, branches, shown) {
-  const hadFocus = path.querySelector(":focus-visible");
-  path.replaceChildren();
-  branches.forEach((branch, index) => {
-    const button = add(path, "button", {"aria-pressed": branch === shown, title: branch.file.path,
-      class: branch.label === CHANGES ? "wrong" : ""}, branch.label);
-    button.onclick = () => pick({turn: picked.turn, label: branch.label, design, index});
-    if (hadFocus && branch === shown) button.focus();
-  });
-}
-
-// Returns the branch whose rule applies.
-function drawSide(side) {
-  const part = name => by(side.design).querySelector("." + name), versions = CATALOG.code[side.design];
-  const files = versions[""].map((file, position) => versions[side.mistake][position] || file);
-  const turn = side.turns.findLast(each => keyOf(each) === keyOf(shownTurn())), branches = branchesTaken(files, turn);
-  const usual = turn && mainBranch(branches, turn) || {file: files.find(file => /follower|handler/.test(file.path))};
-  if (side.mistake) branches.push({label: CHANGES, file: versions[side.mistake].find(Boolean)});
-  const shown = picked.design === side.design && branches[picked.index] ||
-    branches.find(branch => branch.label === picked.label) || usual;
-  update(part("file"), {title: shown.file.path}, fileName(shown.file));
-  drawPath(part("path"), side.design, branches, shown);
-  if (!turn && shownTurn()) add(part("path"), "small", {}, "This design's run had no such mail at that time.");
-  if (changed(side.design, shown.file.path, side.mistake)) buildListing(part("listing"), shown.file);
-  const ran = turn ? turn.lines.filter(([position]) => files[position] === shown.file).map(([, line]) => line) : [];
-  markListing(part("listing"), ran, shown);
-  return shown.label === CHANGES ? usual : shown;
-}
-
-function drawRule(branch) {
-  const rule = by("rule");
-  rule.replaceChildren();
-  if (!branch) {
-    add(rule, "small", {}, "When mail arrives, the branch that handles it is shaded. A dot marks each line that ran.");
+function drawSharedRule(turn) {
+  const files = filesOf("rules", state.mistake), listing = by("decision").querySelector(".listing");
+  const isChange = picked.view === "change";
+  by("reasons").hidden = by("purpose").hidden = isChange;
+  by("origin").replaceChildren("both designs call this code");
+  if (isChange) {
+    update(by("decision").querySelector("h3 span"), {}, "The shared rules");
+    drawListing(listing, changesOf(files));
     return;
   }
-  for (const tag of branch.rules) {
-    add(rule, "b", {}, "Figure 2 · " + tag);
-    rule.append(` ${RULES[tag] || ""} `);
+  drawDecision(picked.view, turn, chosen, hasChangedRule());
+  drawListing(listing, ruleOf(files, picked.view), turn?.[picked.view]?.lines);
+  add(by("origin"), "span", {}, ", as in");
+  addPrimerLink(by("origin"), "the primer", CATALOG.primer.rule[picked.view]);
+}
+
+function comparison() {
+  const [own, twin] = code.sides, names = {"per-state": "The loops", "dispatch-mailbox": "The handler"};
+  if (own.failed && twin.failed) return "Both designs fail" + (own.property === twin.property ? " in the same way." : ", in different ways.");
+  if (own.failed || twin.failed) {
+    const [failed, other] = own.failed ? [own, twin] : [twin, own];
+    return `${names[failed.design]} failed in this run. ${names[other.design]} ` +
+      (isGuided() && brokenProperty() ? "can fail too, in another run: see Lessons." : "did not.");
   }
-  if (!branch.rules.length) rule.append(UNTAGGED[branch.label] || "An extension: Figure 2 has no rule for this.");
+  return code.agree ? `Both designs have sent the same ${own.sent} messages.` : "The two designs' runs now differ.";
 }
 
 function drawCode(reply) {
   code = reply;
-  by("code").classList.toggle("absent", Boolean(code.error));
+  document.body.classList.toggle("no-code", Boolean(code.error));
   if (code.error) return;
-  const [own, twin] = code.sides;
-  const verdict = own.failed ? (twin.failed ? "Both designs failed" : "The other design has not failed") :
-    code.agree ? `✓ Both sent the same ${own.sent} messages` : "≠ The two runs now differ";
-  update(by("agreement"), {class: code.agree && !own.failed ? "" : "wrong"}, verdict);
-  if (changed("newest mail", chosen, state.runs, keyOf(own.turns.at(-1)))) picked = {};
+  const [own] = code.sides;
+  update(by("agreement"), {class: code.agree && !code.sides.some(side => side.failed) ? "" : "wrong"}, comparison());
+  if (changed("newest mail", chosen, state.runs, keyOf(own.turns.at(-1)))) picked = {view: picked.view};
+  if (!state.mistake && picked.view === "change") picked = {};
   if (!changed("code", chosen, picked, code.sides.map(side => [side.design, side.mistake, side.turns, side.waiting]))) return;
+  const turn = shownTurn(), cell = shownCell(turn);
+  const isShared = Boolean(DECISIONS[picked.view]) || picked.view === "change" && hasChangedRule();
   by("owner").textContent = `S${chosen}'s mail`;
-  drawPile(own);
-  // The loops come first, because their tags are specific to the state.
-  const shown = Object.keys(DESIGN_NAMES).map(design => drawSide(code.sides.find(side => side.design === design)));
-  const tagged = shown.filter(branch => branch.rules);
-  drawRule(tagged.find(branch => branch.label === picked.label) || tagged[0]);
+  drawPile(own, turn);
+  drawTable(cell, turn);
+  by("decision").hidden = !isShared;
+  by("show-designs").hidden = !isShared && picked.view !== "change";
+  by("show-designs").onclick = () => pick({turn: keyOf(turn), cell: picked.cell});
+  by("show-change").hidden = !state.mistake || picked.view === "change";
+  by("show-change").onclick = () => pick({view: "change"});
+  for (const side of code.sides) by(side.design).hidden = isShared;
+  if (isShared) drawSharedRule(turn);
+  else code.sides.forEach(side => drawDesign(side, turn, cell));
 }

@@ -6,7 +6,7 @@ const simulator = globalThis.startSimulator?.(); // only the playground contains
 let playing = false, question = "", askedAt = 0, scrubbing = false;
 const FIRST_REMARK = "Click a server to choose it, a link to cut it, or a message to drop or delay it.";
 let remark = FIRST_REMARK;
-let firstHead = ""; // a new cluster does not inherit the settings of a lesson
+let firstHead = "", lessonHead = ""; // a new cluster does not inherit the settings of a lesson
 let queue = Promise.resolve(), waiting = 0;
 
 async function post(path, body = "") {
@@ -30,12 +30,15 @@ function enqueue(task) {
   }).finally(() => waiting--);
 }
 
-const send = (path, body) => enqueue(async () => {
+// `accept` runs after a successful request, before the page is drawn.
+const send = (path, body, accept) => enqueue(async () => {
   const answer = await post(path, typeof body === "function" ? body() : body);
   if (answer.error || path !== "run") by("note").textContent = answer.error ?? "";
   if (answer.error) return false;
   state = answer;
   noteChange(path);
+  accept?.();
+  if (isGuided()) lessonHead = state.head;
   if (path === "open") { pickedMessage = 0; remark = FIRST_REMARK; }
   if (state.failed || state.full) play(false);
   draw();
@@ -45,7 +48,9 @@ const send = (path, body) => enqueue(async () => {
   return true;
 });
 
-const fetchCode = async () => drawCode(await post("code", chosen));
+async function fetchCode() {
+  if (showsCode) drawCode(await post("code", chosen));
+}
 
 async function answerQuestion() {
   askedAt = performance.now();
@@ -54,7 +59,7 @@ async function answerQuestion() {
 
 const order = text => send("order", text);
 function play(on) { playing = on; by("play").firstChild.textContent = on ? "Pause" : "Play"; }
-function move(path, body) { play(false); return send(path, body); }
+function move(path, body, accept) { play(false); return send(path, body, accept); }
 function seek(ns) { return move("seek", Math.round(ns) + "ns"); }
 function ask(text) { by("question").value = question = text; showTab("why"); enqueue(answerQuestion); }
 function choose(id) { chosen = id; remark = ""; pickedMessage = 0; draw(); enqueue(fetchCode); }
@@ -113,9 +118,9 @@ function draw() {
   const server = chosenServer();
   chosen = server.id;
   drawRing();
+  drawLesson();
   drawLogs();
   drawHeadline();
-  drawLesson();
   by("drop").hidden = by("postpone").hidden = !messageInHand();
   update(by("chosen"), {}, messageInHand() ? describe(messageInHand()) : remark || aboutServer(server));
   for (const button of by("actions").children) {
@@ -173,8 +178,8 @@ function wireOrders() {
   submit("ordering", async () => { if (await order(by("order").value)) by("order").value = ""; });
   submit("asking", () => ask(by("question").value));
   submit("setup", () => send("open", Object.keys(HEAD_DEFAULTS).map(word => `${word} ${by(word).value}\n`).join("") +
-    (by("paper").checked ? "paper strict\n" : "") + (lesson ? firstHead : state.head).replace(/^\s*(design|cluster|seeds?|paper|mistake)\b.*\n/gm, "")));
-  by("paper").onchange = () => by("setup").requestSubmit();
+    (by("paper").checked ? "paper strict\n" : "") + (state.head === lessonHead ? firstHead : state.head).replace(/^\s*(design|cluster|seeds?|paper|mistake)\b.*\n/gm, ""),
+  () => by("setup").hidePopover()));
 }
 
 function wireFiles() {
@@ -195,7 +200,7 @@ function wireKeys() {
   const keyed = [...document.querySelectorAll("[data-key]")];
   for (const one of keyed) {
     const name = {" ": "space", ArrowLeft: "←", ArrowRight: "→", Enter: "↵"}[one.dataset.key] ?? one.dataset.key;
-    if (one.matches("button")) add(one, "kbd", {}, name);
+    if (one.matches("button:not(#lesson *)")) add(one, "kbd", {}, name);
     else one.title = "Key: " + name;
   }
   // After a mouse click the space bar should play or pause, and not press that button again.
@@ -232,11 +237,11 @@ send("run", "0").then(async answered => {
   wireFiles();
   wireKeys();
   wireLessons();
+  wireTable();
   firstHead = state.head;
-  addEventListener("resize", () => { built.delete("logs"); built.delete("code"); drawLogs(); drawCode(code); });
+  addEventListener("resize", () => { built.delete("code"); drawLogs(); enqueue(fetchCode); });
   draw();
-  const linked = await openLink(Object.fromEntries(new URLSearchParams(location.hash.slice(1))));
+  await openPage(Object.fromEntries(new URLSearchParams(location.hash.slice(1))));
   document.body.dataset.ready = Math.round(performance.now());
-  play(!linked && state.now === 0 && !matchMedia("(prefers-reduced-motion: reduce)").matches);
   requestAnimationFrame(frame);
 });

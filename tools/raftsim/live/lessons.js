@@ -1,27 +1,45 @@
-// ---- tours, planted mistakes and links ----
-/* global CATALOG, DESIGN_NAMES, TOKEN, add, by, choose, enqueue, inspect, move, play, playing, post, seek, showChanges,
-   state, update */
+// ---- tours, planted mistakes, free play and links ----
+/* global CATALOG, TOKEN, add, by, changed, choose, draw, enqueue, fetchCode, inspect, move, order, play, playing, post, seek,
+   showView, state, update */
 /* global chosen:writable */
-/* exported drawLesson, followLesson, isGuided, lessonPace, noteChange, openLink, wireLessons */
+/* exported brokenProperty, drawLesson, followLesson, isGuided, lessonPace, noteChange, openPage, wireLessons */
 const STEP_MS_MAX = 5000; // of real time; a long step plays faster than the chosen speed
-let lesson = null; // an entry of the catalog, with its "link", and "left" once the user has changed the run
+// The first tour introduces these one at a time, and the page hides each until then.
+const CONCEPTS = ["servers", "log", "majority", "leader", "timer", "term"];
+const inOrder = lessons => [...lessons].sort((one, other) => one.position - other.position);
+const LESSONS = [...inOrder(CATALOG.tour).map(each => ({...each, link: {tour: each.name}})),
+  ...inOrder(CATALOG.mistake).map(each => {
+    const [mistake, design = "per-state"] = each.name.split(".");
+    return {...each, link: {mistake, design}};
+  })];
+let lesson = null; // one of LESSONS, or null in free play
+let bookmark = LESSONS[0].link; // where the user left the lessons
+let showsCode = false;
 
-const isGuided = () => lesson !== null && !lesson.left;
+const isGuided = () => lesson !== null;
 const nextStep = () => isGuided() && !state.failed && lesson.steps.find(step => step.at > state.now);
 const currentStep = () => !state.failed && lesson.steps.find(step => step.at >= state.now) || lesson.steps.at(-1);
+const followingLesson = () => LESSONS[LESSONS.findIndex(each => each.name === lesson.name) + 1];
+const prefersStill = () => matchMedia("(prefers-reduced-motion: reduce)").matches;
+
+// What has failed, in words. Asterisks enclose the name of the property.
+function brokenProperty() {
+  if (!state.failed) return "";
+  const planted = lesson || state.property === "expectation" && LESSONS.find(each => each.link.mistake === state.mistake);
+  return planted?.broken || `*${state.property}*: ${state.failure.replace(/^\w+:\d+: (after 0ms )?/, "")}`;
+}
 
 // Adjusts the virtual time of one frame, so that playing reaches the next caption soon and does not pass it.
 function lessonPace(ns, frameMs) {
   const next = nextStep();
   if (!next) return ns;
-  const previous = lesson.steps[lesson.steps.indexOf(next) - 1] || {at: 0};
+  const previous = lesson.steps[lesson.steps.indexOf(next) - 1] || {at: lesson.start || 0};
   return Math.min(next.at - state.now, Math.max(ns, (next.at - previous.at) * frameMs / STEP_MS_MAX));
 }
 
 // Called when time has passed by playing.
 function followLesson() {
   if (isGuided() && currentStep().at === state.now) play(false);
-  if (isGuided() && state.failed && state.mistake) showChanges();
 }
 
 function setLink(fields) {
@@ -29,102 +47,124 @@ function setLink(fields) {
   history.replaceState(null, "", "#" + fragment);
 }
 
-// Called after each successful request.
+// Called after each successful request. A change to the run ends its lesson.
 function noteChange(path) {
-  if (path === "open") lesson = null;
   if (!["open", "order", "undo"].includes(path)) return;
-  if (lesson) lesson.left = true;
-  setLink({});
+  lesson = null;
+  setLink({play: "free"});
+}
+
+function setEmphasized(element, text) {
+  if (!changed(element.id, text)) return;
+  element.replaceChildren();
+  text.split("*").forEach((part, index) => add(element, index % 2 ? "b" : "span", {}, part));
 }
 
 function drawLesson() {
   const step = isGuided() && currentStep(), number = step ? lesson.steps.indexOf(step) + 1 : 0;
-  const changedRun = "You have changed this run, so the script has ended. Press Play to see what happens." +
-    (state.timers ? "" : " Election timers are frozen until you press Run timers.");
-  const welcome = "These servers run mailraft's C code in a simulator. Click a server to see how each of two designs " +
-    "handles its mail. Cut a link, drop a message, or plant a mistake.";
-  update(by("lesson"), {class: state.mistake || state.failed ? "broken" : ""});
-  update(by("topic"), {}, lesson ? lesson.title : state.mistake ? "Mistake: " + state.mistake : "Raft in two designs");
-  update(by("progress"), {}, [step ? `Step ${number} of ${lesson.steps.length}` : "Free play",
-    state.mistake && DESIGN_NAMES[state.design]].filter(Boolean).join(" · "));
-  update(by("caption"), {}, step ? step.text : state.failed ? "" : lesson ? changedRun : welcome);
-  update(by("failure"), {}, state.failed ? `Failed check “${state.property}”: ${state.failure.replace(/^\w+:\d+: (after 0ms )?/, "")}` : "");
+  const unknown = step ? lesson.steps.slice(number).map(later => later.view).filter(view => CONCEPTS.includes(view)) : [];
+  update(document.body, {"data-mode": step ? "lesson" : "free", "data-code": showsCode, "data-unknown": unknown.join(" "),
+    "data-basics": Boolean(step && CONCEPTS.includes(lesson.steps[0].view))});
+  by("ring").classList.toggle("passive", isGuided() && !showsCode);
+  for (const server of by("servers").children) update(server, isGuided() && !showsCode ? {role: "img", tabindex: -1} : {role: "button", tabindex: 0});
+  update(by("toggle-code"), {}, showsCode ? "Hide the code" : "Show the code");
+  update(by("toggle-free"), {}, step ? "Free play" : "Back to the lesson");
+  setEmphasized(by("failure"), state.failed ? "Broken: " + brokenProperty() : "");
+  if (!step) return;
+  update(by("lesson"), {class: state.mistake ? "broken" : ""});
+  update(by("topic"), {}, lesson.title);
+  update(by("progress"), {}, `${number} of ${lesson.steps.length}`);
+  setEmphasized(by("caption"), step.text);
   by("previous").hidden = number < 2;
-  update(by("continue").firstChild, {}, nextStep() ? "Continue" : !lesson ? "Take the tour" :
-    followingTour() ? "Next tour" : "Start again");
+  update(by("continue"), {}, number < lesson.steps.length ? "Continue" : followingLesson() ? "Next lesson" : "Free play");
 }
 
-const followingTour = () => isGuided() && lesson.link.tour && CATALOG.tour.find(tour => tour.position === lesson.position + 1);
+function turnTo(step) {
+  bookmark = {...lesson.link, step: lesson.steps.indexOf(step) + 1};
+  setLink(bookmark);
+  showView(step.view);
+}
 
 async function jumpTo(step) {
   chosen = step.server;
+  turnTo(step);
   await seek(step.at);
-  if (state.mistake && (state.failed || step.at === 0)) showChanges();
 }
 
-function advance() {
-  const next = nextStep(), tour = followingTour();
-  if (!next) return openLink(tour ? {tour: tour.name} : lesson ? lesson.link : {tour: "election"});
-  if (playing || matchMedia("(prefers-reduced-motion: reduce)").matches) return jumpTo(next);
+// A step that is still playing is finished at once.
+async function advance() {
+  if (!isGuided()) return;
+  const step = currentStep(), next = lesson.steps[lesson.steps.indexOf(step) + 1];
+  if (!next && (state.failed || step.at === state.now)) return followingLesson() ? openLesson(followingLesson().link) : playFreely();
+  if (!next || prefersStill()) return jumpTo(next || step);
+  await seek(step.at + 1);
+  turnTo(next);
   choose(next.server);
-  return play(true);
+  play(true);
 }
 
 async function openLesson({tour, mistake, design = "per-state", step}) {
-  const kind = tour ? "tour" : "mistake", named = name => CATALOG[kind].find(each => each.name === name);
+  const kind = tour ? "tour" : "mistake", named = name => LESSONS.find(each => each.link[kind] && each.name === name);
   const found = named(`${mistake}.${design}`) || named(tour || mistake);
   if (!found) {
-    by("note").textContent = `There is no ${kind} named “${tour || mistake}”. Choose one from the menu.`;
+    await openLesson(LESSONS[0].link);
+    by("note").textContent = `There is no ${kind} named “${tour || mistake}”. Choose one under Lessons.`;
     return;
   }
-  if (!await move("open", `design ${design}\n` + found.scenario)) return;
-  lesson = {...found, link: tour ? {tour} : {mistake, design}};
-  setLink(step ? {...lesson.link, step} : lesson.link);
-  await jumpTo(lesson.steps[step - 1] || lesson.steps[0]);
+  if (!await move("open", `design ${design}\n` + found.scenario, () => {
+    lesson = {...found, link: tour ? {tour} : {mistake, design}};
+    showsCode = !CONCEPTS.includes(found.steps[0].view);
+  })) return;
+  const shown = lesson.steps[step - 1] || lesson.steps[0];
+  if (shown !== lesson.steps[0] || !lesson.start || prefersStill()) return jumpTo(shown);
+  turnTo(shown);
+  await seek(lesson.start);
+  play(true);
 }
 
-// Returns whether the fields of a link name a run.
-async function openLink(fields) {
-  if (fields.tour || fields.mistake) {
-    await openLesson(fields);
-  } else if (fields.run && await move("open", fields.run)) {
+// The user takes over the run. Any order drops the rest of the script.
+async function playFreely() {
+  showView("");
+  if (state.failed) noteChange("order");
+  else await order("timers on");
+  draw();
+}
+
+// Opens what the fields of the address name. Otherwise a new visitor gets the first lesson.
+async function openPage(fields) {
+  if (fields.tour || fields.mistake) return openLesson(fields);
+  if (fields.run && await move("open", fields.run)) {
     chosen = +fields.server || chosen;
+    showsCode = fields.code !== "no";
     setLink(fields);
-    await move("seek", fields.at || "0");
+    return move("seek", fields.at || "0");
   }
-  return Boolean(fields.tour || fields.mistake || fields.run);
+  if (fields.run || state.now > 0) return;
+  return fields.play || state.chosen ? play(!prefersStill()) : openLesson(LESSONS[0].link);
 }
 
 async function copyLink() {
   const run = (await post("save")).replace(/^(#.*|expect .*|)\n/gm, "");
-  const isAtStep = isGuided() && (state.failed || currentStep().at === state.now);
-  setLink(isAtStep ? {...lesson.link, step: lesson.steps.indexOf(currentStep()) + 1} :
-    {run, at: state.now + "ns", server: chosen});
+  setLink({run, at: state.now + "ns", server: chosen, ...showsCode ? {} : {code: "no"}});
   inspect("The address bar now has a link to this run.");
   if (navigator.clipboard) // if the browser refuses, the address bar still has the link
     navigator.clipboard.writeText(location.href).then(() => inspect("Copied a link to this run."), () => {});
 }
 
 function wireLessons() {
-  const inOrder = lessons => [...lessons].sort((one, other) => one.position - other.position);
-  const addChoice = (parent, id, text, link) => {
-    add(parent, "button", {id}, text).onclick = () => {
-      parent.closest("[popover]").hidePopover();
+  for (const {name, title, link} of LESSONS) {
+    if (link.mistake && !CATALOG.code[link.design][link.mistake] && !CATALOG.code.rules[link.mistake]) continue;
+    add(by(link.tour ? "tours" : "mistakes"), "button", {id: "lesson-" + name}, title).onclick = () => {
+      by("lessons").hidePopover();
       document.activeElement.blur();
-      openLink(link);
+      openLesson(link);
     };
-  };
-  for (const {name, title, position} of inOrder(CATALOG.tour))
-    addChoice(by("tours"), "tour-" + name, `${position}. ${title}`, {tour: name});
-  for (const {name, title} of inOrder(CATALOG.mistake).filter(each => !each.name.includes("."))) {
-    const row = add(by("mistakes"), "div", {class: "row", role: "group", "aria-label": title});
-    add(row, "span", {class: "wide"}, title);
-    for (const design in DESIGN_NAMES)
-      if (CATALOG.code[design][name]) addChoice(row, `${name}-${design}`, DESIGN_NAMES[design], {mistake: name, design});
   }
   by("continue").onclick = advance;
   by("previous").onclick = () => {
-    if (!by("previous").hidden) jumpTo(lesson.steps[lesson.steps.indexOf(currentStep()) - 1]);
+    if (isGuided() && !by("previous").hidden) jumpTo(lesson.steps[lesson.steps.indexOf(currentStep()) - 1]);
   };
+  by("toggle-free").onclick = () => isGuided() ? playFreely() : openLesson(bookmark);
+  by("toggle-code").onclick = () => { showsCode = !showsCode; draw(); enqueue(fetchCode); };
   by("share").onclick = () => enqueue(copyLink);
 }

@@ -104,8 +104,9 @@ int live_main(int argc, char **argv)
         .parser = parse_option,
         .args_doc = "[FILE]",
         .doc = "Serve an interactive, slow-motion simulated cluster to a browser.\v"
-               "Click servers to kill, pause or isolate them, and send commands. FILE is a session "
-               "saved from the page.\n\n"
+               "The page opens with a lesson, unless options or FILE describe a cluster. In free "
+               "play, click servers to kill, pause or isolate them, and send commands. FILE is a "
+               "session saved from the page.\n\n"
                "Examples:\n"
                "  $ raftsim live --servers 3 --design mixed\n\n"
                "Exit status: 64 usage error; 65 invalid FILE; 66 missing FILE; 71 port in use."};
@@ -116,6 +117,7 @@ int live_main(int argc, char **argv)
     argv[0] = name;
     check_tell(probe_assertion_failed);
     (void)argp_parse(&parser, argc, argv, 0, NULL, &arguments);
+    live.is_chosen = arguments.head_given || arguments.file != NULL;
     const struct site site = {
         .port = (u16)arguments.port,
         .page = _binary_tools_raftsim_live_page_html_start,

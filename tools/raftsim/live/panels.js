@@ -2,24 +2,36 @@
 const ms = ns => (ns / 1e6).toFixed(1) + " ms";
 
 function drawLogs() {
-  if (!changed("logs", state.servers.map(server => ({...server, deadline: 0})))) return;
-  const box = by("logs"), longest = Math.max(...state.servers.map(server => server.log.length));
-  const columns = Math.max(longest, Math.floor(box.clientWidth / 30) - 2);
+  const box = by("logs");
+  if (!changed("logs", state.servers.map(server => ({...server, deadline: 0})), box.clientWidth, isGuided())) return;
+  const longest = Math.max(...state.servers.map(server => server.log.length));
+  const leader = state.servers.find(server => server.id === chosen && server.peers) ?? state.servers.find(server => server.id === state.leader);
   box.replaceChildren();
   const table = add(box, "table"), head = add(table, "tr");
-  for (let i = -1; i < columns; i++) add(head, "th", {}, i < 0 ? "" : state.first + i);
+  const cellWidth = add(head, "th").offsetWidth + 5, isWide = box.clientWidth > 40 * parseFloat(getComputedStyle(box).fontSize);
+  const columns = Math.max(longest + 1, Math.floor(box.clientWidth / cellWidth) - (isWide ? 8 : 1));
+  for (let i = 0; i < columns; i++) add(head, "th", {}, state.first + i);
+  if (isWide && leader) add(head, "th", {class: "progress"}, `as S${leader.id} sees it`);
   for (const server of state.servers) {
-    const row = add(table, "tr", {class: server.state});
+    const row = add(table, "tr", {class: server.state}), peer = leader?.peers?.find(each => each.id === server.id);
     add(add(row, "th"), "span", {class: "tag " + server.state}, "S" + server.id);
-    for (let i = 0; i < columns; i++) {
-      const index = state.first + i, term = server.log[i];
-      if (term === undefined) { add(row, "td", {class: "empty"}); continue; }
-      const kind = index <= server.snapshot ? "committed snapshotted" : index <= server.commit ? "committed" : index > server.durable ? "unsynced" : "durable";
-      add(row, "td", {class: kind, style: "--hue:" + (term * 137 + 290) % 360, title: `entry ${index}${index === 1 ? " (the initial configuration)" : ""}, term ${term}: ${kind}`}, term)
-        .onclick = () => ask("index " + index);
+    for (let index = state.first; index < state.first + columns; index++) {
+      const cell = addEntry(row, server, index);
+      for (const mark of ["match", "next"]) if (peer?.[mark] === index) add(cell, "i", {class: "progress " + mark, title: `${mark}Index ${index}`});
     }
+    if (isWide && peer) add(row, "th", {class: "progress"}, `matchIndex ${peer.match}, nextIndex ${peer.next}`);
   }
-  box.scrollLeft = Math.max(0, head.children[longest].offsetLeft + 40 - box.clientWidth);
+  box.scrollLeft = Math.max(0, head.children[longest + 1].offsetLeft + cellWidth - box.clientWidth);
+}
+
+function addEntry(row, server, index) {
+  const term = server.log[index - state.first];
+  if (term === undefined) return add(row, "td", {class: "empty"});
+  const kind = index <= server.snapshot ? "committed snapshotted" : index <= server.commit ? "committed" : index > server.durable ? "unsynced" : "durable";
+  const cell = add(row, "td", {class: kind, style: "--hue:" + (term * 137 + 290) % 360,
+    title: `entry ${index}${index === 1 ? " (the initial configuration)" : ""}, term ${term}: ${kind}`}, term);
+  if (!isGuided()) cell.onclick = () => ask("index " + index);
+  return cell;
 }
 
 const ANSWERS = {ok: "", nil: "(nil)", error: "error: ", moved: "ask server ", unknown: "outcome unknown: "};
@@ -31,19 +43,19 @@ const SENTENCES = {
   BecomeCandidate: event => `becomes a candidate: ${event.reason ?? event.why}`,
   BecomeLeader: event => `leads term ${event.state.term}: ${event.reason ?? event.why}`,
   Stop: event => `stops: ${event.reason ?? event.why}`,
-  Vote: event => `${event.granted ? "gives" : "refuses"} S${event.candidate} its ${event.pre ? "pre-vote" : "vote"} for term ${event.term}` + (event.granted ? "" : ": " + (event.reason ?? event.why)),
+  Vote: event => `${event.granted ? "gives" : "refuses"} S${event.candidate} its ${event.pre ? "pre-vote" : "vote"} for term ${event.term}` + (event.granted ? "" : ": " + (event.reason ?? event.why).replace("the candidate's", `S${event.candidate}'s`)),
   Replicate: event => `appends entry ${event.index}`,
   Commit: event => event.role === "leader" ? `commits through entry ${event.index}` : `learns that entry ${event.index} is committed`,
   InstallSnapshot: event => `installs a snapshot through entry ${event.index}`,
-  Failed: event => "FAILED: " + event.text,
+  Failed: () => "Broken: " + brokenProperty().replaceAll("*", ""),
 };
 
 function drawStory(events) {
   by("story").replaceChildren();
-  for (const event of events.reverse()) {
+  for (const event of events.reverse().filter(each => !/^(after 0ms )?expect /.test(each.text))) {
     const time = event.at ?? event.t, line = add(by("story"), "li", {class: event.name});
     add(line, "time", {}, ms(time));
-    add(line, "span", {class: "tag " + (event.role ?? "")}, +event.nid ? "S" + event.nid : event.name === "Scenario" ? (isGuided() ? "tour" : "you") : "→");
+    add(line, "span", {class: "tag " + (event.role ?? "")}, +event.nid ? "S" + event.nid : event.name === "Scenario" ? "you" : "→");
     add(line, "span", {}, SENTENCES[event.name](event));
     line.onclick = () => seek(time);
   }
@@ -55,7 +67,8 @@ function drawWhy(answer) {
   const reasons = answer.reasons ?? [{wrong: true, text: answer.error}];
   for (const alike of Map.groupBy(reasons, reason => reason.text).values()) {
     const [reason] = alike, servers = alike.map(one => "S" + one.server).join(", ");
-    const line = add(by("why"), "li", {class: reason.wrong ? "wrong" : ""}, (reason.server ? servers + ": " : "") + reason.text);
+    const text = reason.text.startsWith("this failed: expectation") ? SENTENCES.Failed() : reason.text;
+    const line = add(by("why"), "li", {class: reason.wrong ? "wrong" : ""}, (reason.server ? servers + ": " : "") + text);
     if (reason.rule) add(line, "small", {}, reason.rule);
   }
 }
@@ -64,8 +77,7 @@ function drawHeadline() {
   const leader = state.servers.find(server => server.id === state.leader);
   const leaders = state.servers.filter(server => server.state === "leader");
   const candidates = state.servers.filter(server => server.state === "candidate" && !server.paused).map(server => "S" + server.id);
-  update(by("headline"), {class: state.failed || state.full ? "wrong" : ""},
-    state.failed ? "A check has failed" :
+  update(by("headline"), {class: state.full ? "wrong" : ""},
     state.full ? "This session has reached its limit. Go back, or start a new cluster." :
     leaders.length > 1 ? leaders.map(server => `S${server.id} leads term ${server.term}`).join(", ") :
     leader ? `S${leader.id} leads in term ${leader.term}` :

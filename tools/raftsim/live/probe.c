@@ -59,20 +59,61 @@ static void begin_turn(struct server_turns *turns, const struct server *server,
                                                                  : server->state == RAFT_LEADER};
 }
 
+static void note_line(struct ran_lines *lines, u16 file, u16 number)
+{
+    for (u32 i = 0; i < lines->count; i++) {
+        if (lines->list[i].file == file && lines->list[i].number == number)
+            return;
+    }
+    if (lines->count < PROBE_LINES) {
+        lines->list[lines->count].file = file;
+        lines->list[lines->count++].number = number;
+    }
+}
+
 void probe_line(u16 file, u16 number)
 {
     struct server_turns *turns = running_turns();
-    if (turns == NULL)
-        return;
-    struct turn *turn = current_turn(turns);
-    for (u32 i = 0; i < turn->line_count; i++) {
-        if (turn->lines[i].file == file && turn->lines[i].number == number)
-            return;
+    if (turns != NULL)
+        note_line(&current_turn(turns)->lines, file, number);
+}
+
+/* A rule never waits, so no other server runs before its decision ends. */
+static struct decision *deciding;
+
+void probe_rule_line(u16 file, u16 number)
+{
+    if (deciding != NULL)
+        note_line(&deciding->lines, file, number);
+}
+
+void probe_begin_decision(struct decision *decision)
+{
+    deciding = decision;
+}
+
+void probe_end_decision(enum decision_kind kind, bool is_yes)
+{
+    struct server_turns *turns = running_turns();
+    deciding->is_yes = is_yes;
+    if (turns != NULL && !current_turn(turns)->decisions[kind].is_yes) {
+        current_turn(turns)->decisions[kind] = *deciding;
+        current_turn(turns)->is_kept |= is_yes;
     }
-    if (turn->line_count < PROBE_LINES) {
-        turn->lines[turn->line_count].file = file;
-        turn->lines[turn->line_count++].number = number;
+    deciding = NULL;
+}
+
+enum input probe_input_of(const struct raft *raft, const struct role *role, const struct mail *mail,
+                          u64 now_ns)
+{
+    enum input input = input_of(raft, role, mail, now_ns);
+    struct server_turns *turns = running_turns();
+    struct turn *turn = turns != NULL ? current_turn(turns) : NULL;
+    if (turn != NULL && turn->cell_count < PROBE_CELLS) {
+        turn->cells[turn->cell_count].state = role->state;
+        turn->cells[turn->cell_count++].input = input;
     }
+    return input;
 }
 
 u64 probe_server_collect(struct server *server, u64 deadline_ns, u64 *now_ns)
@@ -116,6 +157,7 @@ void probe_server_enter(struct server *server, enum raft_state state, const char
 void probe_assertion_failed(const char *text)
 {
     struct world *world = world_current();
+    deciding = NULL;
     if (world != NULL && world->running != NULL) {
         struct cluster *cluster = running_cluster();
         const struct design *code = cluster->config.code;
@@ -135,20 +177,71 @@ static void write_summary(struct mail_summary summary, struct trace_line *to)
     trace_string(to, "words", summary.words);
 }
 
+static void write_lines(const struct ran_lines *lines, struct trace_line *to)
+{
+    trace_array_begin(to, "lines");
+    for (u32 i = 0; i < lines->count; i++) {
+        trace_array_begin(to, NULL);
+        trace_u64(to, NULL, lines->list[i].file);
+        trace_u64(to, NULL, lines->list[i].number);
+        trace_array_end(to);
+    }
+    trace_array_end(to);
+}
+
+static void write_decision(const struct decision *decision, const char *name, struct trace_line *to)
+{
+    trace_object_begin(to, name);
+    trace_bool(to, "yes", decision->is_yes);
+    for (u32 i = 0; i < DECISION_VALUES && decision->values[i].name != NULL; i++)
+        trace_u64(to, decision->values[i].name, decision->values[i].value);
+    trace_array_begin(to, "stored");
+    for (u32 i = 0; i < decision->server_count; i++) {
+        trace_array_begin(to, NULL);
+        trace_u64(to, NULL, decision->servers[i]);
+        trace_u64(to, NULL, decision->stored[i]);
+        trace_array_end(to);
+    }
+    trace_array_end(to);
+    write_lines(&decision->lines, to);
+    trace_object_end(to);
+}
+
+static void write_cells(const struct turn *turn, struct trace_line *to)
+{
+    static const char *const inputs[] = {[INPUT_NEWER_TERM] = "NEWER_TERM",
+                                         [INPUT_STALE_TERM] = "STALE_TERM",
+                                         [INPUT_APPEND_ENTRIES] = "APPEND_ENTRIES",
+                                         [INPUT_APPEND_REPLY] = "APPEND_REPLY",
+                                         [INPUT_INSTALL_SNAPSHOT] = "INSTALL_SNAPSHOT",
+                                         [INPUT_REQUEST_VOTE] = "REQUEST_VOTE",
+                                         [INPUT_VOTE_REPLY] = "VOTE_REPLY",
+                                         [INPUT_COMMANDS] = "COMMANDS",
+                                         [INPUT_EXTENSION] = "EXTENSION"};
+    trace_array_begin(to, "cells");
+    for (u32 i = 0; i < turn->cell_count; i++) {
+        trace_object_begin(to, NULL);
+        trace_string(to, "state", raft_state_word(turn->cells[i].state));
+        trace_string(to, "input", inputs[turn->cells[i].input]);
+        trace_object_end(to);
+    }
+    trace_array_end(to);
+}
+
 static void write_turn(const struct turn *turn, struct trace_line *to)
 {
+    static const char *const decisions[] = {
+        [DECISION_VOTE] = "vote", [DECISION_CHECK] = "check", [DECISION_COMMIT] = "commit"};
     trace_object_begin(to, NULL);
     trace_u64(to, "at", turn->time_ns);
     trace_string(to, "state", raft_state_word(turn->state));
     write_summary(turn->mail, to);
-    trace_array_begin(to, "lines");
-    for (u32 i = 0; i < turn->line_count; i++) {
-        trace_array_begin(to, NULL);
-        trace_u64(to, NULL, turn->lines[i].file);
-        trace_u64(to, NULL, turn->lines[i].number);
-        trace_array_end(to);
+    write_cells(turn, to);
+    write_lines(&turn->lines, to);
+    for (u32 kind = 0; kind < DECISION_KINDS; kind++) {
+        if (turn->decisions[kind].lines.count > 0)
+            write_decision(&turn->decisions[kind], decisions[kind], to);
     }
-    trace_array_end(to);
     trace_object_end(to);
 }
 

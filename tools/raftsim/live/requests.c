@@ -17,7 +17,7 @@ static void append_line(void *context, const char *line, size_t size)
 static void write_outcome(const struct live_session *session, struct trace_line *to)
 {
     const struct cluster_failure *failure = cluster_failure(session->cluster);
-    const char *mistake = session->is_twin ? NULL : session->scenario->mistake;
+    const char *mistake = session->scenario->mistake;
     char digest[17];
     (void)snprintf(digest, sizeof(digest), "%016" PRIx64, session->trace_digest);
     trace_string(to, "design", play_design_word(session->options.design));
@@ -63,8 +63,9 @@ static enum error_code write_code(struct live *live, const char *text, struct bu
     return ERROR_NONE;
 }
 
-static void write_state(const struct live_session *session, struct buffer *to)
+static void write_state(const struct live *live, struct buffer *to)
 {
+    const struct live_session *session = &live->session;
     const struct scenario *scenario = session->scenario;
     struct trace sink = {.write = append_line, .context = to};
     struct trace_line line;
@@ -73,6 +74,7 @@ static void write_state(const struct live_session *session, struct buffer *to)
     trace_u64(&line, "now", cluster_now_ns(session->cluster));
     trace_u64(&line, "end", session->script.end_ns);
     trace_u64(&line, "runs", session->runs);
+    trace_bool(&line, "chosen", live->is_chosen);
     trace_u64(&line, "told", session->told);
     trace_u64(&line, "orders", session->done);
     trace_bool(&line, "full", session_is_full(session));
@@ -164,7 +166,7 @@ void live_respond(void *context, const char *path, const char *text, struct site
     } else if (strcmp(path, "/why") == 0) {
         (void)write_why(session, text, &answer->text, &error);
     } else if (change(session, path, text, &error) == ERROR_NONE) {
-        write_state(session, &answer->text);
+        write_state(live, &answer->text);
     }
     if (session->trace != NULL && fflush(session->trace) != 0) {
         perror("raftsim live: the trace ends here");

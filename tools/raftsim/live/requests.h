@@ -10,6 +10,7 @@
 struct live {
     struct live_session session; /* must be open before the first request */
     struct live_session twin;    /* the same actions in the other design */
+    bool is_chosen;              /* the user described the first cluster, so no lesson opens */
 };
 
 /* The `answer` of struct site. `context` is a struct live. */

@@ -41,10 +41,10 @@ function buildRing() {
   for (const {id} of state.servers) {
     const [x1, y1] = placeOf(id);
     const group = add(by("servers"), "g", {id: "server" + id, role: "button", tabindex: 0, transform: `translate(${x1} ${y1}) scale(${serverScale()})`});
-    for (const [name, r] of [["halo", 55], ["track", 46], ["body", 41]]) add(group, "circle", {class: name, r});
-    add(group, "circle", {class: "timer", r: 46, pathLength: 1});
-    add(group, "text", {class: "name", y: -18}, "S" + id);
-    for (const [name, y] of [["role", 4], ["term", 21], ["caption", y1 < -5 ? -64 : 65]]) add(group, "text", {class: name, y});
+    for (const [name, r] of [["halo", 57], ["track", 49], ["body", 44]]) add(group, "circle", {class: name, r});
+    add(group, "circle", {class: "timer", r: 49, pathLength: 1});
+    add(group, "text", {class: "name", y: -20}, "S" + id);
+    for (const [name, y] of [["role", 4], ["term", 22], ["caption", y1 < -5 ? -66 : 68]]) add(group, "text", {class: name, y});
     group.onclick = () => choose(id);
     group.onkeydown = event => { if (event.key === "Enter") choose(id); };
     for (const other of state.servers.filter(server => server.id > id)) {
@@ -76,7 +76,8 @@ function drawServer(server) {
 function drawLink(link) {
   const faults = faultsOf(...link.ends), cuts = faults.filter(fault => fault.cut);
   update(link, {class: "link " + (["cut", "lossy", "slow"].find(kind => faults.some(fault => fault[kind])) ?? "")});
-  update(link.querySelector("text"), {}, cuts.length === 1 ? `✕ ${cuts[0].from}→${cuts[0].to}` : cuts.length ? "✕" : "");
+  const isMoot = state.servers.some(server => link.ends.includes(server.id) && server.state === "down");
+  update(link.querySelector("text"), {}, isMoot ? "" : cuts.length === 1 ? `✕ ${cuts[0].from}→${cuts[0].to}` : cuts.length ? "✕" : "");
 }
 
 const describe = message => `S${message.from} sent: ` + message.words.replace(/ to (\d+) t(\d+) ?/, " to S$1, term $2, ")
@@ -101,7 +102,7 @@ function buildMessage(message, id) {
 function drawMessage(message) {
   const id = `message${state.runs}-${message.number}-${message.arrives}`, group = by(id) ?? buildMessage(message, id);
   const [x1, y1] = placeOf(message.from), [x2, y2] = placeOf(message.to), angle = Math.atan2(y2 - y1, x2 - x1);
-  const rim = 54 * serverScale(), part = (state.now - message.sent) / Math.max(1, message.arrives - message.sent);
+  const rim = 57 * serverScale(), part = (state.now - message.sent) / Math.max(1, message.arrives - message.sent);
   const way = rim + part * (Math.hypot(x2 - x1, y2 - y1) - 2 * rim), cos = Math.cos(angle), sin = Math.sin(angle);
   group.classList.toggle("picked", message.number === pickedMessage);
   update(group.firstChild, {transform: `rotate(${angle * 180 / Math.PI})`});

@@ -143,6 +143,11 @@ static void carry_out(struct live_session *session, const struct live_order *ord
 
 /* ---- time ---- */
 
+static enum cluster_design other_design(enum cluster_design design)
+{
+    return design == CLUSTER_PER_STATE ? CLUSTER_DISPATCH_MAILBOX : CLUSTER_PER_STATE;
+}
+
 static enum error_code start_over(struct live_session *session, struct error *error)
 {
     static const enum cluster_design designs[] = {[SCENARIO_PER_STATE] = CLUSTER_PER_STATE,
@@ -158,12 +163,9 @@ static enum error_code start_over(struct live_session *session, struct error *er
                                              .seed = session->scenario->seed_first,
                                              .trace = take_line,
                                              .trace_context = session,
-                                             .omits_mistake = session->is_twin,
                                              .recording = &session->recording};
     if (session->is_twin)
-        session->options.design = session->options.design == CLUSTER_PER_STATE
-                                      ? CLUSTER_DISPATCH_MAILBOX
-                                      : CLUSTER_PER_STATE;
+        session->options.design = other_design(session->options.design);
     memset(&session->recording, 0, sizeof(session->recording));
     session->trace_digest = session->sent = session->sent_digest = 0;
     session->runs++;
@@ -246,7 +248,9 @@ void session_go(struct live_session *session, u64 time_ns, enum session_stop sto
 
 bool session_mirror(struct live_session *twin, const struct live_session *session)
 {
-    if (variant_find(session->options.design, "") == NULL)
+    const char *mistake = session->scenario->mistake != NULL ? session->scenario->mistake : "";
+    if (variant_find(session->options.design, mistake) == NULL ||
+        variant_find(other_design(session->options.design), mistake) == NULL)
         return false;
     u64 now_ns = cluster_now_ns(session->cluster);
     twin->is_twin = true;

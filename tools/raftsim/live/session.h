@@ -89,7 +89,7 @@ WARN_UNUSED enum error_code session_order(struct live_session *session, const ch
 /* Goes back to the time of the last order, and drops it. */
 void session_undo(struct live_session *session);
 
-/* Brings `twin` to the session's time, with the same seed and orders but no planted mistake. The
+/* Brings `twin` to the session's time, with the same seed, orders and planted mistake. The
  * twin of per-state is dispatch-mailbox, and vice versa; for other designs this returns false.
  * Nothing else may change the twin, which borrows the session's scenario. */
 bool session_mirror(struct live_session *twin, const struct live_session *session);

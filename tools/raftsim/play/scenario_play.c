@@ -269,7 +269,7 @@ static enum error_code set_up(const struct scenario *scenario, const struct play
     config->latency = (struct cluster_range){scenario->latency.min_ns, scenario->latency.max_ns};
     config->disk_sync =
         (struct cluster_range){scenario->disk_sync.min_ns, scenario->disk_sync.max_ns};
-    const char *mistake = options->omits_mistake ? NULL : scenario->mistake;
+    const char *mistake = scenario->mistake;
     if (mistake != NULL || options->recording != NULL)
         config->code = variant_find(options->design, mistake != NULL ? mistake : "");
     if (mistake != NULL && config->code == NULL)

@@ -26,7 +26,6 @@ struct play_options {
     const struct guest *guest; /* the machine (guest.h); NULL: the key-value store */
     struct cluster_look look;
     bool skip_protobuf;          /* faster, and the run is the same */
-    bool omits_mistake;          /* even if the header plants one */
     struct recording *recording; /* as in struct cluster_config */
 };
 

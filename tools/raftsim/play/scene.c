@@ -2,9 +2,26 @@
 #include "tools/raftsim/play/scene.h"
 
 #include "server/peers/codec.h"
+#include "server/replica/commands/lead.h"
 #include "tools/raftsim/world/inside.h"
 
 enum { ENTRIES_SHOWN = 40, MESSAGES_SHOWN = 256 };
+
+static void write_peers(const struct leadership *leadership, server_id self, struct trace_line *to)
+{
+    trace_array_begin(to, "peers");
+    for (u32 position = 0; position < leadership->count; position++) {
+        const struct progress *peer = &leadership->peers[position];
+        if (peer->id == self)
+            continue;
+        trace_object_begin(to, NULL);
+        trace_u64(to, "id", peer->id);
+        trace_u64(to, "next", peer->next_index);
+        trace_u64(to, "match", peer->match_index);
+        trace_object_end(to);
+    }
+    trace_array_end(to);
+}
 
 static void write_running(const struct sim_server *server, struct trace_line *to)
 {
@@ -12,6 +29,8 @@ static void write_running(const struct sim_server *server, struct trace_line *to
     trace_u64(to, "vote", live->raft.voted_for);
     trace_u64(to, "durable", live->raft.log.durable_index);
     trace_u64(to, "snapshot", live->raft.snapshot.last.index);
+    if (live->lead != NULL)
+        write_peers(&live->lead->leadership, live->raft.self, to);
     u64 deadline_ns = live->shown_deadline_ns;
     if (live->state != RAFT_LEADER && !live->timers_held && deadline_ns != TIME_NEVER &&
         deadline_ns >= server->clock.local_ns)

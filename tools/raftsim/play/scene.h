@@ -6,7 +6,8 @@
 #include "tools/raftsim/world/cluster.h"
 
 /* Adds fields to the JSON object that `to` has begun; times are nanoseconds of virtual time:
- *   servers   those that were ever started: state, term, vote, election deadline, terms of the log
+ *   servers   those that were ever started: state, term, vote, election deadline, terms of the log;
+ *             for a leader also the nextIndex and matchIndex of its peers
  *   first     the index at which all those logs begin; only the newest entries are listed
  *   links     those with a fault
  *   messages  those in flight, up to a bound, with their times of departure and arrival */

@@ -603,6 +603,7 @@ struct cluster_answers {
 
 /* Appends them; or returns why the server does not answer (borrowed), and appends nothing. */
 const char *cluster_ask(struct cluster *cluster, server_id server, struct cluster_answers *answers);
+bool cluster_is_paper(const struct cluster *cluster);
 
 /* Somebody who looks at a run once: at that time of it, or else at its end, or its failure. */
 struct cluster_look {

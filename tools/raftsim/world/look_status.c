@@ -90,3 +90,8 @@ const char *cluster_ask(struct cluster *cluster, server_id id, struct cluster_an
     (void)process_enter(&cluster->world, before);
     return NULL;
 }
+
+bool cluster_is_paper(const struct cluster *cluster)
+{
+    return cluster->config.paper;
+}

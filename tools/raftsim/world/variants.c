@@ -20,6 +20,14 @@ const struct design *variant_find(enum cluster_design design, const char *mistak
     return NULL;
 }
 
+const struct rule_copies *variant_rules(const struct design *code)
+{
+    const struct variant *each = variants;
+    while (each->code != code)
+        each = each->next;
+    return each->rules;
+}
+
 enum error_code variant_missing(enum cluster_design design, const char *mistake, const char *file,
                                 struct error *error)
 {

@@ -1,31 +1,38 @@
-"""Writes the copies of the designs, and the page's catalog.js, to a directory. Run from the top of the tree."""
+"""Writes copies of the code, or the page's catalog.js: generate designs|rules|catalog DIRECTORY
+
+Run it from the top of the tree."""
 import json
 import sys
 from pathlib import Path
 
+from . import primer
 from .lessons import lesson
 from .listings import listing
-from .variants import DESIGNS, c_source
+from .variants import DESIGNS, RULES, SHOWN_RULES, Part, c_source
 
 LIVE = Path("tools/raftsim/live")
+TOURS, MISTAKES = (sorted(LIVE.glob(folder + "/*.scn")) for folder in ("tours", "mistakes"))
+VERSIONS = ("", *(path.stem for path in MISTAKES if "." not in path.stem))
 
 
-def main(out: Path) -> None:
+def listings(part: Part) -> dict[str, object]:
+    """The part's files by mistake. A mistake lists only the files that it changes."""
+    original, shown = part.sources(), SHOWN_RULES if part is RULES else None
+    return {mistake: [None if mistake and text == original[path] else listing(path, original[path], text, shown)
+                      for path, text in files.items()]
+            for mistake in VERSIONS if (files := part.planted(mistake))}
+
+
+def main(what: str, out: Path) -> None:
     out.mkdir(parents=True, exist_ok=True)
-    tours, mistakes = (sorted(LIVE.glob(folder + "/*.scn")) for folder in ("tours", "mistakes"))
-    code: dict[str, dict[str, object]] = {design.name: {} for design in DESIGNS}
-    for design in DESIGNS:
-        original = design.sources()
-        for mistake in ("", *(path.stem for path in mistakes if "." not in path.stem)):
-            files = design.planted(mistake) if mistake else original
-            source = "\n".join(c_source(design, mistake, files))
-            (out / f"{design.name}.{mistake or 'unchanged'}.c").write_text(source, "utf-8")
-            if files:  # a mistake lists only the files that it changes
-                code[design.name][mistake] = [
-                    None if mistake and text == original[path] else listing(path, original[path], text)
-                    for path, text in files.items()]
-    catalog = {"code": code, "tour": list(map(lesson, tours)), "mistake": list(map(lesson, mistakes))}
-    (out / "catalog.js").write_text("const CATALOG = " + json.dumps(catalog).replace("<", "\\u003c") + ";\n")
+    if what == "catalog":
+        catalog = {"code": {part.name: listings(part) for part in (*DESIGNS, RULES)}, "primer": primer.places(),
+                   "tour": list(map(lesson, TOURS)), "mistake": list(map(lesson, MISTAKES))}
+        (out / "catalog.js").write_text("const CATALOG = " + json.dumps(catalog).replace("<", "\\u003c") + ";\n")
+        return
+    for part in {"designs": DESIGNS, "rules": (RULES,)}[what]:
+        for mistake in VERSIONS:
+            (out / f"{part.name}.{mistake or 'unchanged'}.c").write_text(c_source(part, mistake), "utf-8")
 
 
-main(Path(sys.argv[1]))
+main(sys.argv[1], Path(sys.argv[2]))

@@ -3,19 +3,27 @@ import re
 import sys
 from pathlib import Path
 
+VIEWS = ("servers", "log", "majority", "leader", "timer", "term", "vote", "check", "commit", "change", "NEWER_TERM")
+
 
 def lesson(path: Path) -> dict[str, object]:
     text = path.read_text("utf-8").replace("\n#  ", "")
     title = re.match(r"# (\d+)\. (.+)", text)
     if not title:
         sys.exit(f'{path}:1: expected a position and a title, such as "# 1. An election"')
-    steps, now_ms = [], 0
+    steps, now_ns = [], 0
+    found: dict[str, object] = {"name": path.stem, "position": int(title[1]), "title": title[2]}
     for line in text.splitlines():
         if run := re.fullmatch(r"run (\d+)ms", line):
-            now_ms += int(run[1])
-        elif caption := re.fullmatch(r"# S(\d): (.+)", line):
-            steps.append({"at": now_ms * 10 ** 6, "server": int(caption[1]), "text": caption[2]})
+            now_ns += int(run[1]) * 10 ** 6
+        elif caption := re.fullmatch(r"# S(\d)(?: (\w+))?: (.+)", line):
+            if caption[2] not in (None, *VIEWS):
+                sys.exit(f'{path}: "{caption[2]}": expected one of {", ".join(VIEWS)}')
+            steps.append({"at": now_ns, "server": int(caption[1]), "view": caption[2] or "", "text": caption[3]})
+        elif line == "# Start":
+            found["start"] = now_ns
+        elif line.startswith("# Broken: "):
+            found["broken"] = line.removeprefix("# Broken: ")
         elif line.startswith("run "):
             sys.exit(f'{path}: "{line}": expected whole milliseconds, such as "run 20ms"')
-    return {"name": path.stem, "position": int(title[1]), "title": title[2], "steps": steps,
-            "scenario": re.sub(r"(?m)^(#.*)?\n", "", text)}
+    return {**found, "steps": steps, "scenario": re.sub(r"(?m)^(#.*)?\n", "", text)}

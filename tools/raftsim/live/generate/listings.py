@@ -1,70 +1,74 @@
-"""Source files as the page shows them: their branches, the rules that these implement, and a mistake's changes."""
+"""Source files as the page shows them: a tree of statements that it can fold, with a mistake's changes."""
 import difflib
 import re
+from dataclasses import dataclass, replace
 from typing import Iterator
 
-from .variants import bare_lines
+from .probes import bare_lines
 
-TAG = re.compile(r"\[([A-Z][A-Za-z ]+ \d(?:-\d)?), §")
-# The calls outside the switch that the page can point to, with their labels.
-LANDMARKS = {"to_follower": "to follower", "to_candidate": "to candidate", "to_leader": "to leader",
-             "votes_begin_campaign": "ask for votes", "append_entries": "append", "lead_replicate": "replicate"}
+COMMENT = re.compile(r"\s*(/\*.*?\*/|/\*.*)")
 
 
-def indent(line: str) -> int:
-    return len(line) - len(line.lstrip())
+@dataclass(frozen=True)
+class Statement:
+    line: int  # counts from 1
+    indent: int
+    text: str
+    comment: str = ""  # at the end of its first line
+    mark: str = ""  # "+": added by the mistake; "-": removed
 
 
-def input_branches(code: list[str]) -> Iterator[tuple[str, range]]:
-    """Each group of `case INPUT_` labels, or test of the input, with its body."""
-    end = 0
-    for first, line in enumerate(code):
-        found = re.search(r"(?:case|input ==) INPUT_(\w+)", line)
-        if not found or first < end:
+def continues(before: Statement, code: str) -> bool:
+    """Whether a line of code belongs to the statement before it. Adjacent case labels are one statement."""
+    text = bare_lines(before.text)[0]
+    if text.startswith("case ") and code.startswith("case ") or code == "{":
+        return True
+    if text.count("(") > text.count(")"):
+        return True
+    return not (text.endswith((";", "{", "}", ":", "else")) or re.match(r"(else )?(if|for|while) ", text))
+
+
+def statements(source: str) -> list[Statement]:
+    """The statements of all functions, each on one line, without the comments between them."""
+    found: list[Statement] = []
+    for number, (line, bare) in enumerate(zip(source.split("\n"), bare_lines(source)), 1):
+        if not bare.strip() or line.startswith("#"):
             continue
-        end = first + 1
-        while end < len(code) and "case INPUT_" in code[end]:
-            end += 1
-        names = re.findall(r"INPUT_(\w+)", "".join(code[first:end]))
-        while end < len(code) and (not code[end].strip() or indent(code[end]) > indent(line)):
-            end += 1
-        yield " / ".join(name for name in names if name != "INSTALL_SNAPSHOT") or found[1], range(first, end)
+        code, comment = COMMENT.sub("", line).strip(), COMMENT.search(line)
+        if found and continues(found[-1], code):
+            found[-1] = replace(found[-1], text=f"{found[-1].text} {code}")
+            continue
+        # A label is as deep as its switch in the source, but lies inside it.
+        indent = len(line) - len(line.lstrip()) + 2 * code.startswith(("case ", "default:"))
+        found.append(Statement(number, indent, code, comment[1] if comment and comment[1].endswith("*/") else ""))
+    return found
 
 
-def landmark_start(lines: list[str], last: int) -> int:
-    """The line with the call's rule tag, if one precedes it closely, or else the line of its condition."""
-    for first in range(last, max(last - 5, 0), -1):
-        if first < last and (not lines[first] or any(name + "(" in lines[first] for name in LANDMARKS)):
-            break
-        if TAG.search(lines[first]):
-            return first
-    return last - 1 if "if (" in lines[last - 1] else last
-
-
-def branches(text: str) -> Iterator[dict[str, object]]:
-    """A branch was taken if a line from "trigger" to "last" ran. Lines count from 1."""
-    lines, code = text.split("\n"), bare_lines(text)
-
-    def branch(label: str, first: int, trigger: int, last: int) -> dict[str, object]:
-        return {"label": label, "first": first + 1, "trigger": trigger + 1, "last": last + 1,
-                "rules": TAG.findall("\n".join(lines[first:last + 1]))}
-
-    covered: set[int] = set()
-    for label, span in input_branches(code):
-        covered.update(span)
-        yield branch(label, span[0], span[0] + 1, span[-1])
-    for number, line in enumerate(code):
-        for name, label in LANDMARKS.items():
-            if name + "(" in line and number not in covered:
-                yield branch(label, landmark_start(lines, number), number, number)
-
-
-def listing(path: str, original: str, text: str) -> dict[str, object]:
-    """Each row begins with " ", "+" or "-", as in a diff."""
-    before, after = original.splitlines(), text.splitlines()
-    rows = []
-    for kind, old, old_end, new, new_end in difflib.SequenceMatcher(None, before, after).get_opcodes():
+def compared(before: list[Statement], after: list[Statement]) -> Iterator[Statement]:
+    old, new = ([each.text for each in side] for side in (before, after))
+    for kind, first, end, new_first, new_end in difflib.SequenceMatcher(None, old, new, autojunk=False).get_opcodes():
         if kind != "equal":
-            rows += ["-" + line for line in before[old:old_end]]
-        rows += [(" " if kind == "equal" else "+") + line for line in after[new:new_end]]
-    return {"path": path, "rows": rows, "branches": list(branches(text))}
+            yield from (replace(each, line=0, mark="-") for each in before[first:end])
+        yield from (replace(each, mark="" if kind == "equal" else "+") for each in after[new_first:new_end])
+
+
+def listing(path: str, original: str, text: str, functions: tuple[str, ...] | None) -> dict[str, object]:
+    """A row's "parent" is the position of the row that encloses it or that it closes. None keeps all functions."""
+    rows: list[dict[str, object]] = []
+    enclosing: list[tuple[int, int]] = []  # the indentation and position of each
+    is_kept = False
+    for each in compared(statements(original), statements(text)):
+        closes = each.text.startswith("}")
+        if each.indent == 0 and not closes:
+            is_kept = functions is None or any(f" {name}(" in each.text for name in functions)
+        if not is_kept:
+            continue
+        while enclosing and enclosing[-1][0] >= each.indent + closes:
+            enclosing.pop()
+        rows.append({"line": each.line, "text": each.text, "depth": len(enclosing) - closes,
+                     **({"parent": enclosing[-1][1]} if enclosing else {}),
+                     **({"comment": each.comment} if each.comment else {}),
+                     **({"mark": each.mark} if each.mark else {})})
+        if not closes:
+            enclosing.append((each.indent, len(rows) - 1))
+    return {"path": path, "rows": rows}

@@ -1,4 +1,4 @@
-"""Renamed copies of a design, with a probe before each statement and at most one planted mistake."""
+"""Renamed copies of the designs and of the rules, with probes and at most one planted mistake."""
 import re
 import sys
 from dataclasses import dataclass
@@ -7,83 +7,101 @@ from typing import Iterator
 
 from mailraft.harness import edits
 
-PROBED = ("server_collect", "server_next_mail", "server_put_back", "server_enter")
-COMMENT_OR_LITERAL = re.compile(r'''/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*\'''', re.S)
-STATEMENT = re.compile(r"(if|switch|for|return|break|continue)\b|\(void\)|[*\w.>-]+(\(| [+-]?= )")
-DECLARATION = re.compile(r"(?!else\b)\w[\w *]* = \w+\(")
+from .probes import with_probes
+
+Files = dict[str, str]  # the text of each path
+
+PROBED = ("input_of", "server_collect", "server_next_mail", "server_put_back", "server_enter")
+# Mistakes in the rules, with their mutants. All others are in the designs.
+RULE_MUTANTS = {"old-term-committed": "11-old-term-committed-by-counting",
+                "longer-log-wins": "03-compare-logs-by-length"}
+# The functions that the page shows. Only they get probes.
+SHOWN_RULES = ("election_answer_vote", "is_up_to_date", "entry_id_is_up_to_date", "prev_matches", "commit_advance")
+HEADERS = '#include "tools/raftsim/live/probe.h"\n#include "tools/raftsim/world/variants.h"'
 
 
 @dataclass(frozen=True)
-class Design:
+class Part:
+    """A design, or the rules."""
     name: str
-    folder: str
-    mutant_suffix: str
+    paths: tuple[str, ...]
 
-    def sources(self) -> dict[str, str]:
-        """dispatch.c belongs to the threaded dispatch design."""
-        return {str(path): path.read_text("utf-8") for path in sorted(Path(self.folder).glob("*.c"))
-                if path.name != "dispatch.c"}
+    def sources(self) -> Files:
+        return {path: Path(path).read_text("utf-8") for path in self.paths}
 
-    def planted(self, mistake: str) -> dict[str, str] | None:
-        """Returns None if the mutant does not apply. An experiment with the loops must not break the build."""
+    def prefix(self, mistake: str) -> str:
+        return f"copy_{self.name}_{mistake}".replace("-", "_")
+
+    def planted(self, mistake: str) -> Files | None:
+        """Returns None if the mistake is in another part, or no longer applies: an experiment must still build."""
+        if not mistake:
+            return self.sources()
+        if (mistake in RULE_MUTANTS) != (self is RULES):
+            return None
+        mutant = RULE_MUTANTS.get(mistake, f"flow-{mistake}-{self.name.removesuffix('-mailbox')}")
         try:
-            files = edits.planted(edits.Mistake(f"test/planted/designs/flow-{mistake}-{self.mutant_suffix}.edit"), ".")
+            files = edits.planted(edits.Mistake(edits.path_of(".", mutant)), ".")
         except (OSError, edits.EditError) as error:
             print(f"raftsim will lack the mistake {mistake} in {self.name}: {error}", file=sys.stderr)
             return None
         return {path: files[path][1] if path in files else text for path, text in self.sources().items()}
 
 
-DESIGNS = (Design("per-state", "server/per_state", "per-state"),
-           Design("dispatch-mailbox", "server/dispatch", "dispatch"))
+def design(name: str, folder: str) -> Part:
+    """dispatch.c belongs to the threaded dispatch design."""
+    return Part(name, tuple(str(path) for path in sorted(Path(folder).glob("*.c")) if path.name != "dispatch.c"))
 
 
-def bare_lines(text: str) -> list[str]:
-    """The lines of C source, with comments and literals blanked."""
-    return COMMENT_OR_LITERAL.sub(lambda found: re.sub(r".", " ", found[0]), text).split("\n")
+DESIGNS = (design("per-state", "server/per_state"), design("dispatch-mailbox", "server/dispatch"))
+RULES = Part("rules", tuple(f"server/rules/{name}.c" for name in ("election", "entry", "append", "commit")))
 
 
-def with_probes(text: str, file: int) -> Iterator[str]:
-    """Keeps the line numbers. A probe is a prefix, so that a statement without braces remains one statement."""
-    previous, parentheses = "", 0
-    blocks: list[bool] = []  # for each open brace, whether it begins statements rather than data
-    for number, (line, bare) in enumerate(zip(text.split("\n"), bare_lines(text)), 1):
-        code, probe = bare.strip(), f"probe_line({file}, {number})"
-        if blocks and all(blocks) and parentheses == 0 and previous.endswith((";", "{", "}", ":", ")", "else")):
-            if STATEMENT.match(code):
-                line = f"if ({probe}, 0) {{}} else {line}"
-            elif DECLARATION.match(code):
-                line = f"{probe}; {line}"
-            elif code.startswith("else if ("):
-                line = line.replace("else if (", f"else if ({probe}, ", 1)
-        yield line
-        for brace in re.finditer(r"[{}]", code):
-            if brace[0] == "{":
-                blocks.append(brace.start() == 0 or code[:brace.start()].endswith((") ", "else ", "do ", ": ")))
-            elif blocks:
-                blocks.pop()
-        parentheses += code.count("(") - code.count(")")
-        previous = code or previous
-
-
-def c_source(design: Design, mistake: str, files: dict[str, str] | None) -> Iterator[str]:
-    """One translation unit, which registers itself with world/variants.h."""
-    yield "/* Generated by tools/raftsim/live/generate. */"
-    if files is None:
-        return
-    symbol = design.name.replace("-", "_")
-    prefix = f"copy_{symbol}_{mistake.replace('-', '_')}"
-    yield '#include "tools/raftsim/live/probe.h"\n#include "tools/raftsim/world/variants.h"'
-    yield from (f"#define {name} probe_{name}" for name in PROBED)
+def renamings(prefix: str, files: Files) -> Iterator[str]:
     for text in files.values():
-        for name in re.findall(r"^(?!static|extern)\w[\w *]*?\b(\w+)(?:\([^;{]*\{| = |;)", text, re.M):
+        for name in re.findall(r"^(?!static|extern)\w[\w *]*?\b(\w+)(?:\([^;{]*\{|(?:\[\w*\])? = |;)", text, re.M):
             yield f"#define {name} {prefix}_{name}"
+
+
+def registration(part: Part, mistake: str, design_copy: str, rules_copy: str) -> str:
+    """Every variant has its own struct design, by whose address the simulator finds its rules."""
+    symbol = part.name.replace("-", "_")
+    return f"""__attribute__((constructor)) static void register_{symbol}(void)
+{{
+    extern const struct design {design_copy}_{symbol}_design;
+    extern const struct rule_copies {rules_copy};
+    static struct design code;
+    static struct variant copy = {{CLUSTER_{symbol.upper()}, "{mistake}", &code, &{rules_copy}, NULL}};
+    code = {design_copy}_{symbol}_design;
+    variant_register(&copy);
+}}"""
+
+
+def design_source(part: Part, mistake: str, files: Files) -> Iterator[str]:
+    yield HEADERS
+    yield from (f"#define {name} probe_{name}" for name in PROBED)
+    yield from renamings(part.prefix(mistake), files)
     for file, (path, text) in enumerate(files.items()):
         yield f'#line 1 "{path}"'
-        yield from with_probes(text, file)
-    yield f"""__attribute__((constructor)) static void register_copy(void)
-{{
-    static struct variant copy = {{CLUSTER_{symbol.upper()}, "{mistake}", &{symbol}_design, NULL}};
-    variant_register(&copy);
-}}
-"""
+        yield from with_probes(text, lambda line: f"probe_line({file}, {line})")
+    yield registration(part, mistake, part.prefix(mistake), RULES.prefix(""))
+
+
+def rules_source(part: Part, mistake: str, files: Files) -> Iterator[str]:
+    yield from renamings(part.prefix(mistake), files)
+    yield HEADERS
+    for file, (path, text) in enumerate(files.items()):
+        shown = {line + 1 for name in SHOWN_RULES for extent in edits.extent(text.split("\n"), name)
+                 for line in range(*extent)}
+        yield f'#line 1 "{path}"'
+        yield from with_probes(text, lambda line: f"probe_rule_line({file}, {line})" if line in shown else None)
+    yield (f"const struct rule_copies {part.prefix(mistake)} = "
+           "{election_answer_pre_vote, election_answer_vote, append_entries, commit_advance};")
+    if mistake:
+        yield from (registration(each, mistake, each.prefix(""), part.prefix(mistake)) for each in DESIGNS)
+
+
+def c_source(part: Part, mistake: str) -> str:
+    """One translation unit, which registers itself with world/variants.h."""
+    files = part.planted(mistake)
+    lines = (rules_source if part is RULES else design_source)(part, mistake, files) if files else ()
+    return "\n".join(["/* Generated by tools/raftsim/live/generate. */", *lines, ""])

@@ -1,4 +1,4 @@
-# The playground: the live page with the simulator compiled to WebAssembly. The top Makefile includes this file.
+# The playground: the live page with the simulator compiled to WebAssembly. ../live.mk includes this file.
 W := build/wasm
 EMSCRIPTEN := /usr/share/emscripten
 WASM_CC ?= emcc
@@ -31,7 +31,7 @@ WASM_UNREACHED := digest_equal hmac_sha256
 $(B)/libplayground.a: $(call object,$(WASM_SOURCES:$(B)/%=%) tools/raftsim/world/fiber.c)
 	$(Q)rm -f $@ && ar rcsT $@ $^
 lint-playground: $(LIVE)/wasm/exports.c $(LIVE)/wasm/omitted.c $(LIVE_VARIANTS:.c=.o) $(B)/libplayground.a
-	$(Q)$(CC) $(COMPILE_GENERATED) $(LINK) -nostartfiles -e playground_request $^ -lprotobuf-nanopb -ljansson \
+	$(Q)$(CC) $(COMPILE_GENERATED) $(LINK) $(LIVE_WRAP) -nostartfiles -e playground_request $^ -lprotobuf-nanopb -ljansson \
 	    $(WASM_UNREACHED:%=-Wl,--defsym=%=playground_request) -o $(B)/playground-check || \
 	    { echo "lint: the playground does not link: update WASM_SOURCES in $(LIVE)/wasm/playground.mk" >&2; exit 1; }
 
@@ -60,7 +60,7 @@ $(W)/libsim.a: $(call wasm_object,$(WASM_SOURCES)) $(LIVE)/wasm/playground.mk
 
 $(W)/module.js: $(call wasm_object,$(wildcard $(LIVE)/wasm/*.c) $(LIVE_VARIANTS)) $(W)/libraries.o $(W)/libsim.a
 	@echo "  LINK  $@"
-	$(Q)NODE_PATH=/usr/share/nodejs emcc $(WASM_LINK) $^ -o $@
+	$(Q)NODE_PATH=/usr/share/nodejs emcc $(WASM_LINK) $(LIVE_WRAP) $^ -o $@
 
 build/playground/index.html: $(LIVE)/wasm/bundle.py $(B)/$(LIVE)/page.html $(W)/module.js $(LIVE)/wasm/simulator.js
 	@mkdir -p $(@D)
