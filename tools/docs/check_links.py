@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Checks the relative links and heading anchors of the Markdown files under the current directory."""
+import os
 import re
 import sys
 from collections.abc import Iterator
@@ -7,6 +8,7 @@ from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 FOLDERS = ("common", "docs", "proto", "server", "test", "tools")
+SITE = Path("build/site")  # `make site` checks the links into it
 
 
 def prose(page: Path) -> str:
@@ -29,6 +31,8 @@ def links(page: Path) -> Iterator[tuple[str, Path, str]]:
 
 def broken_links(page: Path) -> Iterator[str]:
     for link, target, anchor in links(page):
+        if Path(os.path.normpath(target)).is_relative_to(SITE):
+            continue
         if not target.exists():
             yield f"{page}: {link}: no such file"
         elif anchor and target.suffix == ".md" and anchor not in anchors(target):

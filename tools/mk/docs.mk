@@ -32,6 +32,7 @@ book: $(B)/raftsim ## "Raft in three control flows": build/book/index.html (tool
 
 .PHONY: site site-test
 site: book pages playground lab-archive ## the manual, book, slides, playground and labs in build/site (tools/setup site)
+	tools/raftcompare --build $(B) --no-measure --out build/comparison
 	@PYTHONPATH=tools /usr/bin/python3 -B -m mailraft.site.build $(LAB_ARCHIVE)
 site-test: site ## test the site in Chromium (tools/setup look)
 	@test/run-process -j 1 $(B) test_site.

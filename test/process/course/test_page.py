@@ -83,6 +83,8 @@ SLIDES = """
   told.overfull = slides.filter(one => one.scrollHeight > one.clientHeight || one.scrollWidth > one.clientWidth).map(one => one.id);
   told.smallest = Math.min(...[...document.querySelectorAll("section *")].map(one => parseFloat(getComputedStyle(one).fontSize)));
   told.links = slides.map(one => one.querySelector("footer a").getAttribute("href"));
+  told.pictures = slides.filter(one => one.querySelector("svg .wrong")).length;
+  told.wrong = getComputedStyle(document.querySelector("ins")).color.match(/\\d+/g).map(Number);
   told.turned = ["ArrowRight", " ", "ArrowLeft"].map(key => (dispatchEvent(new KeyboardEvent("keydown", {key})), location.hash));
 """
 FOLLOW = HANDS + """
@@ -263,7 +265,8 @@ class Page(Case):
         told = self.look(os.path.join(folder, "slides.html"), SLIDES, size=(1366, 768))
         self.assertEqual((told["overfull"], told["turned"]), ([], ["#2", "#3", "#2"]))
         self.assertGreaterEqual(told["smallest"], 22)
-        self.assertEqual(len(told["links"]), 14)
+        self.assertEqual((len(told["links"]), told["pictures"]), (14, 4))
+        self.assertGreater(told["wrong"][0], 2 * max(told["wrong"][1:]))  # red
         for link in told["links"]:
             self.assertRegex(link, r"playground/index.html#(tour|mistake)=|^./write.html")
 

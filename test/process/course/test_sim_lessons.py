@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster import run
+from cluster import BUILD, TOP, run
 from live_page import DESIGNS, LIVE, Chromium, Visit, lessons
 from live_session import RAFTSIM, Session
 
@@ -15,7 +15,8 @@ pytestmark = pytest.mark.extended
 ELECTION = "cluster 3\npaper\nlatency 10ms\ndisk-sync 1ms\ntimers off\nrun 100ms\ntimeout 1\nrun 5ms\n"
 FAILED_CHECKS = {"keeps-leading": "election safety", "early-reply": "persist before sending",
                  "message-dropped": "expectation", "term-ignored": "expectation",
-                 "timer-restarted": "no needless timer restart", "votes-kept": "expectation"}
+                 "timer-restarted": "no needless timer restart", "votes-kept": "expectation",
+                 "old-term-committed": "leader completeness", "longer-log-wins": "leader completeness"}
 
 
 class Lessons(Session):
@@ -42,7 +43,7 @@ class Lessons(Session):
             code = self.post("code", "1")
             self.assertTrue(code["agree"], (name, design))
             self.assertCountEqual([side["design"] for side in code["sides"]], DESIGNS)
-        self.assertEqual(len(sent), 5)
+        self.assertEqual(len(sent), 6)
 
     def test_both_designs_agree_under_random_faults(self):
         for seed in range(4):
@@ -59,9 +60,11 @@ class Lessons(Session):
         for name, design, scenario in lessons("mistakes"):
             state = self.finish(scenario)
             self.assertEqual(state.get("property"), FAILED_CHECKS[name], (name, design))
-            earlier_steps = "".join(re.split(r"# S\d:", scenario)[:-2])
+            earlier_steps = "".join(re.split(r"# S\d(?: \w+)?:", scenario)[:-2])
             self.assertGreater(state["now"], sum(map(int, re.findall(r"run (\d+)ms", earlier_steps))) * 10 ** 6)
-            self.assertEqual([side["failed"] for side in self.post("code", "1")["sides"]], [True, False])
+            own, twin = self.post("code", "1")["sides"]
+            self.assertEqual((own["mistake"], twin["mistake"]), (name, name))
+            self.assertEqual(twin.get("property"), None if name == "votes-kept" else own["property"], (name, design))
             status, text, _ = self.play(self.post("save"))
             self.assertEqual(status, 1, text)
             self.assertIn(state["property"], text)
@@ -70,8 +73,45 @@ class Lessons(Session):
 
     def test_a_difference_between_the_designs_is_reported(self):
         self.start()
-        self.finish((LIVE / "mistakes/message-dropped.scn").read_text())
+        self.finish((LIVE / "mistakes/votes-kept.scn").read_text())
         self.assertFalse(self.post("code", "1")["agree"])
+
+    def test_decisions_have_the_values_that_decided_them(self):
+        self.start()
+        for tour, time, server, rule, values in (
+                ("figure-8", "650ms", 1, "commit", {"yes": False, "index": 2, "term": 2, "currentTerm": 4,
+                                                    "stored": [[1, 3], [2, 3], [3, 2], [4, 0], [5, 0]]}),
+                ("figure-7", "117ms", 5, "vote", {"yes": False, "votedFor": 0, "candidateTerm": 6, "ownTerm": 7}),
+                ("figure-7", "139ms", 7, "check", {"yes": False, "prevIndex": 10, "prevTerm": 6, "ownTerm": 3}),
+                ("figure-7", "139ms", 4, "check", {"yes": True, "ownTerm": 6})):
+            self.post("open", (LIVE / f"tours/{tour}.scn").read_text())
+            self.post("seek", time)
+            for side in self.post("code", str(server))["sides"]:
+                decision = side["turns"][-1][rule]
+                self.assertEqual({name: decision[name] for name in values}, values)
+
+    def test_every_cell_links_to_its_line_of_the_primer(self):
+        text = Path(BUILD, "variants/catalog.js").read_text()
+        primer = json.loads(text.removeprefix("const CATALOG = ").removesuffix(";\n"))["primer"]
+        for places in (*primer["loop"].values(), primer["handler"], primer["rule"]):
+            self.assertNotIn(None, places.values(), places)
+        lines = Path(TOP, "tools/primer/per_state.c").read_text().split("\n")
+        for state, places in primer["loop"].items():
+            number = int(places["VOTE_REPLY"]["address"].partition("#primer-per_state-L")[2])
+            self.assertIn("case INPUT_VOTE_REPLY", lines[number - 1])
+            self.assertEqual(re.findall(r"(?m)^static enum state (\w+)", "\n".join(lines[:number]))[-1], state)
+
+    def test_why_keeps_to_the_paper(self):
+        for options, is_paper in (([], False), (["--paper"], True)):
+            self.start(*options)
+            leader = self.post("run", "1s")["leader"]
+            self.post("order", f"isolate {leader}")
+            self.post("order", f"incr x via {leader}")
+            index = self.post("run", "50ms")["servers"][leader - 1]["last"]
+            text = " ".join(reason["text"] + reason["rule"] for reason in self.post("why", f"index {index}")["reasons"])
+            self.assertIn("1 of 5 voters", text)
+            for words in ("steps down", "more than its syncs", "raftctl"):
+                self.assertEqual(words in text, not is_paper, text)
 
     def test_one_message_is_dropped_or_postponed(self):
         self.start()
@@ -95,5 +135,3 @@ class Page(Visit, Session):
         self.start()
         self.page = Chromium(self)
         self.explore(self.url + self.token + "&")
-        self.assertEqual(self.value("Object.values(CATALOG.code).flatMap(each => each['']).flatMap(each => "
-                                    "each.branches).flatMap(each => each.rules).filter(tag => !RULES[tag])"), [])

@@ -185,7 +185,7 @@ class Browser(Session):
 
     def test_a_lesson_by_mouse_and_keyboard(self):
         self.start()
-        with browser.Page(self.url + self.token) as self.page:
+        with browser.Page(self.url + self.token + "&play=free") as self.page:
             wait_until("time runs", lambda: self.page.run("typeof state == 'object' && state?.now > 0"))
             self.elect()
             self.disturb()
@@ -193,21 +193,25 @@ class Browser(Session):
             self.elect_as_in_the_paper()
             self.assertEqual(self.page.errors(), [])
 
+    def start_anew(self, *options):
+        for selector in ("[popovertarget=setup]", *options, "#new"):
+            self.click(selector)
+
     def elect_as_in_the_paper(self):
-        self.click("#paper")
+        self.start_anew("#paper")
         self.let_pass("100ms")
         self.click("#server2")
         self.press("t")
         self.let_pass("6ms")
         self.assertIn("candidate, term 2, voted for S2", self.text("chosen"))
-        self.click("#paper")
+        self.start_anew("#paper")
         self.assertFalse(self.value("state.paper"))
 
     def elect(self):
         self.press(" ", "+")
         self.assertEqual((self.value("playing"), self.text("rate")), (False, "20× slower"))
         self.value("by('design').value = 'mixed'")
-        self.click("#new")  # from here on, no time passes by itself
+        self.start_anew()  # from here on, no time passes by itself
         self.let_pass("100ms")
         self.click("#server3")
         self.press("t")
@@ -273,7 +277,7 @@ class Browser(Session):
         self.click("#save")
         wait_until("the download", lambda: os.path.exists(scenario) and os.path.getsize(scenario))
         self.assert_replays(scenario)
-        self.click("#new")
+        self.start_anew()
         self.assertEqual(self.value("state.end"), 0)
         field = self.page.order("Runtime.evaluate", expression="by('file')")["result"]["objectId"]
         self.page.order("DOM.setFileInputFiles", files=[scenario], objectId=field)

@@ -72,6 +72,23 @@ class Reader(unittest.TestCase):
         with urllib.request.urlopen(parts["Lab archive (zip)"]) as reply:
             self.assertIsNone(zipfile.ZipFile(io.BytesIO(reply.read())).testzip())
 
+    def test_the_teaching_page_and_its_materials_link_to_each_other(self):
+        teaching = self.site + "docs/teaching.html"
+        self.page.visit(teaching)
+        self.picture("teaching")
+        materials = dict(self.links("article table:first-of-type strong a"))
+        self.assertEqual(materials.pop("The lab archive"), self.site + "raftlab.zip")
+        self.assertEqual(len(materials), 4)
+        for address in materials.values():
+            self.page.visit(address)
+            self.assertIn(["Learning Raft", teaching], self.links("a"), address)
+
+    def test_the_playgrounds_links_into_the_primer_exist(self):
+        links = re.findall(r'"\.\./(book/[\w-]+\.html)#([\w-]+)"', Path(TOP, "build/site/playground/index.html").read_text())
+        self.assertGreater(len(links), 30)
+        for page, anchor in links:
+            self.assertTrue(f'id="{anchor}"' in Path(TOP, "build/site", page).read_text(), (page, anchor))
+
     def test_search_and_a_narrow_screen(self):
         self.page.visit(self.site + "docs/install.html")
         self.picture("install")
@@ -104,7 +121,8 @@ class Author(unittest.TestCase):
     def setUp(self):
         self.tree = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for name in ("build/playground/index.html", "build/book/index.html", "build/pages/index.html",
-                     "build/pages/slides.html", "labs.zip", "docs/unlisted.md", "docs/z.md", "server/main.c"):
+                     "build/pages/slides.html", "build/comparison/report.html", "labs.zip", "docs/unlisted.md",
+                     "docs/z.md", "server/main.c"):
             (self.tree / name).parent.mkdir(parents=True, exist_ok=True)
             (self.tree / name).write_text(f"# Title of {name}\n")
 
@@ -125,6 +143,7 @@ class Author(unittest.TestCase):
 
     def test_mistakes_fail_the_build(self):
         for arguments, message in ((["[x](gone.md)"], "docs/a.md: links to docs/gone.md"),
+                                   (["[x](../build/site/book/gone.html)"], "book/gone.html is broken"),
                                    (["[x](z.md#gone)"], "z.html#gone is broken"),
                                    (["[x](z.md#a=b)"], "z.html#a=b is broken"),
                                    (['<a href="../playground/index.html#gone">x</a>'], "index.html#gone is broken"),

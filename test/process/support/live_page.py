@@ -1,5 +1,6 @@
 """A student's visit to the live page, by mouse and keyboard. With PICTURES=DIRECTORY the screenshots are kept."""
 import base64
+import json
 import os
 from pathlib import Path
 
@@ -8,7 +9,12 @@ from mailraft.harness import browser
 
 LIVE = Path(TOP, "tools/raftsim/live")
 DESIGNS = ("per-state", "dispatch-mailbox")
-ENTER, TAB = "\ue007", "\ue004"
+ENTER = "\ue007"
+CONTROLS = """[...document.querySelectorAll("a, button, input, select, [tabindex='0']")]
+    .filter(each => each.checkVisibility()).length"""
+CUT_OFF = """[...document.querySelectorAll("section, #logs, .listing code, #cells td")].filter(each =>
+    each.scrollWidth > each.clientWidth + 1 || each.scrollHeight > each.clientHeight + 1)
+    .map(each => each.id || each.textContent)"""
 
 
 def lessons(folder):
@@ -76,83 +82,127 @@ class Visit:
     def picture(self, name):
         self.assertEqual(self.value("[document.documentElement.scrollWidth, document.documentElement.scrollHeight]"),
                          [1366, 768])
+        self.assertEqual(self.value(CUT_OFF), [], name)
         if "PICTURES" in os.environ:
             path = Path(os.environ["PICTURES"], f"{type(self.page).__name__}-{name}.png")
             path.write_bytes(base64.b64decode(self.page.screenshot()))
 
     def explore(self, url):
         self.page.resize(1366, 768)
-        self.load(url + "tour=unknown")
-        self.assertIn("There is no tour named", self.text("#note"))
+        self.arrive(url)
         self.follow_a_vote()
         self.disturb_messages()
         self.plant_a_mistake()
-        self.share_a_failure(url)
+        self.follow_released_links(url)
+        self.open_every_cell()
+        self.open_every_step()
         self.start_a_cluster()
 
+    def arrive(self, url):
+        self.load(url)
+        wait_until("the first step plays by itself", lambda: self.page.run("state.now > lesson.start"), 60)
+        self.assertEqual(self.text("#topic"), "What Raft does")
+        self.assertLessEqual(self.value(CONTROLS), 5)  # the site adds a link
+        self.assertEqual(self.value("['code', 'console', 'headline', 'ring', 'logs'].map(id => "
+                                    "by(id).checkVisibility({visibilityProperty: true}))"), [False] * 3 + [True] * 2)
+        self.press("+++")
+        self.play_step()
+        self.assertEqual((self.text("#progress"), self.text("#caption b")), ("2 of 8", "log"))
+
+    def choose_lesson(self, name):
+        self.click("[popovertarget=lessons]")
+        self.picture("menu")
+        self.click("#lesson-" + name)
+
+    def lit_cell(self):
+        return self.value("document.querySelector('.ran [aria-pressed=true]').id")
+
     def follow_a_vote(self):
-        self.press("+++" + TAB + ENTER + TAB + ENTER)
-        self.assertEqual(self.text("#topic"), "An election")
+        self.choose_lesson("election")
         self.play_step()
-        self.assertEqual(self.text(".file"), "follower.c|timers.c")
-        self.assertIn("Followers 2", self.text("#rule"))
+        self.assertEqual((self.lit_cell(), self.text("article:not([hidden]) .file")),
+                         ("follower-TIMEOUT", "follower.c|timers.c"))
         self.play_step()
+        self.assertEqual(self.lit_cell(), "follower-REQUEST_VOTE")
         for design in DESIGNS:
-            self.assertIn("case INPUT_REQUEST_VOTE", self.text(f"#{design} .branch"))
-            self.assertIn("elections_answer", self.text(f"#{design} .ran"))
-            self.assertNotIn("term_refuse", self.text(f"#{design} .ran"))
-        self.assertIn("RequestVote 2", self.text("#rule"))
+            self.assertIn("elections_answer", self.text(f"#{design} .lit.ran"))
+            self.assertNotIn("term_refuse", self.text("#" + design))
         self.assertIn("the same 8 messages", self.text("#agreement"))
-        self.picture("tour")
-        self.click("#per-state .path button")
+        self.click("#open-vote")
+        self.assertEqual(self.text("#verdict"), "S2 votes for S1.")
+        self.assertIn("is_up_to_date", self.text("#decision .ran"))
+        self.click("#follower-NEWER_TERM")
         self.assertIn("All Servers 2", self.text("#rule"))
-        self.assertIn("adopt_term", self.text("#dispatch-mailbox .branch"))
+        self.assertIn("adopt_term", self.text("#dispatch-mailbox .lit.ran"))
         self.play_step()
+        self.assertEqual(self.lit_cell(), "candidate-VOTE_REPLY")
         self.press("]]]]")
-        self.assertIn("Timer", self.text("#pile [aria-pressed=true]"))
+        self.assertIn("Timeout", self.text("#pile [aria-pressed=true]"))
         self.press(",,")
-        self.assertEqual(self.text("#progress"), "Step 2 of 7")
+        self.assertEqual(self.text("#progress"), "2 of 7")
 
     def disturb_messages(self):
+        self.click("#toggle-free")
         self.click(".message circle")
         self.assertIn("S1 sent: RequestVote to", self.text("#chosen"))
         self.click("#drop")
         self.press("mz")
         self.assertEqual(self.value("state.messages.map(each => (each.arrives - each.sent) / 1e6).sort()"),
                          [10, 10, 60])
-        self.assertIn("You have changed this run", self.text("#caption"))
         self.press("nnn4")
+        self.picture("free")
         self.click("#share")
         before = self.value("[state.digest, state.now, chosen]")
         self.load(self.value("location.href"))
         self.assertEqual(self.value("[state.digest, state.now, chosen]"), before)
 
     def plant_a_mistake(self):
-        self.click("[popovertarget=mistakes]")
-        self.picture("menu")
-        self.click("#keeps-leading-per-state")
+        self.choose_lesson("keeps-leading")
         self.assertIn("to_follower", self.text("#per-state del"))
-        self.assertEqual(self.text("#dispatch-mailbox :is(ins, del)"), "")
+        self.assertIn("RAFT_LEADER", self.text("#dispatch-mailbox ins"))
         self.press("+++++")
         self.play_step()
         self.play_step()
-        self.assertIn("Failed check", self.text("#failure"))
-        self.assertEqual(self.text("#agreement"), "The other design has not failed")
-        self.picture("mistake")
+        self.assertIn("Election Safety is broken", self.text("#failure"))
+        self.assertEqual(self.text("#agreement"), "Both designs fail in the same way.")
 
-    def share_a_failure(self, url):
-        link = url + "mistake=term-ignored&design=per-state&step=3"
-        self.load(link)
-        self.assertIn("”: expect state 1 follower", self.text("#failure"))
-        self.click("#share")
-        self.assertEqual(self.value("location.href"), link)
+    def follow_released_links(self, url):
+        self.load(url + "tour=unknown")
+        self.assertIn("There is no tour named", self.text("#note"))
+        self.load(url + "mistake=term-ignored&design=dispatch-mailbox&step=3")
+        self.assertEqual(self.value("[state.design, state.failed]"), ["dispatch-mailbox", True])
+        self.click("#toggle-free")
+        self.assertNotIn("expect", self.text("#failure, #story, #why"))
+        self.load(url + "tour=figure-8&step=4")
+        self.assertEqual(self.value("state.now"), 650 * 10 ** 6)
+        self.assertIn("Entry 2 is on S1, S2, S3", self.text("#reasons .yes"))
+        self.assertIn("has term 2, and S1 leads term 4", self.text("#reasons .no"))
+        self.assertEqual(self.text("#verdict"), "Entry 2 is not committed.")
+        self.assertEqual(self.value("[...document.querySelectorAll('#logs .match')].map(mark => "
+                                    "[mark.closest('tr').rowIndex, mark.parentNode.cellIndex])"), [[2, 3], [3, 2]])
+
+    def open_every_cell(self):
+        for cell in self.value("[...document.querySelectorAll('#cells [aria-pressed]')].map(each => each.id)"):
+            self.value(f"by('{cell}').click()")
+            for design in DESIGNS:
+                self.assertTrue(self.text(f"#{design} .lit"), (cell, design))
+            self.assertRegex(self.text("#per-state .label"), "(?=.*wait)(?=.*timeout)", cell)
+            self.assertEqual(self.value(CUT_OFF), [], cell)
+
+    def open_every_step(self):
+        for link, count in self.value("LESSONS.map(each => [each.link, each.steps.length])"):
+            for step in range(1, count + 1):
+                self.value("await openLesson(%s)" % json.dumps({**link, "step": step}))
+                self.picture("-".join([*link.values(), str(step)]))
+                if self.value("Boolean(DECISIONS[currentStep().view])"):
+                    self.assertTrue(self.text("#verdict"), (link, step))
+            self.assertEqual("is broken" in self.text("#failure"), "mistake" in link, link)
 
     def start_a_cluster(self):
-        self.click("#paper")
-        self.press("2")
-        self.assertEqual(self.value("[state.paper, chosen]"), [False, 2])
+        self.click("#toggle-free")
         for design in ("step", "dispatch-mailbox"):
-            self.value(f"by('design').value = '{design}'")
+            self.click("[popovertarget=setup]")
+            self.value(f"by('design').value = '{design}', by('paper').checked = false")
             self.click("#new")
-            self.assertEqual(self.value("[state.design, by('design').value, state.mistake]"), [design, design, ""])
+            self.assertEqual(self.value("[state.design, state.paper, state.mistake]"), [design, False, ""])
             self.assertEqual(self.value("by('no-code').checkVisibility()"), design == "step")

@@ -9,13 +9,14 @@ from html import escape
 from markdown_it import MarkdownIt
 from pygments.formatters import HtmlFormatter
 
+from mailraft.book import links
 from mailraft.book.inserts import Inserts, Mistake, coloured, listing, read
 from mailraft.compare import page
 
 FRAME = """<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
 <title>{title}</title><link rel="stylesheet" href="{root}book.css">
-<header><a href="{root}index.html">{book}</a><details><summary>Chapters</summary>{contents}</details></header>
+<header><a href="{root}index.html">{book}</a><!-- site --><details><summary>Chapters</summary>{contents}</details></header>
 <main>
 {body}
 </main>
@@ -61,6 +62,8 @@ class Sheet(page.Html):
         if url.scheme or url.netloc:
             return target
         path = os.path.normpath(os.path.join(os.path.dirname(origin), url.path)) if url.path else origin
+        if path.startswith(links.SITE):  # the book is one folder of the site
+            return url._replace(path=self.root + "../" + path.removeprefix(links.SITE)).geturl()
         if path in self.included and not url.fragment:
             return "#" + page.slug(path)
         try:

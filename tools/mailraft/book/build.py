@@ -51,7 +51,7 @@ def main():
     with tempfile.TemporaryDirectory(dir=os.path.dirname(out)) as aside:
         book = Book(chapters, arguments.build, os.path.join(aside, "book"))
         book.write()
-        count, broken = links.check(book.out)
+        count, broken = links.check(book.out, is_part=True)
         if book.problems or broken:
             give_up(1, "\nbook: ".join(book.problems + broken))
         shutil.rmtree(out)

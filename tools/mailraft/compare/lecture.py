@@ -6,13 +6,14 @@ from html import escape
 from pathlib import Path
 from typing import Any
 
-from mailraft.compare import conclusions, mistakes, page, prose
+from mailraft.compare import conclusions, mistakes, page, prose, sketch
 
 PLAYGROUND = "build/playground/index.html"
 # A slide is 48 x 27 rem, so at 1366 x 768 its text is 32 px and its code 23 px.
 STYLE = """
 :root { color-scheme: light dark; font: min(100vw / 48, 100vh / 27)/1.3 system-ui, sans-serif;
-  scroll-snap-type: y mandatory; --dim: light-dark(#4d5561, #aab2be); --link: light-dark(#17529f, #8dbdff) }
+  scroll-snap-type: y mandatory; --dim: light-dark(#4d5561, #aab2be); --link: light-dark(#17529f, #8dbdff);
+  --wrong: light-dark(#b3152b, #ff9aa6); --wrong-back: light-dark(#ffdfe1, #4d1d23) }
 * { box-sizing: border-box; margin: 0 }
 body { background: light-dark(#fff, #14171c); color: light-dark(#14171c, #eef0f3) }
 section { width: 48rem; max-width: 100%; height: 100vh; margin: auto; padding: .9rem 1.2rem .6rem; display: flex;
@@ -25,8 +26,8 @@ figure { --edge: var(--link); border-left: .2rem solid var(--edge); padding: .2r
   background: light-dark(#f2f4f7, #20252d) }
 .dispatch { --edge: light-dark(#964b00, #ffb866) } .step { --edge: light-dark(#1c6b42, #7fd6a5) }
 figcaption { color: var(--edge); font-weight: 600 } pre i { color: var(--dim); font-style: normal }
-del, ins { text-decoration: none; background: light-dark(#ffd9d9, #5a2228) }
-ins { background: light-dark(#ccf0d5, #1b472b) }
+ins { text-decoration: none; color: var(--wrong); background: var(--wrong-back) }
+del { color: var(--dim); text-decoration-color: var(--wrong) }
 table { border-collapse: collapse; width: 100% }
 th, td { text-align: left; padding: .3rem .5rem; border-bottom: 1px solid var(--dim) }
 footer { margin-top: auto; display: flex; justify-content: space-between; color: var(--dim) }
@@ -96,6 +97,11 @@ def element(source: Any, text: str) -> str:
     if word == "@mutant":
         mistake, design = rest.split()
         return figure(design, diff(mistake, design))
+    if word == "@picture":
+        try:
+            return sketch.picture(re.split(r"\s+\| ", rest))
+        except ValueError as error:
+            raise Stale(f"lecture.md: {error}") from None
     if word == "@summary":
         block = conclusions.table(source, ["per-state", "dispatch-mailbox"])
     elif word == "|":
@@ -113,15 +119,15 @@ def document(source: Any, directory: str, timelines: str = "build/pages") -> str
     slides = Path(__file__).with_suffix(".md").read_text(encoding="utf-8").strip().split("\n\n")
     sections = []
     for number, slide in enumerate(slides, 1):
-        title, *body, run = re.findall(r"\|.*(?:\n\|.*)*|.+", slide)
+        title, *body, run = re.findall(r"\|.*(?:\n\|.*)*|.+(?:\n  \|.*)*", slide)
         kind, target = run.split()
         prefix, label = links[kind]
         sections.append(f'<section id="{number}"><h1>{escape(title.removeprefix("# "))}</h1>'
                         + "".join(element(source, text) for text in body)
                         + f'<footer><a href="{escape(prefix + target)}">{label}</a>'
-                        f"<span>{number} / {len(slides)}</span></footer></section>\n")
+                        f"<!-- site --><span>{number} / {len(slides)}</span></footer></section>\n")
     return ('<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">'
-            f"<title>mailraft: loops or dispatch?</title><style>{STYLE}</style>"
+            f"<title>mailraft: loops or dispatch?</title><style>{STYLE}{sketch.STYLE}</style>"
             f"{''.join(sections)}<script>{SCRIPT}</script></html>\n")
 
 

@@ -284,7 +284,7 @@ def page(title, blocks, source):
 <html lang="en"><head><meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>%s</title><style>%s</style></head>
-<body><nav>%s</nav><main><h1>%s</h1>
+<body><nav><!-- site -->%s</nav><main><h1>%s</h1>
 %s
 <h2 id="sources">Source files</h2>
 <p>Every file that this page refers to, as it was when the page was made.</p>

@@ -21,6 +21,7 @@ body { font: 16px/1.5 system-ui, sans-serif; max-width: 46em; margin: 2em auto; 
 dt { font-weight: 600; margin-top: 1em } dd { margin: 0 }
 </style>
 <h1>mailraft</h1>
+<!-- site -->
 <p>Each page shows one run of the shipped servers in all three designs: who leads, every message, every log. Click an
 arrow to see the rule of the paper and the lines that handled it.</p>
 <dl>%s</dl>

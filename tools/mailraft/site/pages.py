@@ -11,6 +11,7 @@ from typing import Any
 from urllib.parse import quote, unquote, urlsplit
 
 from mailraft.book.binding import MARKDOWN, anchor_of
+from mailraft.book.links import SITE
 
 HOME = Path("README.md")
 IMAGES = (".png", ".svg")
@@ -90,7 +91,8 @@ class Pages:
         url = urlsplit(link)
         if url.scheme or url.netloc or not url.path:
             return link
-        name = self.add(Path(os.path.normpath(origin.parent / unquote(url.path))), origin)
+        path = Path(os.path.normpath(origin.parent / unquote(url.path)))
+        name = path.relative_to(SITE) if path.is_relative_to(SITE) else self.add(path, origin)
         target = name.with_suffix(".html") if name.suffix == ".md" else name
         return url._replace(path=quote(os.path.relpath(target, staged_name(origin).parent))).geturl()
 

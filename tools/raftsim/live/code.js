@@ -93,6 +93,7 @@ function drawCode(reply) {
   document.body.classList.toggle("no-code", Boolean(code.error));
   if (code.error) return;
   const [own] = code.sides;
+  by("ran-key").hidden = picked.view === "change";
   update(by("agreement"), {class: code.agree && !code.sides.some(side => side.failed) ? "" : "wrong"}, comparison());
   if (changed("newest mail", chosen, state.runs, keyOf(own.turns.at(-1)))) picked = {view: picked.view};
   if (!state.mistake && picked.view === "change") picked = {};

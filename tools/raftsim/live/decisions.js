@@ -35,7 +35,7 @@ function explainCommit(commit, self) {
   const ownTerm = [commit.term === commit.currentTerm, `Is entry ${commit.index} from S${self}'s own term?`,
     `The entry has term ${commit.term}, and S${self} leads term ${commit.currentTerm}.`];
   return {
-    values: commit.stored.map(([id, index]) => [`S${id} has`, index ? "1 to " + index : "unknown"]),
+    values: commit.stored.map(([id, index]) => [`stored on S${id}`, index ? "1 to " + index : "unknown"]),
     tests: [[isNew, "Has a majority stored an entry that is not yet committed?",
       isNew ? `Entry ${commit.index} is on ${holders.join(", ")}: ${holders.length} of ${commit.stored.length}.` :
         `The commit index is ${commit.commitIndex}, and no majority is known to have more.`], ...isNew ? [ownTerm] : []],

@@ -26,7 +26,7 @@ const prefersStill = () => matchMedia("(prefers-reduced-motion: reduce)").matche
 function brokenProperty() {
   if (!state.failed) return "";
   const planted = lesson || state.property === "expectation" && LESSONS.find(each => each.link.mistake === state.mistake);
-  return planted?.broken || `*${state.property}*: ${state.failure.replace(/^\w+:\d+: (after 0ms )?/, "")}`;
+  return planted?.broken || `The check *${state.property}* has failed: ${state.failure.replace(/^\w+:\d+: (after 0ms )?/, "")}`;
 }
 
 // Adjusts the virtual time of one frame, so that playing reaches the next caption soon and does not pass it.
@@ -69,7 +69,8 @@ function drawLesson() {
   for (const server of by("servers").children) update(server, isGuided() && !showsCode ? {role: "img", tabindex: -1} : {role: "button", tabindex: 0});
   update(by("toggle-code"), {}, showsCode ? "Hide the code" : "Show the code");
   update(by("toggle-free"), {}, step ? "Free play" : "Back to the lesson");
-  setEmphasized(by("failure"), state.failed ? "Broken: " + brokenProperty() : "");
+  by("failure").hidden = !state.failed;
+  setEmphasized(by("failure"), brokenProperty());
   if (!step) return;
   update(by("lesson"), {class: state.mistake ? "broken" : ""});
   update(by("topic"), {}, lesson.title);

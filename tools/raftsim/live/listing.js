@@ -30,7 +30,7 @@ class Excerpt {
     if (!row || this.shown.has(row)) return;
     this.shown.add(row);
     this.reveal(this.parentOf(row));
-    if (row.text.startsWith("else")) this.unfold(this.rows.slice(0, this.rows.indexOf(row)).findLast(each => each.parent === row.parent));
+    if (row.text.startsWith("else")) this.reveal(this.rows.slice(0, this.rows.indexOf(row)).findLast(each => each.parent === row.parent));
   }
 
   unfold(outer) {
@@ -64,8 +64,7 @@ function loopOf(files, {state, input}, hasWon) {
   if (state !== "leader") loop.unfold(loop.find(scope, timeout)[0]);
   if (hasWon) loop.light(scope, /election_is_won/);
   if (input !== "TIMEOUT") return [input ? loop.light(scope, caseOf(input)) : loop];
-  if (state === "leader") loop.light(/^static bool replicate_and_commit/, /^lead_replicate/);
-  return [loop.light(scope, timeout)];
+  return [loop.light(scope, timeout), new Excerpt(files, loop.name).light(/^static bool replicate_and_commit/, /^lead_replicate/)];
 }
 
 // The dispatch design's code for one input, in all states.
@@ -77,15 +76,16 @@ function handlerOf(files, {state, input}, hasWon) {
     return [new Excerpt(files, "timers.c").light(/^void dispatch_timers/, new RegExp("^case RAFT_" + state.toUpperCase()))];
   handler.reveal(handler.find(scope, /^switch/)[0]);
   if (input) handler.light(scope, input === "NEWER_TERM" ? /== INPUT_NEWER_TERM/ : caseOf(input));
-  if (input === "APPEND_ENTRIES") handler.light(/^static void take_from_leader/, /state ==|append_entries|deadline_ns/);
+  if (input === "APPEND_ENTRIES")
+    return [handler, new Excerpt(files, "handler.c").light(/^static void take_from_leader/, /state ==|append_entries|deadline_ns/)];
   return hasWon ? [handler, new Excerpt(files, "transitions.c").light(/^bool dispatch_count_votes/, /election_is_won/)] : [handler];
 }
 
 function ruleOf(files, decision) {
   if (decision === "commit") return [new Excerpt(files, "commit.c").light(/commit_advance/, /^(u64 index|if \(index|raft->commit_index|return)/)];
   if (decision === "check") return [new Excerpt(files, "append.c").light(/prev_matches/, /^(if \(prev.index <|reply->result|return)/)];
-  return [new Excerpt(files, "election.c").light(/election_answer_vote/, /^if \(raft->voted_for !=|is_up_to_date|granted = /)
-    .light(/^static bool is_up_to_date/, /^return/), new Excerpt(files, "entry.c").light(/entry_id_is_up_to_date/, /^return/)];
+  return [new Excerpt(files, "election.c").light(/election_answer_vote/, /^if \(raft->voted_for !=|is_up_to_date|granted = /),
+    new Excerpt(files, "election.c").light(/^static bool is_up_to_date/, /^return/), new Excerpt(files, "entry.c").light(/entry_id_is_up_to_date/, /^return/)];
 }
 
 // The statements that a mistake changes, with their neighbours.
@@ -99,35 +99,46 @@ function changesOf(files) {
   });
 }
 
+// An ellipsis stands for a function's parameters, or for a folded body.
+function shownText(excerpt, row) {
+  if (row.parent === undefined) return row.text.replace(/\(.*\) {$/, "(…) {");
+  const body = excerpt.rows.filter(each => excerpt.parentOf(each) === row);
+  return body.length && !row.text.endsWith("{") && !body.some(each => excerpt.shown.has(each)) ? row.text + " …" : row.text;
+}
+
 function drawStatement(listing, excerpt, row, ran) {
-  const classes = [excerpt.lit.has(row) && "lit", ran.includes(row.line) && "ran", /^}$/.test(row.text) && "brace"];
+  const classes = [excerpt.lit.has(row) && "lit", ran.includes(row.line) && "ran"];
   const line = add(listing, {"+": "ins", "-": "del"}[row.mark] || "div",
     {class: classes.filter(Boolean).join(" "), "data-line": row.line || "", style: `--depth: ${row.depth}`});
   const body = add(line, "code");
+  if (row.parent === undefined) add(body, "small", {class: "file"}, excerpt.name);
   if (excerpt.labels.has(row)) add(body, "b", {class: "label"}, excerpt.labels.get(row));
-  for (const [index, token] of row.text.split(TOKENS).entries()) {
+  for (const [index, token] of shownText(excerpt, row).split(TOKENS).entries()) {
     const state = STATES.find(name => token === "RAFT_" + name.toUpperCase());
     add(body, "span", {class: index % 2 === 0 ? "" : state ? "state " + state : token[0] === '"' ? "string" : "keyword"}, token);
   }
   if (row.comment && excerpt.lit.has(row)) add(body, "span", {class: "comment"}, " " + row.comment);
 }
 
-// `lines` lists [file, line] for each statement that ran. Folded cases leave one row with their names.
+// Adjacent folded cases share one row, and so do adjacent closing braces.
+function addToSharedRow(listing, kind, depth) {
+  const line = listing.lastChild.className === kind ? listing.lastChild : add(listing, "div", {class: kind});
+  line.count = (line.count || 0) + 1;
+  line.replaceChildren();
+  add(line, "code", {style: `--depth: ${depth}`},
+    kind === "brace" ? "} ".repeat(line.count) : `⋯ ${line.count} other ${line.count > 1 ? "cases" : "case"}`);
+}
+
+// `lines` lists [file, line] for each statement that ran.
 function drawListing(listing, excerpts, lines = []) {
   listing.replaceChildren();
   for (const excerpt of excerpts) {
     const ran = lines.filter(([file]) => file === excerpt.position).map(([, line]) => line);
-    let folded = null;
-    add(listing, "small", {class: "file"}, excerpt.name);
     for (const row of excerpt.rows) {
       const isInView = excerpt.shown.has(excerpt.parentOf(row));
-      if (excerpt.shown.has(row) || isInView && (row.mark || row.text.startsWith("}"))) {
-        drawStatement(listing, excerpt, row, ran);
-        folded = null;
-      } else if (isInView && row.text.startsWith("case ")) {
-        folded = folded || {count: 0, text: add(add(listing, "div", {class: "fold", style: `--depth: ${row.depth}`}), "code")};
-        folded.text.textContent = `⋯ ${++folded.count} other ${folded.count > 1 ? "cases" : "case"}`;
-      }
+      if (isInView && row.text === "}" && !row.mark && !excerpt.lit.has(row)) addToSharedRow(listing, "brace", row.depth);
+      else if (excerpt.shown.has(row) || isInView && (row.mark || row.text.startsWith("}"))) drawStatement(listing, excerpt, row, ran);
+      else if (isInView && row.text.startsWith("case ")) addToSharedRow(listing, "fold", row.depth);
     }
   }
 }

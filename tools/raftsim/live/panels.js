@@ -47,7 +47,7 @@ const SENTENCES = {
   Replicate: event => `appends entry ${event.index}`,
   Commit: event => event.role === "leader" ? `commits through entry ${event.index}` : `learns that entry ${event.index} is committed`,
   InstallSnapshot: event => `installs a snapshot through entry ${event.index}`,
-  Failed: () => "Broken: " + brokenProperty().replaceAll("*", ""),
+  Failed: () => brokenProperty().replaceAll("*", ""),
 };
 
 function drawStory(events) {
