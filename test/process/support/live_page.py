@@ -77,7 +77,7 @@ class Visit:
 
     def play_step(self):
         self.press(ENTER)
-        wait_until("the step ends", lambda: not self.page.run("playing"), 60)
+        wait_until("the step ends", lambda: not self.value("playing"), 60)
 
     def picture(self, name):
         self.assertEqual(self.value("[document.documentElement.scrollWidth, document.documentElement.scrollHeight]"),
@@ -194,7 +194,7 @@ class Visit:
             for step in range(1, count + 1):
                 self.value("await openLesson(%s)" % json.dumps({**link, "step": step}))
                 self.picture("-".join([*link.values(), str(step)]))
-                if self.value("Boolean(DECISIONS[currentStep().view])"):
+                if self.value("currentStep().view in DECISIONS"):
                     self.assertTrue(self.text("#verdict"), (link, step))
             self.assertEqual("is broken" in self.text("#failure"), "mistake" in link, link)
 

@@ -1,5 +1,5 @@
 // ---- the code that handles the chosen server's mail in each design, or the rule that both call ----
-/* global CATALOG, DECISIONS, STATES, TABLE, add, addPrimerLink, brokenProperty, by, cellsOf, changed, changesOf, chosen,
+/* global CATALOG, DECISIONS, STATES, TABLE, addPrimerLink, brokenProperty, by, cellsOf, changed, changesOf, chosen,
    drawDecision, drawListing, drawPile, drawTable, filesOf, handlerOf, isGuided, keyOf, loopOf, play, ruleOf, state, update */
 /* exported drawCode, pick, showView, stepThroughMail */
 const TOGETHER_NS = 3e6;
@@ -30,7 +30,7 @@ function shownCell(turn) {
   const cells = cellsOf(turn), now = state.servers.find(server => server.id === chosen)?.state;
   return picked.cell || cells.find(cell => cell.input === picked.view) ||
     (turn?.state === "follower" || DECISIONS[picked.view] ? cells.at(-1) : cells[0]) ||
-    {state: [turn?.state, now].find(each => STATES.includes(each)) || "follower"};
+    {state: [turn?.state, now].find(each => STATES.includes(each)) || "follower", input: TABLE[picked.view] && picked.view};
 }
 
 function pick(choice) {
@@ -63,18 +63,13 @@ function drawDesign(side, shown, cell) {
 
 function drawSharedRule(turn) {
   const files = filesOf("rules", state.mistake), listing = by("decision").querySelector(".listing");
-  const isChange = picked.view === "change";
-  by("reasons").hidden = by("purpose").hidden = isChange;
-  by("origin").replaceChildren("both designs call this code");
-  if (isChange) {
-    update(by("decision").querySelector("h3 span"), {}, "The shared rules");
-    drawListing(listing, changesOf(files));
-    return;
-  }
-  drawDecision(picked.view, turn, chosen, hasChangedRule());
-  drawListing(listing, ruleOf(files, picked.view), turn?.[picked.view]?.lines);
-  add(by("origin"), "span", {}, ", as in");
-  addPrimerLink(by("origin"), "the primer", CATALOG.primer.rule[picked.view]);
+  const isChanged = name => ruleOf(files, name).some(excerpt => excerpt.rows.some(row => row.mark));
+  const isChange = picked.view === "change", name = isChange ? Object.keys(DECISIONS).find(isChanged) : picked.view;
+  by("reasons").hidden = isChange;
+  drawDecision(name, turn, chosen, isChanged(name));
+  drawListing(listing, ruleOf(files, name), isChange ? [] : turn?.[name]?.lines);
+  by("origin").replaceChildren("shared by both designs. See also");
+  addPrimerLink(by("origin"), "the primer", CATALOG.primer.rule[name]);
 }
 
 function comparison() {
@@ -85,6 +80,7 @@ function comparison() {
     return `${names[failed.design]} failed in this run. ${names[other.design]} ` +
       (isGuided() && brokenProperty() ? "can fail too, in another run: see Lessons." : "did not.");
   }
+  if (!own.sent) return "Both designs run here, with the same seed.";
   return code.agree ? `Both designs have sent the same ${own.sent} messages.` : "The two designs' runs now differ.";
 }
 

@@ -51,9 +51,9 @@ const DECISIONS = {
     purpose: "Each AppendEntries names the entry just before the new ones. If a follower has that index with that term, the two logs are " +
       "equal up to there. If not, the leader lowers nextIndex and tries again."},
   commit: {title: "The commit rule", explain: explainCommit,
-    purpose: "Voters compare the terms of last entries. So an entry of an older term can be on a majority, and still be overwritten by a " +
-      "server whose log ends in a newer term (Figure 8). Once an entry of the leader's own term is on a majority, no such server can win. " +
-      "That entry and all before it are then committed."},
+    purpose: "An entry is safe once no server that lacks it can win an election. Copies on a majority are not always enough, because voters " +
+      "compare the terms of last entries: a server whose log ends in a newer term can still win, and overwrite the entry (Figure 8). " +
+      "Once an entry of the leader's own term is on a majority, no such server can win. That entry and all before it are then committed."},
 };
 
 // `isChanged`: a mistake is planted in this rule.

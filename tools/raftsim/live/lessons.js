@@ -14,7 +14,7 @@ const LESSONS = [...inOrder(CATALOG.tour).map(each => ({...each, link: {tour: ea
   })];
 let lesson = null; // one of LESSONS, or null in free play
 let bookmark = LESSONS[0].link; // where the user left the lessons
-let showsCode = false;
+let showsCode = false, hasChosenCode = false; // until the user chooses, a lesson opens the code when it first refers to it
 
 const isGuided = () => lesson !== null;
 const nextStep = () => isGuided() && !state.failed && lesson.steps.find(step => step.at > state.now);
@@ -84,6 +84,7 @@ function turnTo(step) {
   bookmark = {...lesson.link, step: lesson.steps.indexOf(step) + 1};
   setLink(bookmark);
   showView(step.view);
+  if (!hasChosenCode) showsCode = lesson.steps.slice(0, bookmark.step).some(each => each.view && !CONCEPTS.includes(each.view));
 }
 
 async function jumpTo(step) {
@@ -114,11 +115,11 @@ async function openLesson({tour, mistake, design = "per-state", step}) {
   }
   if (!await move("open", `design ${design}\n` + found.scenario, () => {
     lesson = {...found, link: tour ? {tour} : {mistake, design}};
-    showsCode = !CONCEPTS.includes(found.steps[0].view);
+    hasChosenCode = false;
+    turnTo(found.steps[step - 1] || found.steps[0]);
   })) return;
   const shown = lesson.steps[step - 1] || lesson.steps[0];
   if (shown !== lesson.steps[0] || !lesson.start || prefersStill()) return jumpTo(shown);
-  turnTo(shown);
   await seek(lesson.start);
   play(true);
 }
@@ -166,6 +167,6 @@ function wireLessons() {
     if (isGuided() && !by("previous").hidden) jumpTo(lesson.steps[lesson.steps.indexOf(currentStep()) - 1]);
   };
   by("toggle-free").onclick = () => isGuided() ? playFreely() : openLesson(bookmark);
-  by("toggle-code").onclick = () => { showsCode = !showsCode; draw(); enqueue(fetchCode); };
+  by("toggle-code").onclick = () => { showsCode = !showsCode; hasChosenCode = true; draw(); enqueue(fetchCode); };
   by("share").onclick = () => enqueue(copyLink);
 }

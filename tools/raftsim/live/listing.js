@@ -55,7 +55,7 @@ const caseOf = input => new RegExp(`^case .*INPUT_${input}:`);
 
 // A state's loop, with the branch for one input. `hasWon`: the input made a candidate the leader.
 function loopOf(files, {state, input}, hasWon) {
-  const loop = new Excerpt(files, state + ".c"), scope = /^\w.* (follower_run|candidate_try|leader_serve)\(/;
+  const loop = new Excerpt(files, state + ".c"), scope = /struct next_state (follower_run|candidate_try|leader_serve)\(/;
   const timeout = state === "leader" ? /^if \(!replicate_and_commit/ : /elections_time_is_up/;
   loop.label(scope, /round_collect/, "wait");
   loop.label(scope, /^switch/, "mail");

@@ -22,7 +22,7 @@ const TABLE = {
     ["store", "AppendEntries 2-5", "Store the entries if the one before them matches, and restart the timer.", "check"],
     ["step down", "Candidates 3", "Another server has won. Handle its message as a follower."],
     ["impossible", "", "A term has at most one leader."]],
-  APPEND_REPLY: ["Its reply",
+  APPEND_REPLY: ["Append reply",
     ["ignore", "", "This is a late reply to an earlier state."],
     ["ignore", "", "This is a late reply to an earlier state."],
     ["commit", "Leaders 3, 4", "Record the follower's progress, or retry from an earlier entry. Then try to commit.", "commit"]],

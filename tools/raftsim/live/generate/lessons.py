@@ -3,7 +3,8 @@ import re
 import sys
 from pathlib import Path
 
-VIEWS = ("servers", "log", "majority", "leader", "timer", "term", "vote", "check", "commit", "change", "NEWER_TERM")
+VIEWS = ("servers", "log", "majority", "leader", "timer", "term",
+         "vote", "check", "commit", "change", "NEWER_TERM", "REQUEST_VOTE")
 
 
 def lesson(path: Path) -> dict[str, object]:
