@@ -84,7 +84,8 @@ class Reader(unittest.TestCase):
             self.assertIn(["Learning Raft", teaching], self.links("a"), address)
 
     def test_the_playgrounds_links_into_the_primer_exist(self):
-        links = re.findall(r'"\.\./(book/[\w-]+\.html)#([\w-]+)"', Path(TOP, "build/site/playground/index.html").read_text())
+        playground = Path(TOP, "build/site/playground/index.html").read_text()
+        links = re.findall(r'"\.\./(book/[\w-]+\.html)#([\w-]+)"', playground)
         self.assertGreater(len(links), 30)
         for page, anchor in links:
             self.assertTrue(f'id="{anchor}"' in Path(TOP, "build/site", page).read_text(), (page, anchor))

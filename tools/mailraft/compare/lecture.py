@@ -27,7 +27,7 @@ figure { --edge: var(--link); border-left: .2rem solid var(--edge); padding: .2r
 .dispatch { --edge: light-dark(#964b00, #ffb866) } .step { --edge: light-dark(#1c6b42, #7fd6a5) }
 figcaption { color: var(--edge); font-weight: 600 } pre i { color: var(--dim); font-style: normal }
 ins { text-decoration: none; color: var(--wrong); background: var(--wrong-back) }
-del { color: var(--dim); text-decoration-color: var(--wrong) }
+del { color: var(--dim); text-decoration: line-through 1px var(--wrong) }
 table { border-collapse: collapse; width: 100% }
 th, td { text-align: left; padding: .3rem .5rem; border-bottom: 1px solid var(--dim) }
 footer { margin-top: auto; display: flex; justify-content: space-between; color: var(--dim) }

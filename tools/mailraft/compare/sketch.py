@@ -40,5 +40,5 @@ def picture(items: list[str]) -> str:
         elif (found := ARROW.fullmatch(item)) and {found[1], found[2]} <= set(tops):
             shapes.append(arrow(tops[found[1]], tops[found[2]], int(found[3]), found[4]))
         else:
-            raise ValueError(f"'{item}': expected 'LANE FROM-TO STATE TEXT', or 'LANE>LANE TIME TEXT' between two lanes")
+            raise ValueError(f"'{item}': expected 'LANE FROM-TO STATE TEXT', or 'LANE>LANE TIME TEXT' of known lanes")
     return f'<svg viewBox="0 0 {LEFT + 20 * STEP} {(len(tops) - 1) * LANE + BAR + 4}">{"".join(shapes)}</svg>'

@@ -206,11 +206,12 @@ function wireKeys() {
   // After a mouse click the space bar should play or pause, and not press that button again.
   addEventListener("click", event => { if (event.detail) event.target.closest("button, .server, #paper")?.blur(); });
   addEventListener("keydown", event => {
-    const {key, target} = event, control = keyed.find(one => one.dataset.key === key);
+    const {target} = event, key = isGuided() && {ArrowRight: "Enter", ArrowLeft: ","}[event.key] || event.key;
+    const control = keyed.find(one => one.dataset.key === key);
     if (key === "Escape") { target.blur(); by("note").textContent = ""; }
     if (event.ctrlKey || event.metaKey || event.altKey || target.matches("select, input:not([type=range])")) return;
     if (key === " " && target.matches("button") || key.startsWith("Arrow") && target.matches("#speed, #logs")) return;
-    if (key === "Enter" && target.matches("button, .server") || target.closest("[popover]")) return;
+    if (event.key === "Enter" && target.matches("a, button, .server") || target.closest("[popover]")) return;
     if (control?.matches("input")) control.focus();
     else if (control) control.click();
     else if (state.servers.some(server => String(server.id) === key)) choose(+key);

@@ -1,5 +1,5 @@
 // ---- tours, planted mistakes, free play and links ----
-/* global CATALOG, TOKEN, add, by, changed, choose, draw, enqueue, fetchCode, inspect, move, order, play, playing, post, seek,
+/* global CATALOG, TOKEN, add, by, changed, choose, draw, enqueue, fetchCode, inspect, move, order, play, post, seek,
    showView, state, update */
 /* global chosen:writable */
 /* exported brokenProperty, drawLesson, followLesson, isGuided, lessonPace, noteChange, openPage, wireLessons */
