@@ -7,6 +7,7 @@ function drawLogs() {
   const longest = Math.max(...state.servers.map(server => server.log.length));
   const leader = state.servers.find(server => server.id === chosen && server.peers) ?? state.servers.find(server => server.id === state.leader);
   box.replaceChildren();
+  box.style.setProperty("--columns", longest + 2);
   const table = add(box, "table"), head = add(table, "tr");
   const cellWidth = add(head, "th").offsetWidth + 5, isWide = box.clientWidth > 40 * parseFloat(getComputedStyle(box).fontSize);
   const columns = Math.max(longest + 1, Math.floor(box.clientWidth / cellWidth) - (isWide ? 8 : 1));
