@@ -27,7 +27,8 @@ static void enter_probe(struct raft *raft, struct progress *progress, u64 next_i
 
 u64 leadership_time_ns(const struct leadership *leadership)
 {
-    return leadership->base_time_ns + (leadership->awake_ns - leadership->began_ns);
+    u64 led_ns = leadership->awake_ns - leadership->began_ns;
+    return leadership->base_time_ns + (led_ns - leadership->held_ns);
 }
 
 /* An entry of the leader's, but for its payload of this size. */
@@ -61,12 +62,14 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     raft->timeouts_skipped = 0;
     leadership->began_ns = now_ns;
     leadership->base_time_ns = log_time_at(&raft->log, raft->log.last_index);
+    leadership->held_ns = 0;
     leadership->tick_index = 0;
     leadership->lacks_space = false;
     leadership->tick_date_ms = 0;
     leadership->stamp_us = 0;
     leadership->date_mark = (struct date_mark){0};
     leadership->outage = (struct outage){.may_skip = true};
+    leadership->overdue = (struct overdue){.polled_ms = raft->date_ms};
     leadership->next_mark_ms = raft_date_ms(raft, now_ns); /* no peer has reported yet */
     leadership->quota_index = 0;
     leadership->round = 0;
@@ -704,20 +707,6 @@ u64 leadership_trip_ns(const struct raft *raft, const struct leadership *leaders
         left_ns[position] = progress->id == raft->self ? longest_ns : longest_ns - trip_ns;
     }
     return longest_ns - u64_min(trust_quorum_value(raft, left_ns), longest_ns);
-}
-
-void leadership_note_poll(const struct raft *raft, struct leadership *leadership, u64 now_ns)
-{
-    if (now_ns >= leadership->awake_ns + raft->election_timeout_ns_min) {
-        leadership->slept_ns = leadership->awake_ns;
-        leadership->woke_ns = now_ns;
-        /* Replies to the keep-alives of the last election timeout are as fresh as any. */
-        u64 rounds = raft->election_timeout_ns_min / u64_max(raft->heartbeat_ns, 1);
-        leadership->woke_call =
-            raft->next_call - u64_min(leadership->keep_alives, rounds * leadership->count);
-    }
-    leadership->keep_alives = 0;
-    leadership->awake_ns = now_ns;
 }
 
 u64 leadership_heard_ns(const struct leadership *leadership, const struct message *reply,

@@ -10,7 +10,7 @@
 
 #include "common/clock.h"
 #include "common/memory_limit.h"
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 #include "server/clients/commands/status_text.h"
 #include "server/clients/figures.h"
 #include "server/include/mailraft.h"
@@ -187,7 +187,7 @@ static void write_server(struct clients *clients, const struct server_status *st
                          "uptime_in_seconds:%llu\r\n"
                          "uptime_in_days:%llu\r\n"
                          "server_id:%u\r\n",
-                         clients->options.self, clients->port,
+                         clients->options.self, clients->tcp_port,
                          (unsigned long long)(clock_wall_ns() / NS_PER_US),
                          (unsigned long long)uptime_s, (unsigned long long)(uptime_s / 86400),
                          clients->options.self);
@@ -208,10 +208,9 @@ static void write_memory(struct clients *clients, const struct server_status *st
     u64 input = 0;
     u64 output = 0;
     for (struct connection *at = clients->connections; at != NULL; at = at->next) {
-        mutex_lock(&at->lock);
-        input += at->input_memory;
-        output += at->output.memory + at->stored_bytes;
-        mutex_unlock(&at->lock);
+        const struct replies_measures measures = replies_measure(&at->replies);
+        input += measures.input_memory - sizeof(*at);
+        output += measures.reply_memory;
     }
     u64 peak = u64_max(memory_resident_peak_bytes(), resident);
     u64 dataset =
@@ -232,7 +231,7 @@ static void write_memory(struct clients *clients, const struct server_status *st
     /* Redis derives these from used_memory_rss and used_memory, which are the same number here. */
     buffer_append_string(to, "mem_fragmentation_ratio:1.00\r\nmem_fragmentation_bytes:0\r\n");
     buffer_append_string(to, "mem_allocator:libc\r\n");
-    put_number(to, "mem_clients_normal", clients->bounds.memory);
+    put_number(to, "mem_clients_normal", clients->account.memory);
     const struct kv_view *store = clients->options.store;
     if (store != NULL) {
         put_bytes(to, "used_memory_scripts", store->script_bytes);
@@ -384,7 +383,7 @@ static void write_errors(struct clients *clients, const struct server_status *st
                          struct buffer *to)
 {
     (void)status;
-    error_counts_write(&clients->bounds.errors, to);
+    error_counts_write(&clients->account.errors, to);
 }
 
 static void write_cluster(struct clients *clients, const struct server_status *status,
@@ -420,16 +419,17 @@ static void write_raft(struct clients *clients, const struct server_status *stat
 {
     const struct clients_options *options = &clients->options;
     status_write(status, to);
-    for (u32 i = 0; options->is_unreachable != NULL && is_known(status) && i < status->raft_members;
+    for (u32 i = 0;
+         options->peers.is_unreachable != NULL && is_known(status) && i < status->raft_members;
          i++) {
         server_id id = status->member[i].head.server;
-        if (options->is_unreachable(options->judge_context, id))
+        if (options->peers.is_unreachable(options->peers.judge_context, id))
             buffer_append_format(to, "raft_unreachable_%u:1\r\n", id);
     }
     char why[ERROR_TEXT_SIZE];
-    if (clients->options.tls == NULL)
+    if (clients->options.secure.tls == NULL)
         return;
     put_figures(clients, FIGURES_RAFT_WITH_TLS, to);
-    if (tls_has_trouble(clients->options.tls, why, sizeof(why)))
+    if (tls_has_trouble(clients->options.secure.tls, why, sizeof(why)))
         buffer_append_format(to, "raft_certificate_warning:%s\r\n", why);
 }

@@ -4,10 +4,10 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 #include "server/clients/commands/status_text.h"
-#include "server/clients/login.h"
-#include "server/clients/transaction.h"
+#include "server/clients/connection/transaction.h"
+#include "server/clients/requests/login.h"
 #include "server/status/health.h"
 
 enum {
@@ -131,7 +131,7 @@ void command_run_http(struct call *call)
     REPORT_LIMITED(call->clients->report, &call->clients->lines.strangers, REPORT_WARN, "clients",
                    "client %llu sent HTTP, possibly a cross-protocol attack: connection closed",
                    (unsigned long long)call->connection->id);
-    port_close(call->clients, call->connection);
+    clients_kill(call->clients, call->connection);
 }
 
 /* ---- who the client is, and how it wants its answers ---- */
@@ -162,7 +162,7 @@ static void write_hello(struct completion *completion)
 /* HELLO [2|3 [AUTH user password] [SETNAME name]]. Nothing is changed unless all of it is good. */
 void command_run_hello(struct call *call)
 {
-    i64 version = call->connection->protocol;
+    i64 version = call->connection->replies.protocol;
     if (call->count > 1 && !argument_integer(&call->arguments[1], &version)) {
         reply_error(&call->reply, "ERR Protocol version is not an integer or out of range");
         return;
@@ -198,7 +198,7 @@ void command_run_hello(struct call *call)
     }
     if (name != NULL && !connection_set_name(call, name))
         return;
-    connection_set_protocol(call->connection, (u8)version);
+    replies_set_protocol(&call->connection->replies, (u8)version);
     /* The protocol has changed already, so the reply must not be an error. */
     static const struct continuation then = {.resume = write_hello, .status_is_optional = true};
     call_request_status(call, &then, 0);
@@ -207,27 +207,27 @@ void command_run_hello(struct call *call)
 void command_run_reset(struct call *call)
 {
     struct connection *connection = call->connection;
-    struct buffer watched;
-    (void)connection_take_watched(connection, &watched);
-    buffer_deinit(&watched);
-    connection_put_name(connection, NULL);
+    struct watched watched = replies_take_watched(&connection->replies);
+    buffer_deinit(&watched.keys);
+    replies_set_name(&connection->replies, NULL);
+    client_note_labels(connection);
     login_end_transaction(call->clients, connection, false);
     login_begin(connection, call->clients->access.first, NULL);
-    connection->redirect = call->clients->options.redirect;
+    connection->modes.redirect = call->clients->options.redirect;
     transaction_destroy(connection->transaction);
     connection->transaction = NULL;
-    connection->quiet = false;
-    connection->no_evict = false;
-    connection->no_touch = false;
+    connection->modes.quiet = false;
+    connection->modes.no_evict = false;
+    connection->modes.no_touch = false;
     connection->database = 0;
-    port_end_streams(call->clients, connection);
-    connection_set_protocol(connection, 2);
+    feeds_forget(&call->clients->feeds, connection);
+    replies_set_protocol(&connection->replies, 2);
     reply_simple(&call->reply, "RESET");
 }
 
 void command_run_monitor(struct call *call)
 {
-    monitors_add(&call->clients->monitors, call->connection);
+    monitors_add(&call->clients->feeds.monitors, call->connection);
     reply_simple(&call->reply, "OK");
 }
 
@@ -238,7 +238,7 @@ void command_run_redirect(struct call *call)
         reply_error(&call->reply, "ERR syntax error: RAFT.REDIRECT on|off");
         return;
     }
-    call->connection->redirect = on;
+    call->connection->modes.redirect = on;
     reply_simple(&call->reply, "OK");
 }
 
@@ -262,8 +262,8 @@ static void write_health(struct completion *completion)
     static const struct health_world nothing;
     const struct clients_options *options = &completion->clients->options;
     struct health health;
-    if (options->judge != NULL)
-        options->judge(options->judge_context, completion->status, &health);
+    if (options->peers.judge != NULL)
+        options->peers.judge(options->peers.judge_context, completion->status, &health);
     else
         health_judge(completion->status, &nothing, &health);
     struct buffer text;
@@ -408,7 +408,7 @@ static u32 get_redis_parameters(const struct clients *clients, const char *patte
     }
     if (kv_glob_match_word(&wanted, memory_parameter)) {
         reply_string(to, memory_parameter);
-        reply_format(to, "%llu", (unsigned long long)clients->bounds.memory_max);
+        reply_format(to, "%llu", (unsigned long long)clients->account.memory_max);
         count++;
     }
     if (kv_glob_match_word(&wanted, "maxclients")) {
@@ -440,7 +440,7 @@ static void config_get(struct call *call)
             continue;
         for (char *at = pattern; *at != '\0'; at++)
             *at = (char)tolower((unsigned char)*at);
-        count += options->config_get(options->config_context, pattern, &pairs);
+        count += options->config.get(options->config.context, pattern, &pairs);
         count += get_redis_parameters(call->clients, pattern, &to);
     }
     reply_map(&call->reply, count);
@@ -505,7 +505,7 @@ static void config_set(struct call *call)
     error_clear(&error);
     buffer_init(&change);
     if (take_pairs(call, &change, key, &error) == ERROR_NONE)
-        (void)options->config_check(options->config_context, (const char *)change.data, change.size,
+        (void)options->config.check(options->config.context, (const char *)change.data, change.size,
                                     &to_blame, &error);
     if (error.code != ERROR_NONE) {
         reply_error(&call->reply, "ERR CONFIG SET failed (possibly related to argument '%s') - %s",
@@ -522,11 +522,11 @@ static void config_reset_statistics(struct call *call)
 {
     u64 now_ns = call->clients->now_ns;
     call->clients->counters = (struct clients_counters){.rate_from_ns = now_ns};
-    atomic_store_explicit(&call->clients->bounds.output_bytes, 0, memory_order_relaxed);
-    call->clients->pubsub.lost = 0;
-    call->clients->watches.compacted = 0;
+    atomic_store_explicit(&call->clients->account.output_bytes, 0, memory_order_relaxed);
+    call->clients->feeds.pubsub.lost = 0;
+    call->clients->feeds.watches.compacted = 0;
     command_times_reset(&call->clients->times);
-    error_counts_reset(&call->clients->bounds.errors);
+    error_counts_reset(&call->clients->account.errors);
     const struct kv_view *store = call->clients->options.store;
     if (store != NULL) {
         call->clients->counters.hits_before = store->hits;
@@ -538,7 +538,7 @@ static void config_reset_statistics(struct call *call)
 
 static void config_rewrite(struct call *call)
 {
-    if (call->clients->options.config_rewrite == NULL) {
+    if (call->clients->options.config.rewrite == NULL) {
         reply_error(&call->reply, "ERR The server is running without a config file");
         return;
     }

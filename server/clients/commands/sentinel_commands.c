@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 
 enum query { QUERY_MASTERS, QUERY_MASTER, QUERY_ADDRESS, QUERY_REPLICAS, QUERY_SENTINELS };
 
@@ -58,7 +58,7 @@ static void put_master(const struct clients *clients, struct reply *reply)
     const struct sentinel *sentinel = &clients->sentinel;
     u32 voters = (u32)__builtin_popcountll(clients->configuration.voters);
     reply_map(reply, INSTANCE_FIELDS + 5);
-    put_instance(reply, clients->options.sentinel_name, sentinel->master, sentinel->address,
+    put_instance(reply, clients->options.sentinel.name, sentinel->master, sentinel->address,
                  "master", sentinel->down_since_ns != 0);
     put_text(reply, "role-reported", "master");
     put_number(reply, "config-epoch", atomic_load(&sentinel->term));
@@ -69,7 +69,8 @@ static void put_master(const struct clients *clients, struct reply *reply)
 
 /* Without a leader, each query gets the reply that makes its callers try the next sentinel: s_down
  * for redis-py, null for ioredis, and an error for node-redis. */
-static void write_master(struct clients *clients, u32 query, struct reply *reply)
+static void write_master(struct clients *clients, u32 query, struct reply *reply,
+                         struct command_outcome *outcome)
 {
     static const struct kv_argument hello = {(const u8 *)SENTINEL_HELLO,
                                              sizeof(SENTINEL_HELLO) - 1};
@@ -81,7 +82,7 @@ static void write_master(struct clients *clients, u32 query, struct reply *reply
         if (sentinel->master != SERVER_NONE)
             put_master(clients, reply);
     } else if (query == QUERY_MASTER && down) {
-        failure_value(&(struct failure){.why = COMMAND_NO_LEADER}, reply->to);
+        *outcome = slot_reply_of_failure(reply->to, COMMAND_NO_LEADER).outcome;
     } else if (query == QUERY_MASTER) {
         put_master(clients, reply);
     } else if (down) {
@@ -95,13 +96,14 @@ static void write_master(struct clients *clients, u32 query, struct reply *reply
         reply_format(reply, "%u", port);
     }
     if (!clients->stopping)
-        pubsub_send_to_peers(&clients->pubsub, &hello, &(const struct kv_argument){hello.data, 0},
-                             false);
+        pubsub_send_to_peers(&clients->feeds.pubsub, &hello,
+                             &(const struct kv_argument){hello.data, 0}, false);
 }
 
 static void resume_master(struct completion *completion)
 {
-    write_master(completion->clients, completion->argument, &completion->reply);
+    write_master(completion->clients, completion->argument, &completion->reply,
+                 &completion->outcome);
 }
 
 /* Assumes that all servers have the same distance between their client and Sentinel ports. */
@@ -114,7 +116,7 @@ static void sentinel_address(const struct clients *clients, const struct member 
     u32 port = 0;
     address_split(address, host, &port);
     (void)snprintf(to, ADDRESS_SIZE, "%.*s:%u", colon != NULL ? (int)(colon - address) : 0, address,
-                   (u16)(port + clients->sentinel_port - clients->port));
+                   (u16)(port + clients->sentinel_port - clients->tcp_port));
 }
 
 static void write_members(struct completion *completion)
@@ -153,7 +155,7 @@ static void write_members(struct completion *completion)
 
 static bool check_name(struct call *call, enum query query)
 {
-    const char *name = call->clients->options.sentinel_name;
+    const char *name = call->clients->options.sentinel.name;
     const struct kv_argument *given = &call->arguments[2];
     if (given->size == strlen(name) && memcmp(given->data, name, given->size) == 0)
         return true;
@@ -177,8 +179,8 @@ static void submit_query(struct call *call, enum query query)
     if (query == QUERY_REPLICAS || query == QUERY_SENTINELS)
         call_request_status(call, &members, query);
     else if (clients->stalled || clients->drain.active || sentinel_is_cut_off(clients) ||
-             call->connection->refusal != NULL)
-        write_master(clients, query, &call->reply);
+             replies_refuse_pipeline(&call->connection->replies, NULL))
+        write_master(clients, query, &call->reply, &call->outcome);
     else
         call_submit(call, (struct submission){.class = COMMAND_READ,
                                               .body = submit_probe_body(clients),
@@ -269,7 +271,7 @@ void sentinel_write_info(struct clients *clients, struct buffer *to)
     buffer_append_format(to, "sentinel_masters:%d\r\n", has_master);
     if (has_master)
         buffer_append_format(to, "master0:name=%s,status=%s,address=%s,slaves=%u,sentinels=%u\r\n",
-                             clients->options.sentinel_name,
+                             clients->options.sentinel.name,
                              sentinel->down_since_ns != 0 ? "sdown" : "ok", sentinel->address,
                              count_others(clients, sentinel->master),
                              count_others(clients, SERVER_NONE));
@@ -345,5 +347,5 @@ void command_run_role(struct call *call)
     reply_array(&call->reply, 2);
     reply_string(&call->reply, "sentinel");
     reply_array(&call->reply, 1);
-    reply_string(&call->reply, call->clients->options.sentinel_name);
+    reply_string(&call->reply, call->clients->options.sentinel.name);
 }

@@ -53,7 +53,7 @@ START_TEST(publish__what_others_have_published_is_heard)
     struct publications publications;
     publications_init(&publications, MIB);
     struct clients_options options = rig_usual_options();
-    options.publications = &publications;
+    options.peers.publications = &publications;
     struct rig *rig = rig_create_from(options);
     int fd = dial(rig);
     ask(fd, "SUBSCRIBE a\r\n", "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n");
@@ -120,9 +120,9 @@ START_TEST(subscribe__is_charged_and_given_back)
                        "*3\r\n$9\r\nsubscribe\r\n$12\r\nchannel-%04d\r\n:%d\r\n", i, i + 1);
         expect(fd, line);
     }
-    ck_assert_uint_gt(atomic_load(&rig->clients->bounds.memory), idle + CHANNELS * 100);
+    ck_assert_uint_gt(atomic_load(&rig->clients->account.memory), idle + CHANNELS * 100);
     ask(fd, "RESET\r\n", "+RESET\r\n");
-    while (atomic_load(&rig->clients->bounds.memory) > idle)
+    while (atomic_load(&rig->clients->account.memory) > idle)
         usleep(1000);
     close(fd);
     rig_destroy(rig);
@@ -142,8 +142,8 @@ START_TEST(clients_stop__ends_the_queries_of_links)
     u32 queries = 0;
     struct clients_options options = rig_usual_options();
     options.election_ns = NS_PER_S;
-    options.is_unreachable = count_query;
-    options.judge_context = &queries;
+    options.peers.is_unreachable = count_query;
+    options.peers.judge_context = &queries;
     struct rig *rig = rig_create_from(options);
     clients_stop(rig->clients);
     u32 before = queries;

@@ -5,8 +5,8 @@
  * never learns.
  *
  * A client has one connection to each server. Its commands arrive in order, and the server's end
- * submits them under the client port's rules (server/clients/ordering.h). Every reply is checked,
- * even one that the client has stopped waiting for. */
+ * submits them under the client port's rules (server/clients/connection/ordering.h). Every reply is
+ * checked, even one that the client has stopped waiting for. */
 #include <string.h>
 
 #include "common/memory.h"
@@ -241,8 +241,11 @@ static void call_answered(struct sim_server *server, struct client_call *call, c
         keep_watched(world, connection, data, size);
     if (call->connection == connection->number) {
         ordering_complete(&connection->ordering, call->request->class, call->logged_read);
-        ordering_note_reply(&connection->ordering, call->request->class, call->logged_read, data,
-                            size);
+        if (client_reply_is_indefinite(data, size))
+            ordering_note_failure(&connection->ordering, call->request->class,
+                                  COMMAND_UNKNOWN_OUTCOME);
+        else if (size > 0 && data[0] != '-')
+            ordering_note_success(&connection->ordering, call->request->class, call->logged_read);
     }
     if (connection->held != NULL && ordering_may_write(&connection->ordering))
         world_at(world, world->now_ns, resume_connection, client, server->id);
@@ -450,6 +453,8 @@ void clients_server_down(struct sim_server *server, bool closed)
 {
     struct cluster *cluster = server->cluster;
     close_connections(server);
+    if (cluster->ports != NULL)
+        cluster->config.port->down(server, closed);
     if (!closed)
         return;
     for (struct client *client = cluster->clients; client != NULL; client = client->next) {

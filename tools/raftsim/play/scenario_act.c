@@ -407,7 +407,8 @@ static void act_member(struct player *player, const struct statement *statement,
 
 static void act_as_client(struct player *player, const struct statement *statement, bool wait)
 {
-    if (cluster_has_guest(player->cluster) && statement->kind == STATEMENT_LEASES) {
+    bool expires = statement->kind == STATEMENT_LEASES || statement->kind == STATEMENT_DATES;
+    if (cluster_has_guest(player->cluster) && expires) {
         player_fail(player, statement, "action", 0, "only the key-value store supports key expiry");
         return;
     }
@@ -419,8 +420,24 @@ static void act_as_client(struct player *player, const struct statement *stateme
         cluster_load(player->cluster, statement->per_second, statement->time_ns, 0, 0);
     else if (statement->kind == STATEMENT_LEASES)
         cluster_leases(player->cluster, statement->time_ns);
+    else if (statement->kind == STATEMENT_DATES)
+        cluster_dates(player->cluster, statement->time_ns);
     else
         act_command(player, statement, wait);
+}
+
+static void act_on_port(struct player *player, const struct statement *statement)
+{
+    struct server_list via = statement->who;
+    cluster_set set = 0;
+    if (statement->resp.action == CLIENT_ACTION_CONNECT && server_list_is_empty(&via))
+        via.words = SERVERS_LEADER;
+    if (!player_resolve(player, statement, &via, &set))
+        return;
+    const char *why =
+        player->port->act(player->cluster, statement->client, only_one(set), &statement->resp);
+    if (why != NULL)
+        player_fail(player, statement, "action", 0, "%s", why);
 }
 
 /* ---- all ---- */
@@ -473,7 +490,11 @@ void player_act(struct player *player, const struct statement *statement, bool w
     case STATEMENT_MEMBER:
     case STATEMENT_LOAD:
     case STATEMENT_LEASES:
+    case STATEMENT_DATES:
         act_as_client(player, statement, wait);
+        break;
+    case STATEMENT_CLIENT:
+        act_on_port(player, statement);
         break;
     default: /* the other actions name servers */
         act_on_servers(player, statement);

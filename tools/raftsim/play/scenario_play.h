@@ -21,9 +21,10 @@ struct play_options {
     void (*story)(void *context, const char *line, size_t size);
     void *trace_context;
     void *story_context;
-    FILE *complaints;          /* where a failure is told at length; NULL: nowhere */
-    const char *replay;        /* the command line that repeats this play, told with it */
-    const struct guest *guest; /* the machine (guest.h); NULL: the key-value store */
+    FILE *complaints;            /* where a failure is told at length; NULL: nowhere */
+    const char *replay;          /* the command line that repeats this play, told with it */
+    const struct guest *guest;   /* the machine (guest.h); NULL: the key-value store */
+    const struct port_ops *port; /* for a header with `port`; NULL: that is an error */
     struct cluster_look look;
     bool skip_protobuf;          /* faster, and the run is the same */
     struct recording *recording; /* as in struct cluster_config */
@@ -72,7 +73,8 @@ struct play_request {
     FILE *story;      /* columns; NULL: none */
     FILE *complaints; /* failures, and what is wrong with the file */
     const struct guest *guest;
-    struct cluster_look look; /* of the first play, after which there is no other */
+    const struct port_ops *port; /* as in struct play_options */
+    struct cluster_look look;    /* of the first play, after which there is no other */
     void (*played)(const char *what, u64 digest); /* a play has held; NULL: nobody asks */
     u64 plays;                                    /* result: how many were played */
     u64 failures;                                 /* result: how many of them failed */

@@ -82,6 +82,7 @@ static int play_once(const struct scenario *scenario, struct play_request *reque
         .complaints = request->complaints,
         .replay = replay,
         .guest = request->guest,
+        .port = request->guest == NULL ? request->port : NULL,
         .look = request->look,
     };
     if (request->trace != NULL)

@@ -30,6 +30,7 @@ struct client;
 struct costs;
 struct guest;
 struct history;
+struct port_ops;
 
 /* ---- the head of a scenario ---- */
 
@@ -120,6 +121,7 @@ struct cluster_config {
     u32 option_count;
     struct cluster_initial initial[CLUSTER_SERVERS_MAX + 1]; /* by id */
     const struct guest *guest;   /* the machine, borrowed; NULL: the key-value store */
+    const struct port_ops *port; /* runs the client port (port/port.h); NULL: there is none */
     const struct design *code;   /* runs in place of the design (variants.h); may be NULL */
     struct recording *recording; /* for that code's probes (live/probe.h); may be NULL */
 
@@ -505,6 +507,8 @@ void cluster_load_pipelined(struct cluster *cluster, u64 per_second, u64 duratio
 void cluster_leases(struct cluster *cluster, u64 duration_ns);
 /* Whether the leader's machine has keys that are to end. */
 bool cluster_has_leases(const struct cluster *cluster);
+/* For so long, a client stores and reads keys and hash fields that have expiry dates. */
+void cluster_dates(struct cluster *cluster, u64 duration_ns);
 /* Whether some load still runs. */
 bool cluster_is_loaded(const struct cluster *cluster);
 

@@ -26,12 +26,13 @@
 #include <stdio.h>
 
 #include "common/report.h"
-#include "server/clients/ordering.h"
+#include "server/clients/connection/ordering.h"
 #include "server/rules/membership/addresses.h"
 #include "server/server.h"
 #include "tools/lib/history/history.h"
 #include "tools/raftsim/checks/checks.h"
 #include "tools/raftsim/play/story.h"
+#include "tools/raftsim/port/port.h"
 #include "tools/raftsim/world/cluster.h"
 #include "tools/raftsim/world/costs.h"
 #include "tools/raftsim/world/disk.h"
@@ -154,6 +155,7 @@ struct sim_server {
     struct disk disk;
     struct skewed_clock clock;
     i64 wall_offset_ns_max;  /* the furthest that it has jumped ahead */
+    i64 wall_offset_ns_min;  /* and back */
     struct process *process; /* NULL: there is none */
     struct server *server;   /* NULL: not opened yet, or no process */
     enum cluster_process state;
@@ -387,6 +389,7 @@ struct cluster {
     struct caches *caches; /* may be NULL */
     struct long_command long_command;
     struct consumers *consumers; /* NULL: no client blocks */
+    struct ports *ports;         /* NULL: the client port is not simulated */
     struct history history;
     u64 history_clock; /* events of clients so far */
     bool timers_on;

@@ -1,0 +1,132 @@
+/* connection.c - see connection.h. */
+#include "server/clients/connection/connection.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+
+#include "common/memory.h"
+#include "common/sockets.h"
+#include "common/tls.h"
+#include "server/clients/connection/transaction.h"
+
+struct connection *connection_create(int fd, u64 id, u64 now_ns, struct account *account)
+{
+    struct connection *connection = memory_alloc_zero(1, sizeof(*connection));
+    atomic_init(&connection->references, 1);
+    connection->id = id;
+    connection->created_ns = now_ns;
+    connection->active_ns = now_ns;
+    replies_init(&connection->replies, fd, account, sizeof(*connection));
+    return connection;
+}
+
+void connection_hold(struct connection *connection, u32 count)
+{
+    atomic_fetch_add_explicit(&connection->references, count, memory_order_relaxed);
+}
+
+void connection_release(struct connection *connection, u32 count)
+{
+    if (atomic_fetch_sub_explicit(&connection->references, count, memory_order_acq_rel) != count)
+        return;
+    replies_deinit(&connection->replies);
+    memory_free(connection->library_name);
+    memory_free(connection->library_version);
+    memory_free(connection);
+}
+
+void connection_give_slots(struct connection *connection, struct command *first,
+                           const struct continuation *then, u32 argument)
+{
+    for (struct command *command = first; command != NULL; command = command->next)
+        command->owner = connection;
+    connection_hold(connection, replies_give_slots(&connection->replies, first, then, argument,
+                                                   connection_is_muted(connection)));
+}
+
+void connection_reply(struct connection *connection, const void *bytes, size_t size)
+{
+    const struct slot_reply reply = {.value = bytes, .size = size};
+    replies_put_local(&connection->replies, &reply, connection_is_muted(connection));
+}
+
+void connection_note_input(struct connection *connection)
+{
+    const struct connection_holdings *holdings = &connection->holdings;
+    const struct suspension *suspension = connection->suspension;
+    const struct input *input = &connection->input;
+    u64 bytes = sizeof(*connection) + input->bytes.capacity + connection->listens.memory +
+                holdings->blocked + holdings->tracking + holdings->watch + holdings->labels +
+                transaction_memory(connection->transaction);
+    if (suspension != NULL)
+        bytes += sizeof(*suspension) + suspension->result.capacity + suspension->keys.capacity;
+    if (input->parser != NULL)
+        bytes += sizeof(*input->parser) + resp_parser_memory(input->parser);
+    if (connection->replies.tls != NULL)
+        bytes += tls_memory(connection->replies.tls);
+    if (bytes != connection->replies.input_bytes)
+        replies_set_input_bytes(&connection->replies, bytes);
+}
+
+void connection_end_suspension(struct connection *connection)
+{
+    if (connection->suspension == NULL)
+        return;
+    buffer_deinit(&connection->suspension->result);
+    buffer_deinit(&connection->suspension->keys);
+    memory_free(connection->suspension);
+    connection->suspension = NULL;
+}
+
+void connection_drop_input(struct connection *connection)
+{
+    struct input *input = &connection->input;
+    buffer_deinit(&input->bytes);
+    input->start = 0;
+    if (input->parser != NULL)
+        resp_parser_deinit(input->parser);
+    memory_free(input->parser);
+    input->parser = NULL;
+    connection_end_suspension(connection);
+    transaction_destroy(connection->transaction);
+    connection->transaction = NULL;
+    memory_free(connection->login.saved);
+    connection->login.saved = NULL;
+    connection_note_input(connection);
+}
+
+struct connection_progress connection_progress(struct connection *connection)
+{
+    return (struct connection_progress){connection->commands, connection->input.received,
+                                        replies_measure(&connection->replies).sent_bytes};
+}
+
+bool connection_is_quiet(struct connection *connection)
+{
+    const struct replies_measures measures = replies_measure(&connection->replies);
+    return measures.slots == 0 && measures.output_bytes == 0 &&
+           connection->replies.wait != WAIT_TURN;
+}
+
+bool connection_is_in_transaction(struct connection *connection)
+{
+    return connection->transaction != NULL || replies_measure(&connection->replies).watches_keys;
+}
+
+void connection_address(const struct connection *connection, bool peer, char *text, size_t size)
+{
+    struct sockaddr_storage address = {0};
+    char host[INET6_ADDRSTRLEN] = "?";
+    bool is_known = sockets_address(connection->replies.fd, peer, &address);
+    const struct sockaddr_in *v4 = (const void *)&address;
+    const struct sockaddr_in6 *v6 = (const void *)&address;
+    u16 port = 0;
+    if (is_known && address.ss_family == AF_INET) {
+        (void)inet_ntop(AF_INET, &v4->sin_addr, host, sizeof(host));
+        port = ntohs(v4->sin_port);
+    } else if (is_known && address.ss_family == AF_INET6) {
+        (void)inet_ntop(AF_INET6, &v6->sin6_addr, host, sizeof(host));
+        port = ntohs(v6->sin6_port);
+    }
+    (void)snprintf(text, size, address.ss_family == AF_INET6 ? "[%s]:%u" : "%s:%u", host, port);
+}

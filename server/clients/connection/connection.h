@@ -1,0 +1,262 @@
+/* connection.h - one client.
+ *
+ * Only the port's thread uses a connection, except for its `replies`, its reference count and the
+ * two links of struct clients_shared. Each group of fields belongs to the module that it names.
+ *
+ * Lifetime: counted. The port has a reference until it closes the connection; so has each command
+ * in flight, and each list of other threads or of the round. */
+#ifndef MAILRAFT_CLIENTS_CONNECTION_H
+#define MAILRAFT_CLIENTS_CONNECTION_H
+
+#include "common/sha256.h"
+#include "server/clients/connection/replies.h"
+#include "server/clients/connection/subscriber.h"
+#include "server/clients/resp/resp_parser.h"
+
+struct connection;
+
+enum {
+    SOCKET_NAME_SIZE = 64,   /* an IPv6 address in brackets, and a port */
+    SCRATCH_SIZE = 64 * 1024 /* a read of a connection that holds no input */
+};
+
+/* What stands between the socket and the commands (secure.c). */
+enum connection_guard {
+    GUARD_NONE,
+    GUARD_UNDECIDED, /* the first byte will tell */
+    GUARD_TLS
+};
+
+/* input.c */
+struct input {
+    struct buffer bytes;        /* empty while nothing is held */
+    size_t start;               /* bytes before it are parsed */
+    struct resp_parser *parser; /* of an incomplete command; NULL: none */
+    u64 received;               /* bytes since the start */
+    u64 heard_ns;               /* when bytes last came */
+    u64 complete_ns;            /* no complete command in `bytes` was read before this */
+    u8 guard;                   /* enum connection_guard */
+    bool has_ended;             /* nothing more is read */
+    bool hung_up;               /* the client has closed its side, after input that is not read */
+    bool is_reset;              /* the socket has failed, and has left the poller */
+};
+
+/* How far a client has come. */
+struct connection_progress {
+    u64 commands; /* taken */
+    u64 received; /* bytes */
+    u64 sent;
+};
+
+/* What the port waits for from a client, until client-stall-timeout. */
+enum connection_patience {
+    PATIENCE_NONE,
+    PATIENCE_HALF,   /* the rest of a command */
+    PATIENCE_ANSWER, /* that it reads replies, so that its next command can be taken */
+    PATIENCE_HOST,   /* that its host acknowledges anything */
+    PATIENCE_NAME    /* that it authenticates, or completes the TLS handshake */
+};
+
+/* bounds.c */
+struct patience {
+    enum connection_patience kind;
+    struct connection *next; /* in the list of those that have one, by deadline */
+    struct connection *previous;
+    u64 ends_ns;
+    struct connection_progress seen; /* when it began */
+};
+
+/* admission.c and drain.c */
+struct idleness {
+    u64 since_ns; /* 0: it was not seen idle */
+    u64 bytes;    /* received and sent by then */
+    u64 quiet_ns; /* since when the drain has seen nothing in flight; 0: it has not */
+};
+
+/* flow.c */
+struct turn {
+    struct flow_queue *queue; /* that it waits in; NULL: none */
+    struct connection *next;
+    struct connection *previous;
+    u64 queued_ns; /* when its next command first had to wait; 0: it has not */
+};
+
+/* push.c and publishing.c */
+struct delivery_state {
+    struct connection *next; /* in the list of those that are served in this round */
+    bool is_scheduled;       /* it is in that list */
+    bool is_too_slow;        /* a message did not fit, so it is disconnected */
+    bool has_gap;            /* it may have missed a message, so it is disconnected */
+    bool is_throttled;       /* it is in publishing.throttled */
+    bool has_published;
+};
+
+/* login.h. All zeros: provisional, without a password. */
+struct login {
+    struct digest password;
+    struct saved_login *saved;    /* from before an AUTH inside MULTI; NULL: none */
+    u64 checked_at;               /* the users were checked after this much input; 0: never */
+    struct command_outcome check; /* of that check */
+    bool is_confirmed;
+    bool is_unavailable; /* its confirmation has failed */
+    bool was_rejected;   /* the latest AUTH had a wrong password */
+};
+
+/* What a suspended command has requested of the server. */
+enum suspension_step {
+    STEP_USERS_VERSION,
+    STEP_USERS_BARRIER,
+    STEP_PREREQUISITE,
+    STEP_KEYS_WHOLE,
+    STEP_KEYS_CHUNK
+};
+
+/* suspension.h */
+struct suspension {
+    enum suspension_step step; /* the latest one */
+    bool is_in_flight;         /* it has no result yet */
+    struct command_outcome outcome;
+    struct buffer result; /* its reply: one whole value */
+    u64 received;         /* input.received when the check of the users began */
+    struct buffer keys;   /* that KEYS has collected, */
+    u64 key_count;        /* and their number */
+};
+
+/* What the client has chosen. */
+struct connection_modes {
+    bool redirect;   /* reply -MOVED instead of forwarding */
+    bool quiet;      /* CLIENT REPLY OFF */
+    bool quiet_next; /* CLIENT REPLY SKIP: for the next command, */
+    bool quiet_this; /* and for the current one */
+    bool no_evict;
+    bool no_touch;
+};
+
+/* Bytes that other modules hold for the connection. */
+struct connection_holdings {
+    u64 blocked;
+    u64 tracking;
+    u32 watch;
+    u32 labels; /* its name, and its library's */
+};
+
+struct connection {
+    _Atomic u32 references;
+    u32 interest; /* what the poller watches */
+    u64 id;
+    struct connection *next; /* in the port's list of all */
+    struct connection *previous;
+    struct input input;
+    struct suspension *suspension;   /* of the command at the head of the input; NULL: no steps */
+    struct transaction *transaction; /* NULL: outside MULTI */
+    struct connection_holdings holdings;
+    struct connection_modes modes;
+    u8 database;
+    bool is_suspended; /* nothing is dispatched until all slots have replies */
+    bool is_sentinel;  /* it came to the Sentinel port */
+    bool is_reserved;  /* it came when max-clients was reached: see admission.h */
+    bool is_killed;    /* a command has asked the port to close it */
+    bool is_monitor;
+
+    const struct kv_user *user; /* of clients->access.users; NULL: it has not authenticated */
+    struct login login;
+    struct host *host; /* see hosts.h; NULL: not counted */
+
+    char *library_name; /* NULL: none; also the next two */
+    char *library_version;
+    const char *last_command;
+    u64 commands; /* taken */
+    u64 created_ns;
+    u64 active_ns;  /* of the last command */
+    u64 drained_ns; /* when its socket last became full, or had room again */
+    struct patience patience;
+    struct idleness idle;
+    struct turn turn;
+
+    struct delivery_state delivery;
+    struct subscriber listens;
+    struct watch *watch;            /* NULL: none; also the next three */
+    struct blocked *blocked;        /* its blocking command in progress */
+    struct tracked_client *tracked; /* of CLIENT TRACKING */
+    struct ear *ear;                /* of RAFT.EVENTS */
+
+    struct replies replies;
+    struct connection *dirty_next; /* Guarded by the lock of struct clients_shared, as the next. */
+    struct connection *port_next;
+};
+
+/* With one reference, the port's. */
+struct connection *connection_create(int fd, u64 id, u64 now_ns, struct account *account);
+/* Thread: any. */
+void connection_hold(struct connection *connection, u32 count);
+void connection_release(struct connection *connection, u32 count);
+
+static inline size_t connection_unparsed(const struct connection *connection)
+{
+    return connection->input.bytes.size - connection->input.start;
+}
+
+static inline bool connection_is_muted(const struct connection *connection)
+{
+    return connection->modes.quiet || connection->modes.quiet_this;
+}
+
+/* As replies_give_slots. Each command gets the connection as its owner, with a reference. */
+void connection_give_slots(struct connection *connection, struct command *first,
+                           const struct continuation *then, u32 argument);
+/* A reply of the port's own that is no failure, after all slots so far. */
+void connection_reply(struct connection *connection, const void *bytes, size_t size);
+
+static inline enum connection_sent connection_send(struct connection *connection)
+{
+    return replies_send(&connection->replies, connection_unparsed(connection) > 0);
+}
+
+/* Charges the account for what the port holds now. */
+void connection_note_input(struct connection *connection);
+/* Forgets the steps of a command that is done. */
+void connection_end_suspension(struct connection *connection);
+/* Frees what the port holds, for a closed connection. Its commands in flight may keep the rest for
+ * long. */
+void connection_drop_input(struct connection *connection);
+
+static inline u64 connection_unread(struct connection *connection)
+{
+    return replies_measure(&connection->replies).output_bytes;
+}
+
+static inline u64 connection_memory(struct connection *connection)
+{
+    return replies_measure(&connection->replies).memory;
+}
+
+struct connection_progress connection_progress(struct connection *connection);
+/* Whether all its commands have replies, and all replies are sent. */
+bool connection_is_quiet(struct connection *connection);
+/* Whether a WATCH or a MULTI waits for its EXEC. */
+bool connection_is_in_transaction(struct connection *connection);
+
+static inline bool connection_listens(const struct connection *connection)
+{
+    const u32 *counts = connection->listens.count;
+    return counts[TOPIC_CHANNEL] + counts[TOPIC_PATTERN] + counts[TOPIC_SHARD] > 0;
+}
+
+/* Whether the client receives push messages of any kind. */
+static inline bool connection_is_streaming(const struct connection *connection)
+{
+    return connection_listens(connection) || connection->watch != NULL || connection->ear != NULL ||
+           connection->is_monitor;
+}
+
+/* A RESP2 client cannot tell such messages from replies, so it may run only a few commands. */
+static inline bool connection_is_restricted(const struct connection *connection)
+{
+    return connection->replies.protocol < 3 && connection_is_streaming(connection);
+}
+
+/* The client's address, or the one that it has dialled. Thread: another than the port's must hold
+ * the lock. */
+void connection_address(const struct connection *connection, bool peer, char *text, size_t size);
+
+#endif

@@ -1,0 +1,180 @@
+/* event_loop.c - the client port's thread: one poller for all connections, and the table of what it
+ * does in each round. */
+#include "common/clock.h"
+#include "server/clients/commands/fan_out.h"
+#include "server/clients/port/admission.h"
+#include "server/clients/port/pushes.h"
+#include "server/clients/port/shedding.h"
+#include "server/clients/requests/publishing.h"
+
+/* ---- the chores that have no module of their own ---- */
+
+static void begin_round(struct clients *clients)
+{
+    clients->now_ns = clock_monotonic_ns();
+    crowd_look(&clients->port->crowd, clients->now_ns);
+    info_note_rate(clients);
+    stall_look(clients);
+    shedding_refresh(clients);
+    flow_update(&clients->flow, clients->tunables.leader_wait_ns, clients->now_ns);
+}
+
+static void serve_events(struct clients *clients)
+{
+    const struct port *port = clients->port;
+    for (int i = 0; i < port->event_count; i++) {
+        void *tag = port->events[i].data.ptr;
+        if (tag == clients && port->listeners.set >= 0)
+            (void)port_accept(clients);
+        else if (tag != clients && tag != &clients->poller)
+            port_serve_event(clients, tag, port->events[i].events);
+    }
+}
+
+static void stop_input(struct clients *clients)
+{
+    clients->stopping = true;
+    pubsub_flush(&clients->feeds.pubsub);
+    clients->feeds.pubsub.send = NULL; /* the peers may now be destroyed */
+    clients->options.peers.is_unreachable = NULL;
+    clients->options.peers.judge = NULL;
+    port_close_listeners(clients);
+    dispatch_post(clients);
+    mutex_lock(&clients->shared.lock);
+    clients->shared.input_stopped = true;
+    condition_broadcast(&clients->shared.changed);
+    mutex_unlock(&clients->shared.lock);
+}
+
+/* Serves the connections that other threads have handed over. */
+static void serve_handed_over(struct clients *clients)
+{
+    mutex_lock(&clients->shared.lock);
+    struct connection *first = clients->shared.port_first;
+    clients->shared.port_first = NULL;
+    bool stops = clients->shared.stop_asked && !clients->stopping;
+    clients->port->has_ended = clients->shared.end_asked;
+    mutex_unlock(&clients->shared.lock);
+    if (stops)
+        stop_input(clients);
+    while (first != NULL) {
+        struct connection *connection = first;
+        first = connection->port_next;
+        replies_note_taken(&connection->replies);
+        if (!connection->replies.closed) {
+            if (clients->drain.active)
+                drain_note_answer(clients, connection);
+            dispatch_resume(clients, connection);
+            port_serve(clients, connection);
+        }
+        connection_release(connection, 1);
+    }
+}
+
+static void serve_turns(struct clients *clients)
+{
+    bool refuses_all = clients->stopping || clients->stall_is_long || drain_refuses(clients);
+    for (struct connection *next; (next = flow_next_turn(&clients->flow, refuses_all)) != NULL;)
+        port_serve(clients, next);
+}
+
+static int turns_timeout_ms(struct clients *clients)
+{
+    return flow_timeout_ms(&clients->flow);
+}
+
+/* ---- the round ---- */
+
+struct chore {
+    void (*run)(struct clients *clients);
+    /* Time until it is due without an event or a wake-up; -1: never. NULL: it never is. */
+    int (*timeout_ms)(struct clients *clients);
+};
+
+/* Every round runs all of them, in this order. */
+static const struct chore chores[] = {
+    {begin_round, NULL},
+    {accept_work, accept_timeout_ms},
+    {users_take, NULL},
+    {admission_follow_limit, NULL},
+    {publishing_resume, NULL}, /* throttled publishers go before new ones */
+
+    /* Commands are read, and replies sent. */
+    {serve_events, NULL},
+    {serve_handed_over, NULL},
+    {serve_turns, turns_timeout_ms},
+
+    /* Applied changes reach the clients that wait for them. */
+    {pushes_resume_blocked, pushes_blocked_timeout_ms},
+    {pushes_serve_watches, pushes_watches_timeout_ms},
+    {pushes_invalidate_caches, pushes_caches_timeout_ms},
+    {pushes_notify, pushes_notify_timeout_ms},
+    {shedding_work, shedding_timeout_ms},
+    {pushes_send, pushes_send_timeout_ms},
+    {fan_out_work, fan_out_timeout_ms},
+
+    /* The round's commands go to the server in one mail. Later chores submit none. */
+    {users_seed, users_timeout_ms},
+    {dispatch_post, NULL},
+
+    {stall_work, stall_timeout_ms},
+    {drain_work, drain_timeout_ms},
+    {bounds_work, bounds_timeout_ms},
+    {admission_work, admission_timeout_ms},
+    {pushes_count_subscribers, pushes_census_timeout_ms},
+    {publishing_end_round, publishing_timeout_ms},
+    {port_release_buried, NULL},
+    {figures_work, NULL}};
+
+static int next_timeout_ms(struct clients *clients)
+{
+    int soonest = -1;
+    for (size_t i = 0; i < ARRAY_LENGTH(chores); i++) {
+        int timeout = chores[i].timeout_ms != NULL ? chores[i].timeout_ms(clients) : -1;
+        if (timeout >= 0 && (soonest < 0 || timeout < soonest))
+            soonest = timeout;
+    }
+    return soonest;
+}
+
+/* ---- the thread ---- */
+
+/* The last replies may have left connections in that list. */
+static void drop_handed_over(struct clients *clients)
+{
+    clients_flush(clients);
+    mutex_lock(&clients->shared.lock);
+    struct connection *first = clients->shared.port_first;
+    clients->shared.port_first = NULL;
+    mutex_unlock(&clients->shared.lock);
+    while (first != NULL) {
+        struct connection *connection = first;
+        first = connection->port_next;
+        connection_release(connection, 1);
+    }
+}
+
+static void close_all(struct clients *clients)
+{
+    drop_handed_over(clients);
+    while (clients->connections != NULL) {
+        (void)connection_send(clients->connections);
+        port_close(clients, clients->connections);
+    }
+    while (clients->feeds.push.scheduled != NULL)
+        connection_release(push_take(&clients->feeds.push), 1);
+    port_release_buried(clients);
+}
+
+void port_run(void *context)
+{
+    struct clients *clients = context;
+    struct port *port = clients->port;
+    while (!port->has_ended) {
+        port->event_count =
+            poller_wait(&clients->poller, port->events, EVENTS_MAX, next_timeout_ms(clients));
+        for (size_t i = 0; i < ARRAY_LENGTH(chores); i++)
+            chores[i].run(clients);
+    }
+    close_all(clients);
+}

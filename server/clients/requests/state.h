@@ -1,0 +1,224 @@
+/* state.h - the state that a command's way through the client port needs. The event loop keeps its
+ * own in struct port, which only port/ can see. */
+#ifndef MAILRAFT_CLIENTS_STATE_H
+#define MAILRAFT_CLIENTS_STATE_H
+
+#include "common/sockets.h"
+#include "common/sync.h"
+#include "server/clients/access/acl_log.h"
+#include "server/clients/flow/flow.h"
+#include "server/clients/options.h"
+#include "server/clients/push/feeds.h"
+#include "server/clients/statistics/command_times.h"
+#include "server/mail/mail.h"
+
+struct clients_counters {
+#define COUNTED(member, key, metric, help) u64 member;
+#define MEASURED(kind, key, part, metric, value, help)
+#include "server/clients/statistics/statistics.def"
+#undef MEASURED
+#undef COUNTED
+    u64 hits_before; /* the store's counts at the last CONFIG RESETSTAT */
+    u64 misses_before;
+    u64 expired_before;
+    u64 rate;         /* commands a second, over the last full second that had any event */
+    u64 rate_from_ns; /* where the measured second began, and how many commands there were then */
+    u64 rate_commands;
+};
+
+/* Commands of one connection and kind that were read one behind the other. They get their places
+ * together, so that a whole pipeline takes the connection's lock twice. */
+struct row {
+    struct connection *connection; /* NULL: there is none */
+    enum connection_take take;
+    u32 left;              /* how many more may be taken without asking the connection */
+    u32 logged_data_left;  /* how many of those may return data, in a row of writes */
+    struct command *first; /* that has no place yet, in the list of this round's commands; NULL: all
+                              have theirs */
+};
+
+/* submit.c: the commands of this round. */
+struct batch {
+    struct command_list commands;
+    struct command_list held;    /* of earlier rounds, while the server is stalled */
+    struct row row;              /* the newest of them */
+    struct command_block *block; /* being filled */
+    struct chunk writes;         /* their bodies */
+    struct chunk reads;          /* separate, so that the log does not keep them alive */
+};
+
+/* What other threads hand to the port or ask of it. `lock` guards all but the atomics. */
+struct clients_shared {
+    struct mutex lock;              /* never held together with a connection's lock */
+    struct condition changed;       /* of `drained`, `input_stopped` or `figures` */
+    struct connection *dirty_first; /* connections with output to send */
+    struct connection *port_first;  /* connections that need the port's thread */
+    struct configuration newest;    /* its writer, the server thread, reads it without the lock */
+    bool members_changed;           /* since the port last copied `newest` */
+    bool drain_asked;
+    u64 grace_ns; /* of that drain */
+    bool drained; /* all connections have closed */
+    bool stop_asked;
+    bool input_stopped;              /* nothing is posted any more */
+    bool end_asked;                  /* close everything and exit */
+    struct clients_figures *figures; /* where a caller wants them; NULL: there is no caller */
+    _Atomic bool figures_asked;
+    struct budget_settings budgets;
+    _Atomic bool budgets_changed; /* since the port last copied them */
+};
+
+/* publishing.c */
+struct publishing {
+    struct buffer throttled; /* connections that wait for the peers, each with a reference */
+    u64 waiters_until_ns;    /* liveness.has_waiters stays set until then */
+};
+
+/* drain.c */
+struct drain_state {
+    bool active;
+    u64 grace_ends_ns; /* new commands are refused from then on */
+    u64 idle_ns;       /* a connection that is silent for this long is closed */
+};
+
+/* login.c and users.c */
+struct users_state {
+    _Atomic bool is_protected;     /* clients_protect */
+    bool were_current;             /* at some time since the start (login.h) */
+    _Atomic bool password_differs; /* requirepass is not the password in the log */
+    u32 differing;                 /* `user` lines that the log contradicts */
+    u64 seed_ns;                   /* when requirepass may next be submitted */
+};
+
+/* Rate limits for log lines. */
+struct clients_lines {
+    struct report_limit lacks;     /* out of descriptors or memory */
+    struct report_limit strangers; /* protocol errors */
+    struct report_limit unsafe;    /* TLS failures */
+    struct report_limit denials;   /* refused clients and wrong passwords */
+    struct report_limit script;    /* redis.log; used only by the server thread */
+};
+
+#define SENTINEL_HELLO "__sentinel__:hello"
+
+struct sentinel {
+    /* Written by the server thread. */
+    _Atomic server_id leader;
+    _Atomic u64 term;
+    _Atomic bool diverged;
+
+    bool in_use;
+    server_id master;           /* the last leader; SERVER_NONE: none since the start */
+    char address[ADDRESS_SIZE]; /* its client address; it may have left the configuration */
+    u64 down_since_ns;          /* 0: `master` is reachable through this server */
+    u64 next_check_ns;
+};
+
+/* See shedding.h. */
+struct shedding {
+    u64 failing_since_ns;     /* 0: the server can serve */
+    enum command_failure why; /* it cannot */
+    u64 next_link_check_ns;
+    server_id unreachable; /* the leader, if nothing can be sent to it */
+    bool is_cut_off;
+    bool is_active; /* it is cut off, and shed-clients is on */
+    u64 next_check_ns;
+};
+
+struct call;
+
+/* See fan_out.h. */
+struct fan_out {
+    struct fan_out_request *requests; /* that await peers, newest first */
+    u64 last_number;
+    server_id silent[SERVERS_MAX]; /* peers that have missed a deadline and not replied since */
+    u32 silent_count;
+    u64 next_probe_ns;
+    void (*run)(struct call *call);
+    struct fan_out_result *peer_result; /* where `run` leaves its result */
+    void (*take_counts)(void *census, const struct kv_argument *message);
+    struct report_limit lines;
+};
+
+/* The options that CONFIG SET can change; their values in `options` are those of the start. */
+struct clients_tunables {
+    _Atomic u32 connections_max;
+    _Atomic u32 idle_timeout_s;
+    _Atomic u32 tracked_keys_max;
+    _Atomic u64 leader_wait_ns;
+    _Atomic u64 election_ns;
+    _Atomic bool sheds_clients;
+};
+
+struct clients {
+    /* ---- set at creation ---- */
+    struct clients_options options;
+    struct command_sink sink;
+    struct mail_slot *slot;
+    struct report *report;
+    struct port *port;
+    struct poller poller;
+    u64 started_ns;
+    u16 tcp_port;
+    u16 sentinel_port; /* 0: none */
+
+    /* ---- for any thread ---- */
+    struct account account;
+    struct clients_shared shared;
+    struct clients_tunables tunables;
+    _Atomic u32 connection_limit; /* what the open file limit allows of max-clients */
+    struct command_times times;
+    struct slow_log slow_log;
+    struct acl_log acl_log;
+
+    /* ---- for the port's thread, except where a type says otherwise ---- */
+    u64 now_ns;                         /* when this round began */
+    bool stalled;                       /* the server thread, at that time */
+    bool stall_is_long;                 /* it has been stalled for longer than leader-wait */
+    bool stopping;                      /* no more input is read */
+    bool has_killed;                    /* a connection `is_killed`, and is still open */
+    struct configuration configuration; /* options.configuration points here */
+    struct resp_limits limits;
+    struct budget_settings budgets; /* in effect */
+    struct connection *connections;
+    u32 connection_count;
+    struct buffer reply; /* scratch */
+    struct batch batch;
+    struct flow flow;
+    struct drain_state drain;
+    struct access access;
+    struct users_state users;
+    struct clients_counters counters;
+    struct clients_lines lines;
+    struct feeds feeds;
+    struct publishing publishing;
+    struct sentinel sentinel;
+    struct shedding shedding;
+    struct fan_out fan_out;
+};
+
+/* Has the event loop close the connection as soon as the current command or message is done. */
+static inline void clients_kill(struct clients *clients, struct connection *connection)
+{
+    connection->is_killed = clients->has_killed = true;
+}
+
+/* From when on this server's state counts as stale, unless it hears from a leader; UINT64_MAX:
+ * never. A stopping port must not touch the server's liveness. */
+static inline u64 stall_stale_from_ns(const struct clients *clients)
+{
+    const struct liveness *liveness = clients->options.liveness;
+    u64 stale_ns = clients->stopping || liveness == NULL ? 0 : atomic_load(&liveness->stale_ns);
+    return stale_ns != 0 ? stale_ns : UINT64_MAX;
+}
+
+static inline struct watch_clock port_watch_clock(const struct clients *clients)
+{
+    return (struct watch_clock){clients->now_ns, stall_stale_from_ns(clients)};
+}
+
+static inline bool drain_refuses(const struct clients *clients)
+{
+    return clients->drain.active && clients->now_ns >= clients->drain.grace_ends_ns;
+}
+
+#endif
