@@ -27,7 +27,6 @@ struct play_options {
     const struct port_ops *port; /* for a header with `port`; NULL: that is an error */
     struct cluster_look look;
     bool skip_protobuf;          /* faster, and the run is the same */
-    bool omits_mistake;          /* even if the header plants one */
     struct recording *recording; /* as in struct cluster_config */
 };
 
