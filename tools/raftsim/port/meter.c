@@ -4,7 +4,7 @@
  * allocates while it is in the port's sink. A submitted command is the server's, so it leaves that
  * count, and is counted by its size until it is answered. For that it passes through a slot and a
  * sink of the simulator. */
-#include "tools/raftsim/port/host.h"
+#include "tools/raftsim/port/workload.h"
 
 enum {
     SCRATCH_BYTES = 160 * 1024,     /* buffers and tables that belong to no connection */
@@ -199,6 +199,24 @@ static void check_peak(struct sim_port *port, u64 slack)
     port->server->process->metered_peak = 0;
 }
 
+/* Values that clients have popped or swapped out and not yet read. They have no other copy, so the
+ * port evicts nobody for them. */
+static u64 popped_bytes(const struct sim_port *port)
+{
+    const struct workload *workload = port->ports->workload;
+    u64 bytes = 0;
+    for (const struct actor *actor = workload != NULL ? workload->active : NULL; actor != NULL;
+         actor = actor->next_active) {
+        if (actor->client.socket.port != port)
+            continue;
+        for (const struct request *each = actor->pending; each != NULL; each = each->next) {
+            if ((each->kind == REQUEST_POP || each->kind == REQUEST_SWAP) && each->result != NULL)
+                bytes += each->result->size;
+        }
+    }
+    return bytes;
+}
+
 void meter_check(struct sim_port *port, bool sleeps)
 {
     if (port->clients == NULL)
@@ -226,7 +244,8 @@ void meter_check(struct sim_port *port, bool sleeps)
     /* A reply may have come since the port looked. Within its connection's share it wakes nobody.
      */
     u64 late = port->was_preempted ? port->ports->values.clients.input_bytes_max : 0;
-    if (account > limit + flying + late + (u64)port->socket_count * CONNECTION_FLOOR)
+    u64 allowed = limit + flying + late + (u64)port->socket_count * CONNECTION_FLOOR;
+    if (account > allowed && account > allowed + popped_bytes(port))
         PORT_FAIL(port, "port: memory stays within its limit",
                   "the port of server %u sleeps with an account of %" PRIu64 " bytes, and "
                   "clients-memory-bytes is %" PRIu64,

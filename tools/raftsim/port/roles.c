@@ -381,6 +381,7 @@ static void misbehave(struct actor *actor)
     if (kind == 1) {
         buffer_append_string(unsent, "*3\r\n$3\r\nSET\r\n$2\r\nr0\r\n$20\r\nhalf");
         actor->is_stuck = actor->is_slow = true;
+        actor->is_light = false; /* a command that arrives in pieces holds a read buffer */
         actor->leaves_ns += 2 * actor->workload->ports->values.clients.stall_ns_max;
         return;
     }
