@@ -18,12 +18,14 @@
 #include "common/sync.h"
 
 struct liveness {
-    _Atomic u64 round_ns;     /* when the round that goes on began */
-    _Atomic u64 disk_ns;      /* since when it waits for the disk */
-    _Atomic u64 batch_ns;     /* since when the log writer waits for the disk */
-    _Atomic u64 load_ns;      /* disk_ns of the latest wait that loaded a snapshot */
-    _Atomic u64 slow_ns;      /* setting: waiting longer for the disk is worth a line; 0: never */
-    _Atomic u64 patience_ns;  /* setting: how long a client waits for an answer from elsewhere */
+    _Atomic u64 round_ns;    /* when the round that goes on began */
+    _Atomic u64 disk_ns;     /* since when it waits for the disk */
+    _Atomic u64 batch_ns;    /* since when the log writer waits for the disk */
+    _Atomic u64 load_ns;     /* disk_ns of the latest wait that loaded a snapshot */
+    _Atomic u64 slow_ns;     /* setting: waiting longer for the disk is worth a line; 0: never */
+    _Atomic u64 patience_ns; /* setting: how long a client waits for an answer from elsewhere */
+    _Atomic u64 election_ns_min; /* setting: the range of the election timeout */
+    _Atomic u64 election_ns_max;
     _Atomic u64 stalled_ns;   /* the watcher's: since when it has stalled */
     _Atomic u64 stale_ns;     /* from then on the applied state counts as stale; 0: never */
     _Atomic u64 paused_ns;    /* total time that did not count against clients' timeouts */

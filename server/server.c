@@ -19,6 +19,7 @@
 #include "server/replica/reporting/news.h"
 #include "server/replica/reporting/status.h"
 #include "server/replica/snapshots/snapshot.h"
+#include "server/replica/stored_state.h"
 #include "server/step/node/node.h"
 
 static const struct design *const designs[] = {
@@ -121,6 +122,7 @@ void server_destroy(struct server *server)
     server_fail_waiting(server);
     mailbox_deinit(&server->mailbox);
     outbox_deinit(&server->outbox);
+    stored_state_deinit(server);
     server->machine->ops->destroy(server->machine);
     raft_deinit(&server->raft);
     events_deinit(&server->events);

@@ -185,6 +185,10 @@ struct mailraft_options {
     /* RESTORE: how long ago the backup was made. This is subtracted from every TTL and session.
      * 0: they resume where they were. */
     uint64_t restore_age_ms;
+
+    /* Discards the stored state of a `machine` that has one, even another cluster's, and rebuilds
+     * it from the snapshot and the log. This applies to every start while it is set. */
+    bool rebuild_state;
 };
 #define MAILRAFT_OPTIONS                        \
     {                                           \
@@ -259,6 +263,20 @@ enum mailraft_result mailraft_read(struct mailraft *server, const void *question
  * before the call. Blocks like mailraft_do. */
 enum mailraft_result mailraft_barrier(struct mailraft *server, struct mailraft_error *error);
 
+/* The same three with a timeout, which no long command extends. Until it expires they keep waiting
+ * for a leader. Then they return MAILRAFT_UNKNOWN, unless the request is known to have failed. A
+ * request that a leader has taken is still limited by `forward-timeout`. */
+enum mailraft_result mailraft_do_within(struct mailraft *server, uint64_t timeout_ns,
+                                        const void *command, size_t size,
+                                        struct mailraft_answer *answer,
+                                        struct mailraft_error *error);
+enum mailraft_result mailraft_read_within(struct mailraft *server, uint64_t timeout_ns,
+                                          const void *question, size_t size,
+                                          struct mailraft_answer *answer,
+                                          struct mailraft_error *error);
+enum mailraft_result mailraft_barrier_within(struct mailraft *server, uint64_t timeout_ns,
+                                             struct mailraft_error *error);
+
 /* Called once, on a server thread. Must not block, because that delays all other replies. `answer`
  * and `error` are valid until it returns. */
 typedef void mailraft_done(void *context, enum mailraft_result result,
@@ -276,7 +294,8 @@ enum mailraft_result mailraft_ask(struct mailraft *server, const void *question,
 /* ---- events ---- */
 
 /* X(name, word, meaning of `before` and `now`). Membership events are reported once committed and
- * applied. A restart reports only that the server is running. */
+ * applied. A restart reports only that the server is running. A leader that has been stalled for an
+ * election timeout is reported as a follower, because another server may have replaced it. */
 #define MAILRAFT_EVENTS(X)                                                                        \
     X(STATE, "state", "enum mailraft_state")                                                      \
     X(LEADER, "leader", "the leader's ID; 0 if unknown")                                          \
@@ -374,14 +393,14 @@ struct mailraft_status {
     uint64_t last_index; /* 0: the log is empty */
     char last_entry[32]; /* its type, such as "set" or "noop"; custom machines: "command" */
     uint64_t snapshot_index;
-    uint64_t digest;              /* of the state; equal on all servers at the same index */
+    uint64_t digest;              /* equal on all servers at the same index; 0 while paused */
     uint64_t election_timeout_ns; /* the upper end of the range */
     uint64_t heartbeat_ns;
     uint32_t quorum; /* the number of voters needed to commit */
     uint32_t member_count;
     struct mailraft_member members[MAILRAFT_MEMBERS_MAX];
     uint64_t stalled_ns;  /* how long the server has been stalled, or 0. The fields above date from
-                           * before the stall */
+                           * before the stall, except that a stalled leader becomes a follower */
     bool stalled_on_disk; /* the stall is caused by the disk */
     uint64_t first_index; /* of the oldest log entry that has not been compacted */
     bool initialized;     /* its data directory has been created; also set while it is stopped */
@@ -506,6 +525,13 @@ enum mailraft_result mailraft_add(struct mailraft *server, uint32_t id, const ch
                                   struct mailraft_error *error);
 enum mailraft_result mailraft_remove(struct mailraft *server, uint32_t id,
                                      struct mailraft_error *error);
+
+/* As mailraft_add, but the server stays a learner: it gets the log and serves requests, and counts
+ * in no quorum. mailraft_promote gives it a vote once it has caught up. */
+enum mailraft_result mailraft_add_learner(struct mailraft *server, uint32_t id, const char *address,
+                                          struct mailraft_error *error);
+enum mailraft_result mailraft_promote(struct mailraft *server, uint32_t id,
+                                      struct mailraft_error *error);
 
 /* Adds `new_id` as mailraft_add does. Once it has caught up, it takes the vote of `old_id` in one
  * step and `old_id` is removed; MAILRAFT_EVENT_CHANGE_DONE reports that. Blocks until the request

@@ -2,12 +2,12 @@
  *
  * Every server applies the same commands in the same order, and must produce the same state and
  * replies. A state machine may therefore depend only on its state, the command and the log entry:
- * no clocks, random numbers, files, addresses or other threads. Take the time from the entry.
+ * no clocks, random numbers, other files, addresses or threads. Take the time from the entry.
  * Servers compare a digest of all commands and replies, and raise MAILRAFT_EVENT_DIVERGED if it
  * differs. A difference that no reply of apply shows goes unnoticed.
  *
- * Thread: one at a time for each state. The callbacks must not block, because the whole server
- * waits for them. Blocking functions of mailraft.h return MAILRAFT_MISUSE there.
+ * Thread: one at a time for each state. The whole server waits for the callbacks, so a long command
+ * must report its progress. Blocking functions of mailraft.h return MAILRAFT_MISUSE there.
  *
  * Every struct begins with its size, so that the application and the library can have different
  * versions: initialise with {.size = sizeof(struct ...)}. Times are in nanoseconds, sizes in
@@ -23,6 +23,14 @@
 extern "C" {
 #endif
 
+/* Keeps the server alive during a long command or query. Call report on the callback's thread, at
+ * least once per `heartbeat` interval; a call costs about as much as reading the clock. The leader
+ * then stays in place, and waiting calls do not time out, for up to 60 s. */
+struct mailraft_progress {
+    size_t size;
+    void (*report)(struct mailraft_progress *progress);
+};
+
 /* The log entry that contains a command. For a read: the last applied entry, with the time that the
  * next entry would have. */
 struct mailraft_entry {
@@ -34,6 +42,7 @@ struct mailraft_entry {
     /* This server's commit index, at least `index`. It differs between servers and at replay: use
      * it for progress reports or to batch side effects, never in the state or in a reply. */
     uint64_t commit_index;
+    struct mailraft_progress *progress; /* never NULL; valid until the callback returns */
 };
 
 /* Receives a reply or a saved state. Call write any number of times. */
@@ -49,12 +58,15 @@ struct mailraft_reader {
     size_t (*read)(struct mailraft_reader *reader, void *data, size_t size);
 };
 
+enum { MAILRAFT_POSITION_SIZE_MAX = 256 };
+
 /* The callbacks of a state machine. Optional ones may be NULL. */
 struct mailraft_machine {
     size_t size;
-    void *context; /* for create */
+    void *context; /* for create and reopen */
 
-    /* Creates an empty state: at each start, and for each snapshot received from a leader. */
+    /* Creates an empty state: at each start, and for each snapshot received from a leader. Several
+     * states can exist at once. */
     void *(*create)(void *context);
     void (*destroy)(void *state);
 
@@ -91,6 +103,27 @@ struct mailraft_machine {
      * records the name, and refuses a state machine with another one. Keep it across versions.
      * Optional; a state machine without a name opens the directory of any custom one. */
     const char *name;
+
+    /* Change this whenever a release of the program changes a reply of apply. Replies are compared
+     * only within one version. All versions must give a command the same effect on the state: a
+     * new effect needs a new command. Optional. */
+    uint32_t version;
+
+    /* For a state on disk, which a start then need not rebuild. Optional, but define both or
+     * neither; they require snapshots.
+     *
+     * sync follows each batch of commands and precedes each snapshot. It stores the changes and
+     * `position`, at most MAILRAFT_POSITION_SIZE_MAX opaque bytes, in one atomic step: after any
+     * crash, the stored state is that of some sync, with the position of the same one. It need not
+     * wait for the disk. Return false if it fails; the server then stops.
+     *
+     * A state from create must not touch the stored state until its first sync, which replaces the
+     * stored state and must be durable. The replaced state may still be open. destroy discards
+     * what was not synced, and never deletes the stored state. */
+    bool (*sync)(void *state, const void *position, size_t size);
+    /* Called at each start. Sets `*state` to the stored state and writes its position, or leaves
+     * `*state` NULL if none is stored. Return false if it cannot be read; the start then fails. */
+    bool (*reopen)(void *context, void **state, struct mailraft_writer *position);
 };
 
 /* ---- testing in the simulator ---- */

@@ -81,10 +81,10 @@ static void wait_through_pauses(struct mailraft *server, struct wait *wait, u64 
     }
 }
 
-/* Posts it and waits. */
-static enum mailraft_result ask(struct mailraft *server, enum command_class class, struct span body,
-                                u64 deadline_ns, struct mailraft_answer *answer,
-                                struct mailraft_error *error)
+/* Posts it and waits. A deadline that `is_fixed` is the caller's own, and is not extended. */
+static enum mailraft_result ask_until(struct mailraft *server, enum command_class class,
+                                      struct span body, u64 deadline_ns, bool is_fixed,
+                                      struct mailraft_answer *answer, struct mailraft_error *error)
 {
     if (opening_is_inside()) {
         span_release(&body);
@@ -99,8 +99,22 @@ static enum mailraft_result ask(struct mailraft *server, enum command_class clas
         (void)wait_end(wait, 0, NULL, NULL);
         return result;
     }
-    wait_through_pauses(server, wait, deadline_ns);
+    if (!is_fixed) {
+        wait_through_pauses(server, wait, deadline_ns);
+    } else if (!wait_until(wait, deadline_ns)) {
+        (void)wait_end(wait, 0, NULL, NULL);
+        mailraft_answer_free(answer);
+        return error_say(error, MAILRAFT_UNKNOWN,
+                         "the call's timeout expired; the request may still complete");
+    }
     return wait_end(wait, deadline_ns, answer, error);
+}
+
+static enum mailraft_result ask(struct mailraft *server, enum command_class class, struct span body,
+                                u64 deadline_ns, struct mailraft_answer *answer,
+                                struct mailraft_error *error)
+{
+    return ask_until(server, class, body, deadline_ns, false, answer, error);
 }
 
 enum mailraft_result server_request(struct mailraft *server, enum command_class class,
@@ -124,6 +138,40 @@ static enum mailraft_result ask_machine(struct mailraft *server, enum command_cl
     return result != MAILRAFT_OK
                ? result
                : ask(server, class, request_body(data, size), deadline_ns, answer, error);
+}
+
+/* Returns whether time remains afterwards. Without this, `leader-wait 0` would make a busy loop. */
+static bool rest_before_retry(struct mailraft *server, u64 deadline_ns)
+{
+    u64 until_ns = u64_min(clock_monotonic_ns() + 10 * NS_PER_MS, deadline_ns);
+    mutex_lock(&server->lock);
+    while (condition_wait_until(&server->changed, &server->lock, until_ns))
+        continue;
+    mutex_unlock(&server->lock);
+    return until_ns < deadline_ns;
+}
+
+/* The same with the caller's timeout. A request that found no leader was not executed, so it can be
+ * repeated. */
+static enum mailraft_result ask_machine_within(struct mailraft *server, enum command_class class,
+                                               u64 timeout_ns, const void *data, size_t size,
+                                               struct mailraft_answer *answer,
+                                               struct mailraft_error *error)
+{
+    if (misuse_server(server, error) ||
+        misuse_if(data == NULL && size > 0, "the data is NULL but its size is not 0", error) ||
+        misuse_if(timeout_ns == 0, "timeout_ns is 0: use mailraft_submit or mailraft_ask", error))
+        return MAILRAFT_MISUSE;
+    u64 ignored;
+    u64 deadline_ns = clock_monotonic_ns() + u64_min(timeout_ns, INT64_MAX / 2);
+    enum mailraft_result result = admit(server, size, &ignored, error);
+    if (result != MAILRAFT_OK)
+        return result;
+    do {
+        result =
+            ask_until(server, class, request_body(data, size), deadline_ns, true, answer, error);
+    } while (result == MAILRAFT_NO_LEADER && rest_before_retry(server, deadline_ns));
+    return result;
 }
 
 /* The same, without waiting. */
@@ -158,6 +206,28 @@ enum mailraft_result mailraft_barrier(struct mailraft *server, struct mailraft_e
     if (misuse_server(server, error))
         return MAILRAFT_MISUSE;
     return ask(server, COMMAND_READ, request_body(NULL, 0), deadline(server), NULL, error);
+}
+
+enum mailraft_result mailraft_do_within(struct mailraft *server, uint64_t timeout_ns,
+                                        const void *command, size_t size,
+                                        struct mailraft_answer *answer,
+                                        struct mailraft_error *error)
+{
+    return ask_machine_within(server, COMMAND_WRITE, timeout_ns, command, size, answer, error);
+}
+
+enum mailraft_result mailraft_read_within(struct mailraft *server, uint64_t timeout_ns,
+                                          const void *question, size_t size,
+                                          struct mailraft_answer *answer,
+                                          struct mailraft_error *error)
+{
+    return ask_machine_within(server, COMMAND_READ, timeout_ns, question, size, answer, error);
+}
+
+enum mailraft_result mailraft_barrier_within(struct mailraft *server, uint64_t timeout_ns,
+                                             struct mailraft_error *error)
+{
+    return ask_machine_within(server, COMMAND_READ, timeout_ns, NULL, 0, NULL, error);
 }
 
 enum mailraft_result mailraft_submit(struct mailraft *server, const void *command, size_t size,

@@ -8,6 +8,7 @@
 
 #include "server/include/mailraft.h"
 #include "server/library/hand_over.h"
+#include "server/library/leader_notice.h"
 #include "server/library/listeners.h"
 #include "server/library/names.h"
 #include "server/library/relay.h"
@@ -40,6 +41,7 @@ struct mailraft {
     struct hand_over hand_over;
     struct requests requests;
     struct listeners listeners;
+    struct leader_notice leader_notice;
     _Atomic pid_t process; /* in which it runs; 0: it is stopped */
 
     struct mutex lock; /* a leaf */

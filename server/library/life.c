@@ -143,12 +143,18 @@ static void give_up(void *context)
 static void tell_event(void *context, const struct mailraft_event *event)
 {
     struct mailraft *server = context;
-    listeners_tell(&server->listeners, event);
+    leader_notice_tell(&server->leader_notice, event);
     if (server->clients != NULL)
         clients_tell_event(server->clients, event);
 }
 
-static const struct watcher_ops watcher_ops = {tell_stall, give_up};
+static void check_leadership(void *context, u64 now_ns)
+{
+    struct mailraft *server = context;
+    leader_notice_look(&server->leader_notice, &server->server->liveness, now_ns);
+}
+
+static const struct watcher_ops watcher_ops = {tell_stall, give_up, check_leadership};
 
 /* ---- opening ---- */
 
@@ -182,6 +188,14 @@ static u64 find_memory_limit(struct mailraft *server)
     return bytes;
 }
 
+static enum stored_state_policy stored_state_policy_of(const struct mailraft_options *options)
+{
+    if (options->rebuild_state)
+        return STORED_STATE_REBUILD;
+    bool recovers = options->founding == MAILRAFT_RESTORE || options->founding == MAILRAFT_SALVAGE;
+    return recovers ? STORED_STATE_RECOVER : STORED_STATE_REOPEN;
+}
+
 static enum error_code open_server(struct mailraft *server, struct error *error)
 {
     const struct machine_owner owner = machine_owner_of(server->options.machine);
@@ -205,6 +219,7 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
                                  .initial_members = &server->settings.values.configuration,
                                  .initial_context = &server->settings.values};
     world.confirms_bootstrap = server->options.founding == MAILRAFT_FOUND;
+    world.stored_state = stored_state_policy_of(&server->options);
     if (server->options.machine == NULL && server->settings.values.users != NULL)
         world.initial_state = making_initial_users;
     if (server->options.trace != NULL) {

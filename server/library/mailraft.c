@@ -199,6 +199,7 @@ enum mailraft_result mailraft_create(const struct mailraft_options *options,
     hand_over_init(&made->hand_over);
     requests_init(&made->requests);
     listeners_init(&made->listeners);
+    leader_notice_init(&made->leader_notice, &made->listeners, options->id);
     mutex_init(&made->lock);
     condition_init(&made->changed);
     struct error failure = {0};
@@ -228,6 +229,7 @@ void mailraft_destroy(struct mailraft *server)
         return;
     if (server->options.say == mailraft_say_stderr && server->report.write != NULL)
         report_close(&server->report);
+    leader_notice_deinit(&server->leader_notice);
     listeners_deinit(&server->listeners);
     requests_deinit(&server->requests);
     hand_over_deinit(&server->hand_over);

@@ -41,6 +41,13 @@ enum mailraft_result mailraft_add(struct mailraft *server, uint32_t id, const ch
     return admit(server, &order, address, error);
 }
 
+enum mailraft_result mailraft_add_learner(struct mailraft *server, uint32_t id, const char *address,
+                                          struct mailraft_error *error)
+{
+    struct membership_order order = {.kind = MEMBERSHIP_ADD, .server = id, .learner = true};
+    return admit(server, &order, address, error);
+}
+
 enum mailraft_result mailraft_replace(struct mailraft *server, uint32_t old_id, uint32_t new_id,
                                       const char *address, struct mailraft_error *error)
 {
@@ -53,15 +60,27 @@ enum mailraft_result mailraft_replace(struct mailraft *server, uint32_t old_id, 
     return admit(server, &order, address, error);
 }
 
-enum mailraft_result mailraft_remove(struct mailraft *server, uint32_t id,
-                                     struct mailraft_error *error)
+static enum mailraft_result change_member(struct mailraft *server, enum membership_kind kind,
+                                          uint32_t id, struct mailraft_error *error)
 {
-    const struct membership_order order = {.kind = MEMBERSHIP_REMOVE, .server = id};
+    const struct membership_order order = {.kind = kind, .server = id};
     if (misuse_server(server, error))
         return MAILRAFT_MISUSE;
     if (id == SERVER_NONE)
         return error_say(error, MAILRAFT_REFUSED, "server IDs start at 1");
     return server_change_members(server, &order, error);
+}
+
+enum mailraft_result mailraft_promote(struct mailraft *server, uint32_t id,
+                                      struct mailraft_error *error)
+{
+    return change_member(server, MEMBERSHIP_PROMOTE, id, error);
+}
+
+enum mailraft_result mailraft_remove(struct mailraft *server, uint32_t id,
+                                     struct mailraft_error *error)
+{
+    return change_member(server, MEMBERSHIP_REMOVE, id, error);
 }
 
 enum mailraft_result mailraft_readmit(struct mailraft *server, uint32_t id,

@@ -61,6 +61,7 @@ static enum error_code apply(struct salvage *salvage, const struct entry *entry)
     case ENTRY_COMMAND:
     case ENTRY_SESSION:
     case ENTRY_QUOTA:
+    case ENTRY_MACHINE_VERSION:
         apply_unheard(salvage->machine, &salvage->head.sessions, members, entry);
         return ERROR_NONE;
     case ENTRY_CONFIGURATION:

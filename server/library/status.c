@@ -139,6 +139,10 @@ enum mailraft_result mailraft_status(struct mailraft *server, struct mailraft_st
     }
     if (runs) {
         take_stall(&server->server->liveness, &found);
+        if (found.state == MAILRAFT_STATE_LEADER && leader_notice_hides(&server->leader_notice)) {
+            found.state = MAILRAFT_STATE_FOLLOWER;
+            found.leader = SERVER_NONE;
+        }
         server_release(server);
     }
     mutex_lock(&server->settings.lock);

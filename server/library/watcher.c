@@ -119,6 +119,8 @@ static void look(struct watcher *watcher)
     atomic_store(&liveness->stalled_ns, watch->stalled_ns);
     if (before != (watch->stalled_ns != 0))
         watcher->ops->stall(watcher->context);
+    if (watcher->ops->looked != NULL)
+        watcher->ops->looked(watcher->context, sight.now_ns);
 }
 
 /* The thread that is to end waits for the disk, and whoever ends it for that thread. */

@@ -59,8 +59,9 @@ enum watch_word watch_look(struct watch *watch, const struct watch_sight *sight)
 
 /* What a watcher tells, each in its own thread; they must not wait for the server. */
 struct watcher_ops {
-    void (*stall)(void *context);    /* a stall has begun, or is over */
-    void (*given_up)(void *context); /* watcher_give_up_at's time has come */
+    void (*stall)(void *context);              /* a stall has begun, or is over */
+    void (*given_up)(void *context);           /* watcher_give_up_at's time has come */
+    void (*looked)(void *context, u64 now_ns); /* after every look; may be NULL */
 };
 
 struct watcher {

@@ -1,21 +1,21 @@
-/* adapter.c - see adapter.h.
- *
- * A taken state, little-endian: ADAPTER_MAGIC, u64 digest, then what the machine has written. */
+/* adapter.c - see adapter.h. What it stores is described in adapter_format.h. */
 #include "server/machine/adapter.h"
 
 #include "common/crc32c.h"
+#include "common/feature.h"
 #include "common/memory.h"
 #include "common/value.h"
+#include "server/machine/adapter_format.h"
 
-#define ADAPTER_MAGIC "ownstat1"
+enum { DIGEST_VERSION = 1 };
 
-enum { MAGIC_SIZE = 8, HEAD_SIZE = 16, DIGEST_VERSION = 1 };
+_Static_assert((int)ADAPTER_POSITION_SIZE_MAX <= (int)MAILRAFT_POSITION_SIZE_MAX, "as promised");
 
 struct adapter {
     struct machine machine;
     struct mailraft_machine own; /* a copy; what its version does not know yet is NULL */
     void *state;
-    u64 digest;
+    struct adapter_head head;
     struct buffer answer; /* the one that is being made */
 
     /* While a state is taken. */
@@ -25,8 +25,9 @@ struct adapter {
     size_t given;
 
     /* While one is restored. */
-    u8 head[HEAD_SIZE];
-    u32 head_size;          /* bytes of it that have come */
+    u8 head_bytes[ADAPTER_HEAD_SIZE_MAX];
+    size_t head_size;       /* how many have come */
+    bool has_head;          /* they are complete and valid */
     struct buffer restored; /* for `restore`: all that came behind it */
 };
 
@@ -108,13 +109,28 @@ static const struct adapter *adapter_of_const(const struct machine *machine)
     return start;
 }
 
-static struct mailraft_entry entry_of(const struct machine_context *context)
+struct progress_relay {
+    struct mailraft_progress progress;
+    struct machine_progress *to; /* NULL at replay */
+};
+
+static void report_progress(struct mailraft_progress *progress)
 {
+    struct machine_progress *to = CONTAINER_OF(progress, struct progress_relay, progress)->to;
+    if (to != NULL)
+        to->report(to);
+}
+
+static struct mailraft_entry entry_of(const struct machine_context *context,
+                                      struct progress_relay *relay)
+{
+    *relay = (struct progress_relay){{sizeof(relay->progress), report_progress}, context->progress};
     return (struct mailraft_entry){.size = sizeof(struct mailraft_entry),
                                    .term = context->id.term,
                                    .index = context->id.index,
                                    .time_ns = context->time_ns,
                                    .server = context->taker,
+                                   .progress = &relay->progress,
                                    .commit_index =
                                        u64_max(context->commit_index, context->id.index)};
 }
@@ -147,12 +163,17 @@ static void apply(struct machine *machine, const struct machine_context *context
                   size_t size, struct buffer *answer)
 {
     struct adapter *self = adapter_of(machine);
-    struct mailraft_entry entry = entry_of(context);
+    struct progress_relay relay;
+    struct mailraft_entry entry = entry_of(context, &relay);
     struct answer_writer writer = begin_answer(self, answer != NULL);
     depth++;
     self->own.apply(self->state, &entry, command, size, &writer.writer);
     depth--;
-    self->digest = digest_add(self->digest, (u64)crc32c(0, command, size) << 32 | writer.checksum);
+    report_progress(&relay.progress); /* a series of commands can be long too */
+    struct adapter_head *head = &self->head;
+    head->digest = digest_add(head->digest, (u64)crc32c(0, command, size) << 32 | writer.checksum);
+    head->paused |= self->own.version != head->logged;
+    head->has_version |= head->paused && context->level >= FEATURE_VERSIONS;
     if (answer != NULL)
         give_answer(&writer, "the command was executed, but its", answer);
     end_answer(self);
@@ -162,7 +183,8 @@ static void answer_question(struct machine *machine, const struct machine_contex
                             const u8 *question, size_t size, struct buffer *answer)
 {
     struct adapter *self = adapter_of(machine);
-    struct mailraft_entry entry = entry_of(context);
+    struct progress_relay relay;
+    struct mailraft_entry entry = entry_of(context, &relay);
     if (size == 0) {
         value_bytes(answer, NULL, 0);
         return;
@@ -175,13 +197,42 @@ static void answer_question(struct machine *machine, const struct machine_contex
     depth++;
     self->own.read(self->state, &entry, question, size, &writer.writer);
     depth--;
+    report_progress(&relay.progress);
     give_answer(&writer, "the", answer);
     end_answer(self);
 }
 
 static u64 digest(const struct machine *machine)
 {
-    return adapter_of_const(machine)->digest;
+    return adapter_of_const(machine)->head.digest;
+}
+
+/* ---- versions ---- */
+
+static struct machine_version version(const struct machine *machine)
+{
+    const struct adapter *self = adapter_of_const(machine);
+    const struct adapter_head *head = &self->head;
+    return (struct machine_version){.running = self->own.version,
+                                    .logged = head->logged,
+                                    .logged_index = head->logged_index,
+                                    .paused = head->paused,
+                                    .is_new = head->digest == 0 && head->logged_index == 0};
+}
+
+static void set_version(struct machine *machine, u64 index, u32 logged)
+{
+    adapter_of(machine)->head = (struct adapter_head){.digest = digest_add(index, logged),
+                                                      .has_version = true,
+                                                      .logged = logged,
+                                                      .logged_index = index};
+}
+
+/* Below level 11 a head cannot record that a version has executed commands, so assume that. */
+static void pause_unless_recorded(struct adapter *self)
+{
+    struct adapter_head *head = &self->head;
+    head->paused |= !head->has_version && head->digest != 0 && self->own.version != 0;
 }
 
 /* ---- taking the state ---- */
@@ -189,10 +240,8 @@ static u64 digest(const struct machine *machine)
 static void snapshot_begin(struct machine *machine)
 {
     struct adapter *self = adapter_of(machine);
-    u8 head[HEAD_SIZE];
-    memcpy(head, ADAPTER_MAGIC, MAGIC_SIZE);
-    store_u64(head + MAGIC_SIZE, self->digest);
-    buffer_append(&self->taken, head, HEAD_SIZE);
+    u8 head[ADAPTER_HEAD_SIZE_MAX];
+    buffer_append(&self->taken, head, adapter_head_encode(&self->head, head));
     struct state_writer writer = {{sizeof(struct mailraft_writer), write_state}, &self->taken};
     self->saving = self->more = self->own.save_begin != NULL;
     depth++;
@@ -240,33 +289,27 @@ static void snapshot_end(struct machine *machine)
 /* Takes what belongs to the head, and returns how many bytes that were. */
 static size_t take_head(struct adapter *self, const u8 *data, size_t size)
 {
-    size_t count = u64_min(HEAD_SIZE - self->head_size, size);
-    if (count == 0)
-        return 0;
-    memcpy(self->head + self->head_size, data, count);
-    self->head_size += (u32)count;
-    self->digest = load_u64(self->head + MAGIC_SIZE);
+    size_t count = 0;
+    while (count < size && !self->has_head && self->head_size < ADAPTER_HEAD_SIZE_MAX) {
+        self->head_bytes[self->head_size++] = data[count++];
+        self->has_head = adapter_head_decode(self->head_bytes, self->head_size, &self->head);
+    }
     return count;
 }
 
 bool adapter_owns_state(const u8 *data, size_t size)
 {
-    return size >= HEAD_SIZE && memcmp(data, ADAPTER_MAGIC, MAGIC_SIZE) == 0;
-}
-
-static bool head_is_right(const struct adapter *self)
-{
-    return adapter_owns_state(self->head, self->head_size);
+    return size >= ADAPTER_HEAD_SIZE_MIN && adapter_head_size(data) != 0;
 }
 
 static bool restore(struct machine *machine, const u8 *data, size_t size)
 {
     struct adapter *self = adapter_of(machine);
     size_t taken = take_head(self, data, size);
+    if (self->head_size >= ADAPTER_HEAD_SIZE_MIN && adapter_head_size(self->head_bytes) == 0)
+        return false;
     if (taken == size)
         return true;
-    if (!head_is_right(self))
-        return false;
     if (self->own.restore_next == NULL) {
         buffer_append(&self->restored, data + taken, size - taken);
         return true;
@@ -290,13 +333,60 @@ static bool restore_all(struct adapter *self)
 static bool restore_end(struct machine *machine)
 {
     struct adapter *self = adapter_of(machine);
-    if (!head_is_right(self))
+    if (!self->has_head)
         return false;
+    pause_unless_recorded(self);
     depth++;
     bool right = self->own.restore_next != NULL ? self->own.restore_next(self->state, NULL, 0)
                                                 : restore_all(self);
     depth--;
     return right;
+}
+
+/* ---- a state on disk ---- */
+
+static struct adapter *allocate(const struct mailraft_machine *machine);
+
+static bool sync_state(struct machine *machine, const struct machine_position *position)
+{
+    struct adapter *self = adapter_of(machine);
+    u8 bytes[ADAPTER_POSITION_SIZE_MAX];
+    size_t size = adapter_position_encode(position, &self->head, bytes);
+    depth++;
+    bool stored = self->own.sync(self->state, bytes, size);
+    depth--;
+    return stored;
+}
+
+static enum error_code reopen(const struct machine *machine, struct machine **stored,
+                              struct machine_position *position, struct error *error)
+{
+    const struct mailraft_machine *own = &adapter_of_const(machine)->own;
+    struct buffer bytes;
+    struct state_writer writer = {{sizeof(struct mailraft_writer), write_state}, &bytes};
+    void *state = NULL;
+    enum error_code code = ERROR_NONE;
+    *stored = NULL;
+    buffer_init(&bytes);
+    depth++;
+    bool readable = own->reopen(own->context, &state, &writer.writer);
+    depth--;
+    if (!readable) {
+        code = error_set(error, ERROR_IO, "the state machine cannot open its stored state");
+    } else if (state != NULL) {
+        struct adapter *self = allocate(own);
+        self->state = state;
+        if (adapter_position_decode(bytes.data, bytes.size, position, &self->head)) {
+            pause_unless_recorded(self);
+            *stored = &self->machine;
+        } else {
+            code = error_set(error, ERROR_CORRUPT,
+                             "the position of the stored state is not one that sync was given");
+            self->machine.ops->destroy(&self->machine);
+        }
+    }
+    buffer_deinit(&bytes);
+    return code;
 }
 
 /* ---- life ---- */
@@ -318,27 +408,18 @@ static void destroy(struct machine *machine)
     memory_free(self);
 }
 
-static const struct machine_ops ops_without_snapshots = {.apply = apply,
-                                                         .read = answer_question,
-                                                         .digest = digest,
-                                                         .digest_version = DIGEST_VERSION,
-                                                         .destroy = destroy,
-                                                         .insists = true};
+#define BASIC_OPS                                                                                \
+    .apply = apply, .read = answer_question, .digest = digest, .digest_version = DIGEST_VERSION, \
+    .version = version, .set_version = set_version, .destroy = destroy, .insists = true
+#define SNAPSHOT_OPS                                                              \
+    .snapshot_begin = snapshot_begin, .snapshot_next = snapshot_next,             \
+    .snapshot_end = snapshot_end, .restore = restore, .restore_end = restore_end, \
+    .create_empty = create_empty
 
-static const struct machine_ops ops = {
-    .apply = apply,
-    .read = answer_question,
-    .digest = digest,
-    .digest_version = DIGEST_VERSION,
-    .destroy = destroy,
-    .snapshot_begin = snapshot_begin,
-    .snapshot_next = snapshot_next,
-    .snapshot_end = snapshot_end,
-    .restore = restore,
-    .restore_end = restore_end,
-    .insists = true,
-    .create_empty = create_empty,
-};
+static const struct machine_ops ops_without_snapshots = {BASIC_OPS};
+static const struct machine_ops ops_in_memory = {BASIC_OPS, SNAPSHOT_OPS};
+static const struct machine_ops ops_on_disk = {BASIC_OPS, SNAPSHOT_OPS, .sync = sync_state,
+                                               .reopen = reopen};
 
 /* As this version knows it: an older program's is shorter. */
 static struct mailraft_machine copy_of(const struct mailraft_machine *machine)
@@ -386,21 +467,34 @@ const char *adapter_check(const struct mailraft_machine *machine)
         return "has only some of save_begin, save_next and save_end: define all or none";
     if ((own.save != NULL || begins) != (own.restore != NULL || own.restore_next != NULL))
         return "can save its state or restore it, but not both: snapshots need both, or neither";
+    if ((own.sync != NULL) != (own.reopen != NULL))
+        return "has only one of sync and reopen: define both or neither";
+    if (own.sync != NULL && own.save == NULL && !begins)
+        return "has sync and reopen, but no snapshots: other servers need those to catch up";
     if (own.name != NULL && !adapter_name_is_valid(own.name))
         return "has an invalid name: use 1 to 63 letters, digits, '.', '_' or '-'";
     return NULL;
 }
 
-struct machine *adapter_create(const struct mailraft_machine *machine)
+/* Without a state. */
+static struct adapter *allocate(const struct mailraft_machine *machine)
 {
     struct adapter *self = memory_alloc_zero(1, sizeof(*self));
     ASSERT(adapter_check(machine) == NULL);
     self->own = copy_of(machine);
     bool has_snapshots = self->own.save != NULL || self->own.save_begin != NULL;
-    self->machine.ops = has_snapshots ? &ops : &ops_without_snapshots;
+    self->machine.ops = self->own.sync != NULL ? &ops_on_disk
+                        : has_snapshots        ? &ops_in_memory
+                                               : &ops_without_snapshots;
     buffer_init(&self->answer);
     buffer_init(&self->taken);
     buffer_init(&self->restored);
+    return self;
+}
+
+struct machine *adapter_create(const struct mailraft_machine *machine)
+{
+    struct adapter *self = allocate(machine);
     depth++;
     self->state = self->own.create(self->own.context);
     depth--;

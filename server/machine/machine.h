@@ -16,6 +16,8 @@
 #define MAILRAFT_MACHINE_MACHINE_H
 
 #include "common/bytes.h"
+#include "common/error.h"
+#include "common/machine_version.h"
 #include "common/quota.h"
 #include "common/types.h"
 
@@ -64,6 +66,15 @@ struct machine_save {
 struct machine_anchor {
     u64 time_ns;
     u64 date_ms;
+};
+
+/* Where a state on disk stands (replica/stored_state.h). */
+struct machine_position {
+    u64 cluster;        /* its UUID; 0: it had none yet */
+    u64 directory;      /* the ID of the server's data directory */
+    struct entry_id id; /* the last entry that the state includes, */
+    u64 time_ns;        /* and its time */
+    bool is_invalid;    /* the state must be rebuilt */
 };
 
 /* Where a command goes in the machine's memory, so that the processor can be asked for it while
@@ -133,6 +144,9 @@ struct machine_ops {
     /* Servers compare digests only if this is equal. Raise it whenever the same log would give
      * another digest. 0: never compared. */
     u32 digest_version;
+    /* Reports the version, and applies an ENTRY_MACHINE_VERSION. Both may be NULL. */
+    struct machine_version (*version)(const struct machine *machine);
+    void (*set_version)(struct machine *machine, u64 index, u32 version);
     /* Frees everything, which takes its time (1 GB: most of a second). In the middle of a snapshot
      * or of a restore, too. Thread: any, once nobody else uses it; but see `replace`. */
     void (*destroy)(struct machine *machine);
@@ -180,6 +194,14 @@ struct machine_ops {
     /* Until the next `applied`, entries are a replay: clients see none of their messages, and none
      * of the users or quotas on the way. Required with create_verifier. */
     void (*begin_replay)(struct machine *machine);
+
+    /* Stores the state and its position atomically; false if the disk failed. NULL, as the next:
+     * the state lives in memory only. Blocks. */
+    bool (*sync)(struct machine *machine, const struct machine_position *position);
+    /* Opens the stored state as a new machine of the same kind; `*stored` is NULL if there is none.
+     * Errors: ERROR_IO, ERROR_CORRUPT. Blocks. */
+    enum error_code (*reopen)(const struct machine *machine, struct machine **stored,
+                              struct machine_position *position, struct error *error);
 
     /* Does a piece of what commands have put off, so that none of them stalls the server (freeing
      * what they removed), of about 0.1 ms. false: nothing is left. Commands do a little of it

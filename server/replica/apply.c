@@ -12,6 +12,7 @@
 #include "server/replica/lua_build.h"
 #include "server/replica/reporting/events.h"
 #include "server/replica/snapshots/snapshot.h"
+#include "server/replica/stored_state.h"
 #include "server/rules/membership/lineage.h"
 #include "server/rules/time/dates.h"
 #include "server/rules/time/outages.h"
@@ -141,6 +142,10 @@ void apply_unheard(struct machine *machine, struct sessions *sessions,
             quota_decode(entry->payload, entry->payload_size, &quota))
             machine->ops->set_quota(machine, &context, &quota);
         break;
+    case ENTRY_MACHINE_VERSION:
+        if (machine->ops->set_version != NULL && entry->payload_size == MACHINE_VERSION_SIZE)
+            machine->ops->set_version(machine, entry->id.index, load_u32(entry->payload));
+        break;
     case ENTRY_SESSION:
         sessions_register(sessions, members, entry);
         break;
@@ -179,6 +184,19 @@ void unheard_row_end(struct unheard_row *row, struct machine *machine)
     }
     row->count = 0;
     buffer_deinit(&answers);
+}
+
+bool server_skip_stored(struct server *server, const struct entry *entry)
+{
+    struct raft *raft = &server->raft;
+    struct admitted admitted;
+    if (!stored_state_skips(server, entry->id, entry->time_ns))
+        return false;
+    if (entry->type == ENTRY_COMMAND)
+        (void)sessions_admit(&raft->sessions, entry, &admitted);
+    else if (entry->type == ENTRY_SESSION)
+        sessions_register(&raft->sessions, lineage_at(raft, entry->id.index), entry);
+    return true;
 }
 
 /* A quarantined server withholds results. The origin server of a forwarded write then takes the
@@ -252,7 +270,12 @@ u64 server_apply(struct server *server, u64 index, struct command *writer)
     struct entry entry = log_entry(&raft->log, index);
     const struct configuration *members = lineage_at(raft, index);
     server_snapshot_note(server, RECORD_HEADER_SIZE + entry.payload_size);
-    if (entry.type == ENTRY_COMMAND) {
+    if (server_skip_stored(server, &entry)) {
+        if (entry.type == ENTRY_SESSION)
+            forwarding_note_session(&server->forwarding, raft);
+        if (writer != NULL)
+            server_fail(server, writer, COMMAND_UNKNOWN_OUTCOME);
+    } else if (entry.type == ENTRY_COMMAND) {
         apply_command(server, members, &entry, writer);
     } else {
         report_outage(server, &entry);
@@ -334,11 +357,21 @@ static void note_due_date(struct server *server)
     server->raft.due_date_ms = ops->due_date_ms != NULL ? ops->due_date_ms(server->machine) : 0;
 }
 
+static void note_version(struct server *server)
+{
+    struct version_report *own = &server->raft.version;
+    const struct machine_version state = server->machine->ops->version(server->machine);
+    own->repaired &= state.logged_index == own->state.logged_index;
+    own->state = state;
+}
+
 void server_note_applied(struct server *server)
 {
     note_due_date(server); /* a sole voter can take commands before its first flush */
     server->raft.keeps_anchor = server->machine->ops->anchor != NULL;
     server_snapshot_note_request(server);
+    if (server->machine->ops->version != NULL)
+        note_version(server);
     if (server->machine->ops->usage != NULL)
         note_usage(server);
     if (server->machine->ops->applied != NULL)
@@ -354,10 +387,19 @@ static u64 apply_work_max(const struct raft *raft, const struct leader_pending *
     return raft->round_bytes_max * (piles_up ? CATCH_UP_FACTOR : 1);
 }
 
+bool server_has_digest(const struct server *server)
+{
+    const struct machine_ops *ops = server->machine->ops;
+    return stored_state_is_current(server) &&
+           (ops->version == NULL || !ops->version(server->machine).paused);
+}
+
 static void sample_digest(struct server *server)
 {
     struct divergence *divergence = &server->raft.divergence;
-    if (divergence->checkpoint == server->raft.last_applied && divergence->own.version != 0)
+    if (!server_has_digest(server))
+        divergence->own.sample = (struct digest_sample){0};
+    else if (divergence->checkpoint == server->raft.last_applied && divergence->own.version != 0)
         divergence->own.sample = (struct digest_sample){
             divergence->checkpoint, server->machine->ops->digest(server->machine)};
 }
@@ -399,9 +441,12 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
 {
     struct raft *raft = &server->raft;
     u64 before = raft->last_applied;
+    if (!stored_state_check(server, lead))
+        return;
     /* A long entry needs keep-alives, and those need a term that is on disk. */
     if (before < raft->commit_index && !raft->metadata_unsaved)
         apply_batch(server, lead);
+    stored_state_sync(server);
     sample_digest(server);
     const struct machine_ops *ops = server->machine->ops;
     raft->due_ns = ops->due_ns != NULL ? ops->due_ns(server->machine) : 0;
@@ -528,6 +573,8 @@ static bool has_backlog(const struct server *server, const struct leader_pending
 
 void server_answer_reads(struct server *server, struct leader_pending *lead)
 {
+    if (!stored_state_is_current(server))
+        return;
     if (lead != NULL)
         answer_as_leader(server, lead);
     else if (!server->raft.metadata_unsaved) /* a long read needs keep-alives */

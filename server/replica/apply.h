@@ -29,6 +29,10 @@ void unheard_row_add(struct unheard_row *row, struct machine *machine, struct se
 /* Applies what was gathered. */
 void unheard_row_end(struct unheard_row *row, struct machine *machine);
 
+/* If a reopened state includes this committed entry, applies it to the sessions alone and returns
+ * true (stored_state.h). */
+bool server_skip_stored(struct server *server, const struct entry *entry);
+
 /* Applies the committed entry at `index` to the machine, and answers `writer`, whose command it is;
  * NULL: nobody here waits. Returns the work: bytes touched and answered, beside the
  * entry's own. */
@@ -50,6 +54,9 @@ void server_apply_committed(struct server *server, struct leader_pending *lead);
  * what is left (reads_left) waits for the next flush, so that no crowd of large reads keeps the
  * leader from its heartbeats. If `lead` is NULL, answers a follower's local reads (forward.h). */
 void server_answer_reads(struct server *server, struct leader_pending *lead);
+
+/* Whether the machine's digest can be compared with those of other servers at last_applied. */
+bool server_has_digest(const struct server *server);
 
 /* Tells the machine through which entry everything has been applied. */
 void server_note_applied(struct server *server);

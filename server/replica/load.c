@@ -10,6 +10,7 @@
 #include "server/replica/identity.h"
 #include "server/replica/snapshots/repair.h"
 #include "server/replica/snapshots/snapshot.h"
+#include "server/replica/stored_state.h"
 #include "server/rules/membership/lineage.h"
 #include "server/rules/requests/read_lease.h"
 
@@ -49,6 +50,19 @@ static void renew_machine(struct recovering *recovering)
     const struct configuration none = {0};
     lineage_replace(&server->raft, &none, true);
     server->raft.sessions = (struct sessions){0};
+}
+
+static enum error_code recover_stored_state(void *context, const struct metadata *metadata,
+                                            struct error *error)
+{
+    const struct recovering *recovering = context;
+    return stored_state_open(recovering->server, metadata, error);
+}
+
+static bool recover_has_state(void *context, struct entry_id last)
+{
+    const struct recovering *recovering = context;
+    return stored_state_covers(recovering->server, last);
 }
 
 static bool recover_snapshot(void *context, const struct snapshot_head *head)
@@ -101,6 +115,7 @@ static void recover_base(struct recovering *recovering)
         return;
     recovering->based = true;
     recovering->replay_began_ns = clock_monotonic_ns();
+    stored_state_adopt(recovering->server, recovery->snapshot.last, recovering->snapshot_time_ns);
     identity_seed_machine(recovering->server->machine, recovery->metadata.incarnation);
     /* Before it there is nothing but a snapshot of it, or entries follow that have times. */
     log_reset(&raft->log, recovery->base, recovering->snapshot_time_ns);
@@ -137,8 +152,9 @@ static void recover_entry(void *context, const struct entry *entry, const u8 *re
         if (entry->id.index <= recovering->recovery.snapshot.last.index)
             return; /* the machine has it */
         server_snapshot_note(server, size);
-        unheard_row_add(&recovering->row, server->machine, &raft->sessions,
-                        lineage_at(raft, entry->id.index), entry);
+        if (!server_skip_stored(server, entry))
+            unheard_row_add(&recovering->row, server->machine, &raft->sessions,
+                            lineage_at(raft, entry->id.index), entry);
         raft->commit_index = entry->id.index;
         raft->last_applied = entry->id.index;
         return;
@@ -176,6 +192,8 @@ enum error_code server_load(struct server *server, struct error *error)
                                     .no_snapshot = recover_without_snapshot,
                                     .each = recover_entry,
                                     .settle = recover_settle,
+                                    .locked = recover_stored_state,
+                                    .has_state = recover_has_state,
                                     .context = &recovering};
     if (server->machine->ops->restore != NULL)
         loader.snapshot = recover_snapshot;

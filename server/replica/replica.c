@@ -52,6 +52,8 @@ void server_apply_options(struct server *server)
     raft->room_bytes_min =
         u64_min(server->options.message_bytes_max, server->options.segment_bytes / 4);
     atomic_store(&server->liveness.slow_ns, server->options.slow_sync_ns);
+    atomic_store(&server->liveness.election_ns_min, server->options.election_timeout_ns_min);
+    atomic_store(&server->liveness.election_ns_max, server->options.election_timeout_ns_max);
     atomic_store(&server->liveness.patience_ns, server->options.forward_timeout_ns);
     if (server->storage != NULL)
         storage_set_slow_sync(server->storage, server->options.slow_sync_ns);

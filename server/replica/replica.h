@@ -93,6 +93,13 @@ struct server_options {
 
 struct mailraft_event; /* mailraft.h */
 
+/* What a start does with a state on disk (stored_state.h). */
+enum stored_state_policy {
+    STORED_STATE_REOPEN,
+    STORED_STATE_RECOVER, /* a restore or salvage: it may also replace another cluster's */
+    STORED_STATE_REBUILD  /* replaces it, whatever it is */
+};
+
 /* What the world gives to a server. All borrowed; all outlive it. */
 struct server_world {
     u32 lua_fingerprint; /* of this build; 0: the state machine runs no scripts */
@@ -119,6 +126,7 @@ struct server_world {
     void (*tell)(void *context, const struct mailraft_event *event);
     void *tell_context;
     bool serves_when_diverged; /* only raise the alarm (rules/safeguards/divergence.h) */
+    enum stored_state_policy stored_state;
     /* The `server` lines. Borrowed. NULL: it never bootstraps, and joins any cluster. */
     const struct configuration *initial_members;
     bool confirms_bootstrap; /* a cluster that this server created alone is meant to exist */
@@ -169,6 +177,16 @@ struct server_snapshot {
     u64 installed;               /* and took the place of the machine */
     struct snapshot_syncs syncs; /* as fetched by server_snapshot_syncs */
     struct buffer slice;         /* scratch */
+};
+
+/* See stored_state.h. All zeros: the state lives in memory. */
+struct server_stored_state {
+    struct machine_position position; /* of the stored state */
+    struct machine *reopened;         /* during a start, until it is adopted or closed */
+    bool is_stored;                   /* the server's machine is the stored state */
+    bool is_ahead;                    /* and includes entries after last_applied */
+    bool awaits_cluster; /* another state is stored, and may be replaced only within its cluster */
+    bool has_failed;     /* the machine must not be used any more */
 };
 
 /* See long_work.h. */
@@ -338,6 +356,7 @@ struct server {
     struct server_disk_space disk_space;
     struct server_repair repair;
     struct server_corruption corruption;
+    struct server_stored_state stored;
     struct long_work long_work;
     struct pauses pauses;
     struct reply_assembly assembly; /* follower: a reply that arrives in chunks */

@@ -163,6 +163,7 @@ static void describe_self(const struct raft *raft, u64 now_ns, struct append_rep
     answer->allows_upgrade =
         !raft->holds_feature_level && raft->configuration.feature < raft->trust.own.feature;
     answer->capacity = raft->capacity;
+    answer->version = raft->version;
     answer->date_ms = raft->date_ms;
     answer->follows_commits = raft->follows_commits;
     answer->sync_ns = slow_disk_report(raft, now_ns);

@@ -106,7 +106,7 @@ bool records_check(const u8 *data, size_t size, u64 first, u32 count, const char
 
 bool entry_type_known(u8 type)
 {
-    return type >= ENTRY_NOOP && type <= ENTRY_QUOTA;
+    return type >= ENTRY_NOOP && type <= ENTRY_MACHINE_VERSION;
 }
 
 const char *entry_type_word(enum entry_type type)
@@ -124,6 +124,8 @@ const char *entry_type_word(enum entry_type type)
         return "session";
     case ENTRY_QUOTA:
         return "quota";
+    case ENTRY_MACHINE_VERSION:
+        return "version";
     }
     return "unknown";
 }

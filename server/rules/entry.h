@@ -26,12 +26,13 @@
 #include "common/types.h"
 
 enum entry_type {
-    ENTRY_NOOP = 1,          /* a leader's first entry of its term (§8), or a tick (ticks.h) */
-    ENTRY_CONFIGURATION = 2, /* payload: configuration.h */
-    ENTRY_COMMAND = 3,       /* payload: the machine's */
-    ENTRY_FEATURE = 4,       /* payload: configuration.h; changes the level in force */
-    ENTRY_SESSION = 5,       /* payload: sessions.h; a server's start is registered */
-    ENTRY_QUOTA = 6          /* payload: common/quota.h */
+    ENTRY_NOOP = 1,           /* a leader's first entry of its term (§8), or a tick (ticks.h) */
+    ENTRY_CONFIGURATION = 2,  /* payload: configuration.h */
+    ENTRY_COMMAND = 3,        /* payload: the machine's */
+    ENTRY_FEATURE = 4,        /* payload: configuration.h; changes the level in force */
+    ENTRY_SESSION = 5,        /* payload: sessions.h; a server's start is registered */
+    ENTRY_QUOTA = 6,          /* payload: common/quota.h */
+    ENTRY_MACHINE_VERSION = 7 /* payload: common/machine_version.h */
 };
 
 enum {

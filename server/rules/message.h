@@ -10,6 +10,7 @@
 #define MAILRAFT_RULES_MESSAGE_H
 
 #include "common/bytes.h"
+#include "common/machine_version.h"
 #include "common/quota.h"
 #include "common/types.h"
 #include "server/rules/identity/identity.h"
@@ -111,6 +112,7 @@ struct append_reply {
     u64 sync_ns;              /* the sender's slow_disk_report; 0: an older release */
     u64 unapplied_ns;         /* log time of its oldest committed, unapplied entry; 0: none */
     struct digest_report digest;
+    struct version_report version;
     struct entry_id committed; /* the sender's last committed entry; {0, 0}: not reported */
     u64 busy_ns;               /* not 0: a keep-alive (keep_alive.h), which answers no request */
 };

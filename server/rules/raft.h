@@ -111,6 +111,7 @@ struct raft {
     struct owed_reply owed;
 
     struct divergence divergence;
+    struct version_report version; /* of the state machine, as of last_applied (version.h) */
 
     u32 campaigns;        /* terms that it has campaigned in since a leader was last heard */
     u64 timeouts_skipped; /* election timeouts since then at which it could not campaign */

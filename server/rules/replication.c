@@ -72,6 +72,7 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->overdue = (struct overdue){.polled_ms = raft->date_ms};
     leadership->next_mark_ms = raft_date_ms(raft, now_ns); /* no peer has reported yet */
     leadership->quota_index = 0;
+    leadership->version_index = 0;
     leadership->round = 0;
     leadership->round_due = false;
     leadership->hands_over = false;
@@ -577,6 +578,8 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     progress->allows_upgrade = answer->allows_upgrade;
     progress->capacity = answer->capacity;
     progress->capacity_known = true;
+    progress->version = answer->version;
+    progress->reports_suspect = answer->digest.verdict >= DIGEST_DISPUTED;
     progress->sync_ns = answer->sync_ns;
     if (progress->unprobed && reply->call >= progress->first_call &&
         answer->result != APPEND_REFUSED_CONFLICT)

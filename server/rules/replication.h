@@ -119,6 +119,8 @@ struct progress {
     u64 backlog_ns; /* how far it lags in applying (backlog.h); 0: little, or unknown */
     struct catch_up catch_up;
     struct digest_progress digests;
+    struct version_report version; /* as it last reported, */
+    bool reports_suspect;          /* together with a verdict of diverged or disputed */
     u64 repair_index;  /* a repair needs a snapshot through at least here; 0: no repair */
     u64 waits_ns;      /* since when it has waited for this server's disk (supply.h); 0: no wait */
     u32 rejections;    /* of complete snapshots, since it last followed the log */
@@ -175,6 +177,7 @@ struct leadership {
     struct overdue overdue;
     u64 next_mark_ms;      /* the date for the no-op that is about to be appended */
     u64 quota_index;       /* of the newest quota entry (quota.h); 0: none */
+    u64 version_index;     /* of the newest version entry (version.h); 0: none */
     u64 uncommitted_bytes; /* of the records behind commit_index */
     u64 first_index;       /* of this term's first entry; reads wait until it is committed */
     u64 registered_index;  /* of the newest registration that it has appended; 0: none */

@@ -292,6 +292,10 @@ static void judge_digest(const struct server_status *status, struct health *heal
         say(health, HEALTH_DIGEST, HEALTH_IS_WARN, "%s", HEALTH_DISPUTED);
     else if (status->raft_state_corrupt)
         say(health, HEALTH_DIGEST, HEALTH_IS_WARN, "%s", HEALTH_CORRUPT);
+    else if (status->raft_digest_paused)
+        say(health, HEALTH_DIGEST, HEALTH_IS_WARN,
+            "replies are not compared until all members run the same state machine version at "
+            "feature level 11, and none has diverged");
 }
 
 static void judge_history(const struct server_status *status, struct health *health)

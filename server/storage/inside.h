@@ -48,6 +48,7 @@ struct storage {
     u32 piece_capacity;
     u8 header[BATCH_HEADER_SIZE]; /* and its header */
     size_t skipped_snapshots;     /* so many of the newest were unusable at the start */
+    bool skipped_body;            /* of the snapshot that was used */
     struct batch_in_flight flight;
     struct storage_timing timing;
     struct liveness *liveness; /* borrowed; NULL: nobody cares for when the thread waits */

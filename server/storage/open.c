@@ -219,7 +219,6 @@ static enum error_code check_no_snapshot(struct storage *storage, struct error *
 static enum error_code load_snapshot(struct storage *storage, const struct storage_loader *loader,
                                      struct snapshot_info *info, struct error *error)
 {
-    const struct snapshot_taker taker = {loader->snapshot, loader->piece, loader->context};
     struct entry_id *ids = NULL;
     size_t count = 0;
     enum error_code code = storage->read_only ? ERROR_NONE : snapshot_clean(storage->vfs, error);
@@ -233,8 +232,11 @@ static enum error_code load_snapshot(struct storage *storage, const struct stora
     while (count > 0 && code == ERROR_NONE) {
         struct error why = {0};
         struct entry_id id = ids[--count];
+        storage->skipped_body = loader->has_state != NULL && loader->has_state(loader->context, id);
+        const struct snapshot_taker taker = {
+            loader->snapshot, storage->skipped_body ? NULL : loader->piece, loader->context};
         enum error_code read = snapshot_load(storage->vfs, id, &taker, info, &why);
-        if (read == ERROR_NONE && !loader->snapshot_end(loader->context))
+        if (read == ERROR_NONE && !storage->skipped_body && !loader->snapshot_end(loader->context))
             read = error_set(&why, ERROR_CORRUPT,
                              "snapshot %" PRIu64 ": cannot restore the state machine", id.index);
         if (read == ERROR_NONE) {
@@ -461,7 +463,7 @@ static void say_opened(const struct storage *storage, const struct storage_recov
 {
     const struct storage_opening *opening = &recovery->opening;
     const struct snapshot_info *snapshot = &recovery->snapshot;
-    if (snapshot->last.index != 0)
+    if (snapshot->last.index != 0 && !storage->skipped_body)
         REPORT(storage->report, REPORT_INFO, "storage",
                "snapshot of entry %" PRIu64 " loaded: %" PRIu64 " bytes in %" PRIu64 " ms (%" PRIu64
                " bytes/s)",
@@ -560,6 +562,8 @@ enum error_code storage_open(struct vfs *vfs, const struct storage_options *opti
     if (code == ERROR_NONE && opened->metadata.current.origin.discard)
         code = init_discard(vfs, options, &opened->metadata, error);
     recovery->metadata = opened->metadata.current; /* the loader may look at it */
+    if (code == ERROR_NONE && loader->locked != NULL)
+        code = loader->locked(loader->context, &recovery->metadata, error);
     if (code == ERROR_NONE)
         code = open_contents(opened, options, loader, recovery, error);
     if (code == ERROR_NONE) {

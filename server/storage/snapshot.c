@@ -249,6 +249,11 @@ enum error_code snapshot_load_file(struct vfs *vfs, const char *path,
     enum error_code code = snapshot_scan_open(&scan, vfs, path, error);
     if (code == ERROR_NONE && !taker->head(taker->context, &scan.head))
         code = error_set(error, ERROR_CORRUPT, "%s: offset 0: corrupt: invalid header", path);
+    if (code == ERROR_NONE && taker->piece == NULL) {
+        info->last = scan.head.last;
+        code = snapshot_scan_peek_end(scan.file, path, info, error);
+        found = SNAPSHOT_END;
+    }
     while (code == ERROR_NONE && found == SNAPSHOT_BLOCK) {
         code = snapshot_scan_next(&scan, &found, error);
         if (code != ERROR_NONE)
@@ -316,7 +321,8 @@ enum error_code snapshot_load(struct vfs *vfs, struct entry_id last,
 {
     char path[SNAPSHOT_PATH_SIZE];
     struct named_taker named = {.taker = taker, .wanted = last};
-    const struct snapshot_taker guard = {named_head, named_piece, &named};
+    const struct snapshot_taker guard = {named_head, taker->piece != NULL ? named_piece : NULL,
+                                         &named};
     snapshot_path(last, path);
     enum error_code code = snapshot_load_file(vfs, path, &guard, info, error);
     if (named.other)

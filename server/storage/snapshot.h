@@ -59,7 +59,7 @@ WARN_UNUSED enum error_code snapshot_writer_finish(struct snapshot_writer *write
 void snapshot_writer_abandon(struct snapshot_writer *writer);
 
 /* Who takes in a snapshot: the head, then the state's bytes in pieces. Each returns false when it
- * cannot be; then the file counts as damaged. */
+ * cannot be; then the file counts as damaged. Without `piece`, only head and end are read. */
 struct snapshot_taker {
     bool (*head)(void *context, const struct snapshot_head *head);
     bool (*piece)(void *context, const u8 *data, size_t size);

@@ -132,6 +132,12 @@ struct storage_loader {
     /* Whether it is a mistake that `snapshot` is NULL, or that a snapshot was not taken whose bytes
      * are whole: then opening fails, and all stays as it is. NULL: it never is. */
     bool (*insists)(void *context);
+    /* The directory is locked, and no snapshot or entry has been read. An error ends the opening.
+     * May be NULL, as the next. */
+    enum error_code (*locked)(void *context, const struct metadata *metadata, struct error *error);
+    /* Whether the loader has the state of this snapshot already. Its body is then neither read nor
+     * verified, and `piece` and `snapshot_end` are not called. */
+    bool (*has_state)(void *context, struct entry_id last);
 };
 
 /* Makes a new data directory, which refuses a directory in which anything is. With a configuration

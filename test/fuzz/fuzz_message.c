@@ -15,7 +15,10 @@ static bool append_replies_equal(const struct append_reply *a, const struct appe
     /* A conflict is told only with the result that has one. */
     return a->result == b->result && a->match_index == b->match_index && a->round == b->round &&
            a->full == b->full && a->repairing == b->repairing && a->non_voter == b->non_voter &&
-           a->allows_upgrade == b->allows_upgrade &&
+           a->allows_upgrade == b->allows_upgrade && a->version.repaired == b->version.repaired &&
+           a->version.state.running == b->version.state.running &&
+           a->version.state.logged_index == b->version.state.logged_index &&
+           a->version.state.paused == b->version.state.paused &&
            (a->last_acked.index == 0 || ids_equal(a->last_acked, b->last_acked)) &&
            (a->result != APPEND_REFUSED_CONFLICT || ids_equal(a->conflict, b->conflict));
 }

@@ -12,7 +12,7 @@ const eventsAfter = (run, event) => run.lanes.get(event.id).events.slice(event.p
 const COMMAND_MS = 2;
 function isCommand(run, event, words = /\b(set|get|incr|del|cas|member)\b/) {
   if (event.name !== "Replicate" && event.name !== "SendForwardRequest") return false;
-  if (["noop", "session", "feature", "quota"].includes(event.entry)) return false; // the leader's own
+  if (["noop", "session", "feature", "quota", "version"].includes(event.entry)) return false; // the leader's own
   for (let i = event.order - 1; i >= 0 && event.at - run.events[i].at <= COMMAND_MS; i--) {
     const {name, text, id} = run.events[i];
     if (name === "Scenario" && words.test(text)) return true;

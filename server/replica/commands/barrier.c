@@ -5,6 +5,7 @@
 #include "common/value.h"
 #include "server/replica/commands/answers.h"
 #include "server/replica/commands/read_index_format.h"
+#include "server/replica/stored_state.h"
 
 bool barrier_is(const struct command *command)
 {
@@ -53,7 +54,7 @@ void barrier_settle(struct server *server)
     u64 now_ns = clock_monotonic_ns();
     server->barriers = (struct command_list){0};
     while ((command = command_list_take(&waiting)) != NULL) {
-        if (command->wait_index <= server->raft.last_applied) {
+        if (command->wait_index <= server->raft.last_applied && stored_state_is_current(server)) {
             buffer_clear(&server->answer);
             value_integer(&server->answer, (i64)server->raft.last_applied);
             server_answer_applied(server, command, server->raft.last_applied, server->answer.data,

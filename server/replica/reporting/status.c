@@ -5,6 +5,7 @@
 
 #include "common/clock.h"
 #include "common/text.h"
+#include "server/replica/apply.h"
 #include "server/replica/freshness.h"
 #include "server/replica/reporting/operator_log.h"
 #include "server/replica/reporting/tolerance.h"
@@ -39,7 +40,8 @@ static void take_server(const struct server *server, struct server_status *statu
     status->raft_parked_commands = server->parked.count;
     status->raft_follower_reads = server->follower_reads;
     status->raft_answers_lost = server->answers_lost;
-    status->raft_machine_digest = machine->digest(server->machine);
+    status->raft_machine_digest = server_has_digest(server) ? machine->digest(server->machine) : 0;
+    status->raft_digest_paused = raft->version.state.paused;
     status->machine_keys = machine->items != NULL ? machine->items(server->machine) : 0;
     const struct quota_usage *usage = &server->raft.usage;
     status->raft_state_bytes = usage->used_bytes;

@@ -9,6 +9,7 @@
 #include "server/replica/snapshots/corruption.h"
 #include "server/replica/snapshots/reload.h"
 #include "server/replica/snapshots/snapshot.h"
+#include "server/replica/stored_state.h"
 #include "server/storage/budget.h"
 
 struct receive_room server_receive_room(struct server *server)
@@ -62,6 +63,7 @@ static void swap_machine(struct server *server, struct machine *machine)
     server_snapshot_abandon(server);
     server->machine = machine;
     self->state_freed = false;
+    stored_state_note_install(server);
     corruption_clear(server);
     self->log_bytes = 0;
     self->remove_due = true;

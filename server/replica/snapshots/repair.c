@@ -92,11 +92,16 @@ static void record_verdict(struct server *server)
     bool diverged = own->verdict == DIGEST_DIVERGED;
     server->repair.logged = own->verdict;
     liveness_outdate_status(&server->liveness);
+    bool lacks_version =
+        server->machine->ops->version != NULL && server->raft.version.state.running == 0;
     if (own->verdict >= DIGEST_DISPUTED)
-        REPORT(report, REPORT_ERROR, "server", "%s (digest %016" PRIx64 " at index %" PRIu64 ")",
+        REPORT(report, REPORT_ERROR, "server", "%s (digest %016" PRIx64 " at index %" PRIu64 ")%s",
                diverged ? "this server's state has diverged from the majority; see raftctl repair"
                         : "state digests differ and no majority agrees",
-               own->sample.digest, own->sample.index);
+               own->sample.digest, own->sample.index,
+               lacks_version
+                   ? ". If an upgrade has changed a reply, set `version` in struct mailraft_machine"
+                   : "");
     else if (before != DIGEST_UNVERIFIED)
         REPORT(report, REPORT_WARN, "server", "this server's state matches the majority again");
 }
@@ -145,6 +150,7 @@ static void finish(struct server *server)
     }
     repair->phase = REPAIR_NONE;
     divergence->own.copied = false;
+    server->raft.version.repaired = true;
 }
 
 static void receive(struct server *server)

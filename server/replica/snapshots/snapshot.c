@@ -6,6 +6,7 @@
 #include "server/replica/batch.h"
 #include "server/replica/commands/answers.h"
 #include "server/replica/snapshots/corruption.h"
+#include "server/replica/stored_state.h"
 #include "server/rules/membership/lineage.h"
 
 enum {
@@ -123,7 +124,7 @@ static bool is_due(struct server *server)
     const struct raft *raft = &server->raft;
     if (server_snapshot_is_going_on(server) || !can_take(server) || !has_news(raft))
         return false;
-    if (corruption_awaits_reload(server))
+    if (corruption_awaits_reload(server) || !stored_state_is_current(server))
         return false;
     if (raft->divergence.own.wants_snapshot)
         return false;        /* it could replace the leader's file of the same index */
@@ -238,6 +239,7 @@ void server_snapshot_note_disk_busy(struct server *server)
 
 void server_snapshot_work(struct server *server)
 {
+    stored_state_sync(server); /* an install or a repair may have come since the last batch */
     if (is_due(server))
         begin(server);
     if (server_snapshot_is_going_on(server))

@@ -5,6 +5,7 @@
 #include "server/rules/identity/readmission.h"
 #include "server/rules/requests/read_lease.h"
 #include "server/rules/safeguards/quota.h"
+#include "server/rules/safeguards/version.h"
 #include "server/rules/time/ticks.h"
 
 static struct serve_answer hand_over(struct raft *raft, struct leadership *leadership,
@@ -72,7 +73,9 @@ u64 serve_settle(struct raft *raft, struct leadership *leadership, const struct 
 {
     if (transfer_goes_on(transfer))
         return 0;
-    u64 index = identities_register(raft, leadership);
+    u64 index = version_settle(raft, leadership); /* before the sessions, which writes wait for */
+    if (index == 0)
+        index = identities_register(raft, leadership);
     if (index == 0)
         index = readmission_settle(raft, leadership);
     if (index == 0)
@@ -89,7 +92,8 @@ u64 serve_next_ns(const struct raft *raft, const struct leadership *leadership,
 {
     bool appends = !transfer_goes_on(transfer);
     bool is_due = membership_is_due(raft, leadership) ||
-                  identities_must_register(raft, leadership) || quota_is_due(raft, leadership);
+                  identities_must_register(raft, leadership) || quota_is_due(raft, leadership) ||
+                  version_is_due(raft, leadership);
     if ((appends && is_due) || transfer_must_part(raft, transfer))
         return 0;
     u64 next_ns = u64_min(u64_min(leadership_next_heartbeat_ns(raft, leadership),

@@ -18,6 +18,7 @@ static void set_own_verdict(struct raft *raft, enum digest_verdict verdict)
     if (!divergence_is_suspect(self))
         self->leavers = raft->lineage.left_count;
     self->own.copied &= verdict != DIGEST_AGREES;
+    raft->version.repaired &= verdict != DIGEST_AGREES;
     self->own.verdict = verdict;
 }
 

@@ -422,4 +422,39 @@ START_TEST(mailraft_add__and_remove_change_the_members)
 }
 END_TEST
 
+static bool is_voter(u32 id)
+{
+    struct mailraft_status status = MAILRAFT_STATUS;
+    ck_assert_int_eq(mailraft_barrier(servers[2], NULL), MAILRAFT_OK);
+    ck_assert_int_eq(mailraft_status(servers[2], &status, NULL), MAILRAFT_OK);
+    ck_assert_uint_eq(status.members[id - 1].id, id);
+    return status.members[id - 1].voter;
+}
+
+START_TEST(mailraft_add_learner__has_no_vote_until_it_is_promoted)
+{
+    char address[64];
+    begin(3);
+    ck_assert_str_eq(done(1, "4"), "4");
+    size_t size = strlen(config);
+    (void)snprintf(address, sizeof(address), "127.0.0.1:%u", free_port());
+    (void)snprintf(config + size, sizeof(config) - size, "server 4 %s\n", address);
+    start(4);
+    enum mailraft_result result;
+    while ((result = mailraft_add_learner(servers[2], 4, address, &error)) == MAILRAFT_BUSY)
+        usleep(10000);
+    ck_assert_msg(result == MAILRAFT_OK, "%s", error.text);
+    ck_assert_str_eq(done(4, "5"), "9");
+    usleep(500000); /* mailraft_add would promote it now */
+    ck_assert(!is_voter(4));
+    ck_assert_int_eq(mailraft_promote(servers[2], 0, NULL), MAILRAFT_REFUSED);
+    while ((result = mailraft_promote(servers[2], 4, &error)) == MAILRAFT_BUSY)
+        usleep(10000);
+    ck_assert_msg(result == MAILRAFT_OK, "%s", error.text);
+    while (!is_voter(4))
+        usleep(10000);
+    end();
+}
+END_TEST
+
 UNIT_MAIN("library")

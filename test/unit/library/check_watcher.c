@@ -147,7 +147,7 @@ static void note_given_up(void *context)
     atomic_fetch_add(&given_up, 1);
 }
 
-static const struct watcher_ops watcher_ops = {tell, note_given_up};
+static const struct watcher_ops watcher_ops = {tell, note_given_up, NULL};
 
 static void drop_line(void *context, enum report_level level, const char *line, size_t size)
 {

@@ -188,8 +188,9 @@ START_TEST(entry_type_word__names_all_that_are_known)
     ck_assert_str_eq(entry_type_word(ENTRY_FEATURE), "feature");
     ck_assert_str_eq(entry_type_word(ENTRY_SESSION), "session");
     ck_assert_str_eq(entry_type_word(ENTRY_QUOTA), "quota");
+    ck_assert_str_eq(entry_type_word(ENTRY_MACHINE_VERSION), "version");
     for (u32 type = 0; type < 256; type++)
-        ck_assert_int_eq(entry_type_known((u8)type), type >= 1 && type <= 6);
+        ck_assert_int_eq(entry_type_known((u8)type), type >= 1 && type <= 7);
 }
 END_TEST
 

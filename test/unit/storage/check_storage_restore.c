@@ -198,8 +198,12 @@ START_TEST(storage_restore__the_log_goes_on_behind_the_snapshot)
     report = story_report(NULL);
     struct opened result;
     struct storage_options options = {.segment_bytes = SMALL_SEGMENT};
-    struct storage_loader loader = {opened_head,  opened_piece, opened_end, opened_none,
-                                    opened_entry, NULL,         &result,    NULL};
+    struct storage_loader loader = {.snapshot = opened_head,
+                                    .piece = opened_piece,
+                                    .snapshot_end = opened_end,
+                                    .no_snapshot = opened_none,
+                                    .each = opened_entry,
+                                    .context = &result};
     struct error error = {0};
     ck_assert_int_eq(restore_as(&memory->vfs, 7, &old->vfs, &info, &error), ERROR_NONE);
     for (u64 life = 0; life < 3; life++) {

@@ -31,6 +31,7 @@ UNIT_HELPER enum mailraft_founding cluster_founding; /* of all; EXISTING: 1 foun
 UNIT_HELPER const char *cluster_from;
 UNIT_HELPER bool cluster_in_memory;
 UNIT_HELPER bool cluster_stops_when_diverged;
+UNIT_HELPER bool cluster_rebuilds_state;
 UNIT_HELPER const char *cluster_settings = "";
 UNIT_HELPER void (*cluster_ended)(void *context);
 static char *cluster_root;
@@ -108,6 +109,7 @@ static struct mailraft *cluster_create(u32 id, const struct mailraft_machine *ma
     options.config = cluster_config;
     options.data = cluster_in_memory ? NULL : data;
     options.stop_when_diverged = cluster_stops_when_diverged;
+    options.rebuild_state = cluster_rebuilds_state;
     options.design = designs[(cluster_first_design + id - 1) % ARRAY_LENGTH(designs)];
     options.founding = id == 1 ? MAILRAFT_FOUND : MAILRAFT_JOIN;
     if (cluster_founding != MAILRAFT_EXISTING)
@@ -127,6 +129,13 @@ UNIT_HELPER void cluster_start(u32 place)
 {
     struct mailraft_error error = MAILRAFT_ERROR;
     ck_assert_msg(mailraft_start(cluster[place], &error) == MAILRAFT_OK, "%s", error.text);
+}
+
+/* Stops a server, and creates it again with this machine and the present options. */
+UNIT_HELPER void cluster_recreate(u32 place, const struct mailraft_machine *machine)
+{
+    mailraft_destroy(cluster[place]);
+    cluster[place] = cluster_create(place + 1, machine);
 }
 
 /* Makes so many servers, 1 to `count`, that do not run yet. NULL: with the key-value store. */
@@ -208,6 +217,42 @@ UNIT_HELPER struct mailraft_status cluster_status(u32 place)
     struct mailraft_status status = MAILRAFT_STATUS;
     (void)mailraft_status(cluster[place], &status, NULL);
     return status;
+}
+
+/* Whether a read at this server succeeds, and gives `text`. */
+UNIT_HELPER bool cluster_reads(u32 place, const char *text)
+{
+    struct mailraft_answer answer = MAILRAFT_ANSWER;
+    bool is_equal = mailraft_read(cluster[place], "?", 1, &answer, NULL) == MAILRAFT_OK &&
+                    strcmp(answer.data, text) == 0;
+    mailraft_answer_free(&answer);
+    return is_equal;
+}
+
+/* Whether the health check "digest" gives a reason that contains `words`; for "", none at all. */
+UNIT_HELPER bool cluster_digest_says(u32 place, const char *words)
+{
+    struct mailraft_health health = MAILRAFT_HEALTH;
+    (void)mailraft_health(cluster[place], &health, NULL);
+    for (u32 i = 0; i < health.check_count; i++) {
+        const char *why = health.checks[i].why;
+        if (strcmp(health.checks[i].name, "digest") == 0)
+            return words[0] != '\0' ? strstr(why, words) != NULL : why[0] == '\0';
+    }
+    return false;
+}
+
+/* Whether all servers report one digest at one index, and none has a complaint about it. */
+UNIT_HELPER bool cluster_digests_agree(void)
+{
+    const struct mailraft_status first = cluster_status(0);
+    for (u32 i = 0; i < cluster_count; i++) {
+        const struct mailraft_status status = cluster_status(i);
+        if (status.digest == 0 || status.digest != first.digest ||
+            status.applied_index != first.applied_index || !cluster_digest_says(i, ""))
+            return false;
+    }
+    return true;
 }
 
 /* Stops the server and moves its data directory away. */

@@ -216,6 +216,11 @@ static void describe_entry(const struct entry *entry, char what[COMMAND_TEXT_SIZ
     case ENTRY_QUOTA:
         describe_quota(entry, what);
         break;
+    case ENTRY_MACHINE_VERSION:
+        if (entry->payload_size == MACHINE_VERSION_SIZE)
+            snprintf(what, COMMAND_TEXT_SIZE, "state machine version %" PRIu32,
+                     load_u32(entry->payload));
+        break;
     case ENTRY_COMMAND:
         describe_command(entry->payload, entry->payload_size, what);
         break;

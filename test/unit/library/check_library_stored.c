@@ -1,0 +1,351 @@
+/* check_library_stored.c - a state on disk, through mailraft.h. check_sim_stored.c has the crashes.
+ */
+#include "test/unit/support/library_unit.h"
+
+/* What outlives a server. The test reads it only while that server is stopped, or atomically. */
+struct disk {
+    struct told told;
+    u8 position[MAILRAFT_POSITION_SIZE_MAX];
+    size_t position_size; /* 0: nothing is stored */
+};
+
+static struct disk disks[CLUSTER_MAX];
+static _Atomic u32 applied[CLUSTER_MAX];
+static _Atomic u32 restored[CLUSTER_MAX];
+static _Atomic bool fails;
+static _Atomic u32 liar = CLUSTER_MAX; /* the place of a server that applies something else */
+
+struct state {
+    struct told told;
+    u32 place;
+};
+
+static void *create(void *context)
+{
+    struct state *state = calloc(1, sizeof(*state));
+    state->place = (u32)((struct told **)context - cluster_told);
+    return state;
+}
+
+static void apply(void *context, const struct mailraft_entry *entry, const void *command,
+                  size_t size, struct mailraft_writer *answer)
+{
+    struct state *state = context;
+    applied[state->place]++;
+    told_apply(state, entry, state->place == liar ? "!" : command, size, answer);
+}
+
+static bool restore(void *context, struct mailraft_reader *from)
+{
+    struct state *state = context;
+    restored[state->place]++;
+    return told_restore(state, from);
+}
+
+static bool sync_state(void *context, const void *position, size_t size)
+{
+    struct state *state = context;
+    struct disk *disk = &disks[state->place];
+    if (fails)
+        return false;
+    *disk = (struct disk){.told = state->told, .position_size = size};
+    memcpy(disk->position, position, size);
+    return true;
+}
+
+static bool reopen(void *context, void **stored, struct mailraft_writer *position)
+{
+    const struct disk *disk = &disks[(struct told **)context - cluster_told];
+    if (fails || disk->position_size == 0)
+        return !fails;
+    struct state *state = *stored = create(context);
+    state->told = disk->told;
+    position->write(position, disk->position, disk->position_size);
+    return true;
+}
+
+static const struct mailraft_machine machine = {.size = sizeof(machine),
+                                                .create = create,
+                                                .destroy = free,
+                                                .apply = apply,
+                                                .read = told_read,
+                                                .save = told_save,
+                                                .restore = restore,
+                                                .sync = sync_state,
+                                                .reopen = reopen};
+
+/* Server 1 has the design of this repetition. All servers then hold "ab", with "a" in a snapshot.
+ */
+static void begin(int design, u32 count)
+{
+    cluster_first_design = (u32)design;
+    cluster_make(count, &machine);
+    cluster_start_all();
+    cluster_do(0, "a");
+    for (u32 i = 0; i < count; i++) {
+        CLUSTER_AWAIT(applied[i] == 1);
+        ck_assert_int_eq(mailraft_snapshot(cluster[i], NULL), MAILRAFT_OK);
+    }
+    cluster_do(0, "b");
+    for (u32 i = 0; i < count; i++)
+        CLUSTER_AWAIT(applied[i] == 2);
+}
+
+static void stop(u32 place)
+{
+    ck_assert_int_eq(mailraft_stop(cluster[place], NULL), MAILRAFT_OK);
+    applied[place] = restored[place] = 0;
+}
+
+/* The server refuses to start, or soon stops, and leaves the stored state alone. */
+static void check_refuses(u32 place, enum mailraft_result wanted, const char *words)
+{
+    struct mailraft_error error = MAILRAFT_ERROR;
+    const struct disk before = disks[place];
+    enum mailraft_result result = mailraft_start(cluster[place], &error);
+    if (result == MAILRAFT_OK) {
+        ck_assert_int_ne(mailraft_read(cluster[place], "?", 1, NULL, NULL), MAILRAFT_OK);
+        CLUSTER_AWAIT(!mailraft_running(cluster[place]));
+        result = mailraft_stop(cluster[place], &error);
+    }
+    ck_assert_msg(result == wanted && strstr(error.text, words) != NULL, "%s", error.text);
+    ck_assert_mem_eq(&before, &disks[place], sizeof(before));
+}
+
+static void rebuild(u32 place)
+{
+    cluster_rebuilds_state = true;
+    cluster_recreate(place, &machine);
+    cluster_start(place);
+}
+
+static void run_shell(const char *format)
+{
+    char command[1400];
+    (void)snprintf(command, sizeof(command), "cd %s && %s", cluster_root, format);
+    ck_assert_int_eq(system(command), 0); /* NOLINT(cert-env33-c) */
+}
+
+START_TEST(start__reopens_the_state_and_repeats_nothing)
+{
+    begin(_i, 3);
+    stop(0);
+    cluster_do(1, "c");
+    cluster_start(0);
+    CLUSTER_AWAIT(cluster_digests_agree() && applied[0] > 0);
+    ck_assert(cluster_reads(0, "abc"));
+    ck_assert_uint_eq(applied[0], 1);
+    ck_assert_uint_eq(restored[0], 0);
+    cluster_end();
+}
+END_TEST
+
+START_TEST(start__rebuilds_a_state_from_before_the_snapshot)
+{
+    begin(_i, 1);
+    stop(0);
+    const struct disk old = disks[0];
+    cluster_start(0);
+    cluster_do(0, "c");
+    ck_assert_int_eq(mailraft_snapshot(cluster[0], NULL), MAILRAFT_OK);
+    stop(0);
+    disks[0] = old;
+    cluster_start(0);
+    CLUSTER_AWAIT(cluster_reads(0, "abc"));
+    ck_assert_uint_eq(restored[0], 1);
+    stop(0);
+    ck_assert_str_eq(disks[0].told.text, "abc");
+    cluster_end();
+}
+END_TEST
+
+START_TEST(start__rebuilds_the_state_of_another_directory)
+{
+    begin(_i, 3);
+    stop(1);
+    cluster_wipe(1);
+    disks[1].told.text[0] = '!';
+    cluster_start(1);
+    CLUSTER_AWAIT(cluster_digests_agree());
+    stop(1);
+    ck_assert_str_eq(disks[1].told.text, "ab");
+    cluster_end();
+}
+END_TEST
+
+START_TEST(start__refuses_the_state_of_another_cluster)
+{
+    begin(_i, 1);
+    cluster_wipe(0);
+    check_refuses(0, MAILRAFT_MISMATCH, "the stored state belongs to cluster");
+    rebuild(0);
+    cluster_do(0, "x");
+    stop(0);
+    ck_assert_str_eq(disks[0].told.text, "x");
+    cluster_end();
+}
+END_TEST
+
+/* Blank directories learn their cluster only after the start. */
+START_TEST(start__a_new_cluster_does_not_replace_surviving_states)
+{
+    cluster_founding = MAILRAFT_AUTO;
+    begin(_i, 2);
+    cluster_wipe(0);
+    cluster_wipe(1);
+    const struct disk other = disks[1];
+    cluster_start(1);
+    check_refuses(0, MAILRAFT_MISMATCH, "the stored state belongs to cluster");
+    (void)mailraft_stop(cluster[1], NULL);
+    ck_assert_mem_eq(&other, &disks[1], sizeof(other));
+    cluster_end();
+}
+END_TEST
+
+START_TEST(start__a_restore_replaces_the_state_of_the_lost_cluster)
+{
+    char path[1200];
+    begin(_i, 1);
+    (void)snprintf(path, sizeof(path), "%s/backup", cluster_root);
+    ck_assert_int_eq(mailraft_backup(cluster[0], path, NULL), MAILRAFT_OK);
+    cluster_do(0, "c");
+    cluster_wipe(0);
+    cluster_founding = MAILRAFT_RESTORE;
+    cluster_from = path;
+    cluster_recreate(0, &machine);
+    cluster_start(0);
+    cluster_do(0, "x");
+    stop(0);
+    ck_assert_str_eq(disks[0].told.text, "abx");
+    cluster_end();
+}
+END_TEST
+
+/* The directory would give the same indexes and term to other commands. */
+START_TEST(start__refuses_a_state_that_is_ahead_of_the_whole_cluster)
+{
+    begin(_i, 1);
+    stop(0);
+    run_shell("cp -a 1 copy");
+    cluster_start(0);
+    cluster_do(0, "c");
+    stop(0);
+    run_shell("rm -r 1 && mv copy 1");
+    check_refuses(0, MAILRAFT_MISMATCH, "which the cluster's log does not have");
+    rebuild(0);
+    CLUSTER_AWAIT(cluster_reads(0, "ab"));
+    cluster_end();
+}
+END_TEST
+
+/* The follower's log reaches the position, but with other entries. */
+START_TEST(follower__stops_if_the_log_differs_at_its_position)
+{
+    struct disk old[3];
+    begin(_i, 3);
+    for (u32 i = 0; i < 3; i++) {
+        stop(i);
+        old[i] = disks[i];
+    }
+    run_shell("mkdir copy && cp -a 1 2 3 copy");
+    for (u32 i = 0; i < 3; i++)
+        cluster_start(i);
+    cluster_do(0, "c");
+    CLUSTER_AWAIT(applied[0] == 1);
+    for (u32 i = 0; i < 3; i++)
+        stop(i);
+    run_shell("rm -r 1 2 3 && mv copy/* .");
+    for (u32 i = 1; i < 3; i++) {
+        disks[i] = old[i];
+        cluster_start(i);
+    }
+    for (u32 i = 0; i < 20; i++)
+        cluster_do(1, "x");
+    cluster_start(0);
+    CLUSTER_AWAIT(!mailraft_running(cluster[0]));
+    ck_assert_int_eq(mailraft_stop(cluster[0], NULL), MAILRAFT_MISMATCH);
+    ck_assert_uint_eq(applied[0], 0);
+    ck_assert_str_eq(disks[0].told.text, "abc");
+    cluster_end();
+}
+END_TEST
+
+START_TEST(start__refuses_a_state_that_it_cannot_read)
+{
+    begin(_i, 1);
+    stop(0);
+    fails = true;
+    check_refuses(0, MAILRAFT_IO, "cannot open its stored state");
+    fails = false;
+    disks[0].position[33] ^= 1;
+    check_refuses(0, MAILRAFT_CORRUPT, "options.rebuild_state");
+    cluster_end();
+}
+END_TEST
+
+START_TEST(sync__a_failure_stops_the_server_and_loses_nothing)
+{
+    begin(_i, 1);
+    ck_assert(cluster_reads(0, "ab"));
+    fails = true;
+    (void)mailraft_do(cluster[0], "c", 1, NULL, NULL);
+    CLUSTER_AWAIT(!mailraft_running(cluster[0]));
+    ck_assert_int_eq(mailraft_stop(cluster[0], NULL), MAILRAFT_IO);
+    fails = false;
+    cluster_start(0);
+    CLUSTER_AWAIT(cluster_reads(0, "abc"));
+    cluster_end();
+}
+END_TEST
+
+static struct disk before_install;
+
+static bool restore_and_note_disk(void *context, struct mailraft_reader *from)
+{
+    before_install = disks[((struct state *)context)->place];
+    return restore(context, from);
+}
+
+/* The leader's snapshot has the index of the diverged state, which a crash can leave stored. */
+START_TEST(repair__invalidates_the_position_first)
+{
+    struct mailraft_machine noting = machine;
+    noting.restore = restore_and_note_disk;
+    cluster_stops_when_diverged = true; /* so it gives up leadership */
+    begin(_i, 3);
+    cluster_recreate(0, &noting);
+    cluster_start(0);
+    liar = 0;
+    cluster_do(1, "c");
+    CLUSTER_AWAIT(cluster_digest_says(0, "has diverged"));
+    liar = CLUSTER_MAX;
+    CLUSTER_AWAIT(mailraft_repair(cluster[0], NULL) == MAILRAFT_OK);
+    CLUSTER_AWAIT(cluster_digests_agree());
+    stop(0);
+    ck_assert_str_eq(disks[0].told.text, "abc");
+    ck_assert_str_eq(before_install.told.text, "ab!");
+    disks[0] = before_install;
+    cluster_start(0);
+    ck_assert_uint_eq(restored[0], 1);
+    CLUSTER_AWAIT(cluster_digests_agree());
+    cluster_end();
+}
+END_TEST
+
+START_TEST(create__needs_both_functions_and_snapshots)
+{
+    struct mailraft_machine wrong = machine;
+    struct mailraft_options options = MAILRAFT_OPTIONS;
+    struct mailraft_error error = MAILRAFT_ERROR;
+    struct mailraft *server;
+    wrong.sync = _i == 0 ? NULL : wrong.sync;
+    wrong.reopen = _i == 1 ? NULL : wrong.reopen;
+    wrong.save = _i == 2 ? NULL : wrong.save;
+    wrong.restore = _i == 2 ? NULL : wrong.restore;
+    options.machine = &wrong;
+    ck_assert_int_eq(mailraft_create(&options, &server, &error), MAILRAFT_WRONG);
+    ck_assert_ptr_nonnull(strstr(error.text, "sync and reopen"));
+}
+END_TEST
+
+UNIT_MAIN_TIMES(3, "library_stored")
