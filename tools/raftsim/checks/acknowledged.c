@@ -357,6 +357,31 @@ static struct machine *witness_create_empty(const struct machine *machine)
     return made;
 }
 
+/* The next command must be the one after the last that the stored state includes. */
+static enum error_code witness_reopen(const struct machine *machine, struct machine **stored,
+                                      struct machine_position *position, struct error *error)
+{
+    struct sim_server *server = server_of(machine);
+    struct witness *witness = &server->witness;
+    enum error_code code = witness->inner->reopen(machine, stored, position, error);
+    if (*stored == NULL)
+        return code;
+    (*stored)->ops = &witness->ops;
+    witness->machine = *stored;
+    witness->last = server->guest_host.reopened_last;
+    witness->known = witness->last != 0;
+    return code;
+}
+
+/* Another machine may get the address of a reopened one that is not used after all. */
+static void witness_destroy(struct machine *machine)
+{
+    struct witness *witness = &server_of(machine)->witness;
+    if (witness->machine == machine)
+        witness->machine = NULL;
+    witness->inner->destroy(machine);
+}
+
 struct machine *acknowledged_watch(struct sim_server *server, struct machine *machine)
 {
     struct witness *witness = &server->witness;
@@ -371,6 +396,10 @@ struct machine *acknowledged_watch(struct sim_server *server, struct machine *ma
         witness->ops.restore_end = witness_restore_end;
         witness->ops.replace = witness_replace;
         witness->ops.create_empty = witness_create_empty;
+    }
+    if (machine->ops->reopen != NULL) {
+        witness->ops.reopen = witness_reopen;
+        witness->ops.destroy = witness_destroy;
     }
     witness->ops.read = witness_read;
     if (server->cluster->config.guest != NULL && machine->ops->snapshot_begin != NULL)

@@ -125,6 +125,8 @@ static void machines_agree(struct cluster *cluster, const struct sim_server *ser
 {
     if (server->server->snapshot.state_freed) /* compared once the snapshot is loaded */
         return;
+    if (server->server->stored.is_ahead) /* compared from its position on */
+        return;
     if (server->witness.is_executing) /* its sessions are ahead of last_applied */
         return;
     diverge_check(cluster, server->id);

@@ -121,14 +121,17 @@ bool cluster_recover(struct cluster *cluster, server_id founder, enum cluster_re
 {
     cluster_set all = cluster_all(cluster);
     cluster_set voters = cluster_voters(cluster);
-    if (cluster_has_guest(cluster) || cluster_is_misplaced(cluster) ||
-        !cluster_set_has(voters, founder) || !cluster_has_everything(cluster, founder))
+    bool can_recover = !cluster_has_guest(cluster) || guest_is_durable(cluster->config.guest);
+    if (!can_recover || cluster_is_misplaced(cluster) || !cluster_set_has(voters, founder) ||
+        !cluster_has_everything(cluster, founder))
         return false;
     story_note(cluster, founder, how == CLUSTER_RESTORE ? "Restore" : "ForceNewCluster");
     for (server_id id = 1; id <= cluster->count; id++) {
         if (id != founder && cluster_set_has(all, id))
             cluster_wipe(cluster, id);
         cluster->servers[id].copy_start = 0;
+        cluster->servers[id].guest_host.store.policy =
+            id == founder ? STORED_STATE_RECOVER : STORED_STATE_REBUILD;
     }
     cluster_kill(cluster, founder);
     network_drop_all(cluster);

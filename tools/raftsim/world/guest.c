@@ -14,13 +14,21 @@ static const char same_answers[] = "deterministic replies";
 struct guest_state {
     struct guest_state *next;
     struct guest_host *host;
-    void *state; /* theirs */
-    bool busy;   /* one of its functions has not returned */
+    void *state;                  /* theirs */
+    bool busy;                    /* one of its functions has not returned */
+    bool is_stored;               /* it has been reopened or synced */
+    struct guest_journal changes; /* since then */
+    u64 last;                     /* the index of its last command; 0: unknown */
 };
 
 static const struct mailraft_machine *theirs(const struct guest_state *self)
 {
     return &self->host->guest->machine;
+}
+
+static bool is_durable(const struct guest_state *self)
+{
+    return self->host->server != NULL && guest_is_durable(self->host->guest);
 }
 
 static void *create(void *context)
@@ -42,6 +50,7 @@ static void destroy(void *state)
     *at = self->next;
     if (!self->busy)
         theirs(self)->destroy(self->state);
+    guest_journal_deinit(&self->changes);
     sim_free(self);
 }
 
@@ -58,6 +67,9 @@ static void apply(void *state, const struct mailraft_entry *entry, const void *c
                   struct mailraft_writer *answer)
 {
     struct guest_state *self = enter(state);
+    self->last = entry->index;
+    if (is_durable(self))
+        guest_journal_add_command(&self->changes, entry, command, size);
     theirs(self)->apply(self->state, entry, command, size, answer);
     self->busy = false;
 }
@@ -66,21 +78,54 @@ static void answer_question(void *state, const struct mailraft_entry *entry, con
                             size_t size, struct mailraft_writer *answer)
 {
     struct guest_state *self = enter(state);
+    if (is_durable(self) && entry->index < self->last)
+        cluster_fail(self->host->server->cluster, "reads wait for the position",
+                     cluster_set_of(self->host->server->id),
+                     "server %u executes a query at entry " U64
+                     " on a state that includes entry " U64,
+                     self->host->server->id, entry->index, self->last);
     theirs(self)->read(self->state, entry, question, size, answer);
     self->busy = false;
+}
+
+static void check_is_not_ahead(const struct guest_state *self)
+{
+    const struct sim_server *server = self->host->server;
+    if (is_durable(self) && server->server != NULL &&
+        server->server->raft.last_applied < self->last)
+        cluster_fail(server->cluster, "snapshots wait for the position", cluster_set_of(server->id),
+                     "server %u takes a snapshot at entry " U64
+                     " of a state that includes entry " U64,
+                     server->id, server->server->raft.last_applied, self->last);
 }
 
 static void save(void *state, struct mailraft_writer *to)
 {
     struct guest_state *self = enter(state);
+    check_is_not_ahead(self);
     theirs(self)->save(self->state, to);
     self->busy = false;
+}
+
+struct recording_reader {
+    struct mailraft_reader reader;
+    struct mailraft_reader *from;
+    struct guest_journal *to;
+};
+
+static size_t read_and_record(struct mailraft_reader *reader, void *data, size_t size)
+{
+    struct recording_reader *self = CONTAINER_OF(reader, struct recording_reader, reader);
+    size_t count = self->from->read(self->from, data, size);
+    guest_journal_add_chunk(self->to, data, count);
+    return count;
 }
 
 static bool restore(void *state, struct mailraft_reader *from)
 {
     struct guest_state *self = enter(state);
-    bool right = theirs(self)->restore(self->state, from);
+    struct recording_reader recording = {{sizeof(*from), read_and_record}, from, &self->changes};
+    bool right = theirs(self)->restore(self->state, is_durable(self) ? &recording.reader : from);
     self->busy = false;
     return right;
 }
@@ -88,6 +133,7 @@ static bool restore(void *state, struct mailraft_reader *from)
 static void save_begin(void *state)
 {
     struct guest_state *self = enter(state);
+    check_is_not_ahead(self);
     theirs(self)->save_begin(self->state);
     self->busy = false;
 }
@@ -110,9 +156,32 @@ static void save_end(void *state)
 static bool restore_next(void *state, const void *data, size_t size)
 {
     struct guest_state *self = enter(state);
+    if (is_durable(self))
+        guest_journal_add_chunk(&self->changes, data, size);
     bool right = theirs(self)->restore_next(self->state, data, size);
     self->busy = false;
     return right;
+}
+
+static bool sync_state(void *state, const void *position, size_t size)
+{
+    struct guest_state *self = state;
+    bool is_first = !self->is_stored;
+    self->is_stored = true;
+    return guest_store_sync(self->host->server, &self->changes, is_first, position, size);
+}
+
+static bool reopen(void *context, void **state, struct mailraft_writer *position)
+{
+    struct guest_host *host = context;
+    if (host->store.sync_count == 0)
+        return true;
+    struct guest_state *self = create(host);
+    self->is_stored = true;
+    self->last = host->reopened_last =
+        guest_store_replay(&host->store, theirs(self), self->state, position);
+    *state = self;
+    return true;
 }
 
 struct machine *guest_create(struct guest_host *host)
@@ -120,6 +189,7 @@ struct machine *guest_create(struct guest_host *host)
     const struct mailraft_machine *machine = &host->guest->machine;
     struct mailraft_machine hosted = {.size = sizeof(hosted),
                                       .context = host,
+                                      .version = machine->version,
                                       .create = create,
                                       .destroy = destroy,
                                       .apply = apply,
@@ -133,6 +203,10 @@ struct machine *guest_create(struct guest_host *host)
     }
     if (machine->restore_next != NULL)
         hosted.restore_next = restore_next;
+    if (guest_is_durable(host->guest)) {
+        hosted.sync = sync_state;
+        hosted.reopen = reopen;
+    }
     return adapter_create(&hosted);
 }
 
@@ -181,6 +255,11 @@ bool guest_answers_questions(const struct guest *guest)
     return guest->machine.read != NULL;
 }
 
+bool guest_is_durable(const struct guest *guest)
+{
+    return guest != NULL && guest->machine.sync != NULL;
+}
+
 /* ---- answers ---- */
 
 /* Bytes that people can read. */
@@ -219,9 +298,9 @@ u32 guest_witness(struct cluster *cluster, const struct machine_context *context
     judge->newest = *context;
     judge->newest.progress = NULL; /* it ends with its process; a check is never a long command */
     const struct value value = value_of(&answer);
-    judge->answers =
-        sim_grow(judge->answers, &judge->capacity, context->id.index, sizeof(*judge->answers));
-    struct guest_answer *known = &judge->answers[context->id.index];
+    u64 slot = checks_slot(&cluster->checks, context->id.index);
+    judge->answers = sim_grow(judge->answers, &judge->capacity, slot, sizeof(*judge->answers));
+    struct guest_answer *known = &judge->answers[slot];
     known->crc = checksum_of(&answer);
     known->size = (u32)value.size;
     show(value.data, value.size, known->text, sizeof(known->text));
@@ -236,7 +315,8 @@ void guest_answered(const struct sim_server *server, const struct machine_contex
                     const u8 *command, size_t size, const struct buffer *answer)
 {
     struct cluster *cluster = server->cluster;
-    const struct guest_answer *known = &cluster->guest.answers[context->id.index];
+    const struct guest_answer *known =
+        &cluster->guest.answers[checks_slot(&cluster->checks, context->id.index)];
     const struct value value = value_of(answer);
     char asked[64];
     char text[24];
@@ -400,8 +480,10 @@ void guest_judge_init(struct cluster *cluster)
 {
     struct guest_judge *judge = &cluster->guest;
     judge->host.guest = cluster->config.guest;
-    for (server_id id = 1; id <= cluster->count; id++)
+    for (server_id id = 1; id <= cluster->count; id++) {
         cluster->servers[id].guest_host.guest = cluster->config.guest;
+        cluster->servers[id].guest_host.server = &cluster->servers[id];
+    }
     if (judge->host.guest != NULL)
         judge->witness = guest_create(&judge->host);
 }
@@ -410,8 +492,10 @@ void guest_judge_deinit(struct cluster *cluster)
 {
     sim_free(cluster->guest.reads);
     struct guest_judge *judge = &cluster->guest;
-    for (server_id id = 1; id <= cluster->count; id++)
+    for (server_id id = 1; id <= cluster->count; id++) {
         guest_end(&cluster->servers[id].guest_host);
+        guest_store_deinit(&cluster->servers[id].guest_host.store);
+    }
     if (judge->witness != NULL)
         judge->witness->ops->destroy(judge->witness);
     sim_free(judge->answers);

@@ -24,6 +24,7 @@
 #include "common/error.h"
 #include "server/include/mailraft_machine.h"
 #include "server/machine/machine.h"
+#include "tools/raftsim/world/guest_store.h"
 
 struct cluster;
 struct flight;
@@ -57,6 +58,9 @@ struct guest_state;
 struct guest_host {
     const struct guest *guest;
     struct guest_state *states;
+    struct sim_server *server; /* NULL: the judge's */
+    struct guest_store store;
+    u64 reopened_last; /* the last command in the state that was reopened last; 0: unknown */
 };
 
 /* What the witness answered to a command: for comparison and for people. */
@@ -107,6 +111,8 @@ void guest_end(struct guest_host *host);
 void guest_draw(const struct guest *guest, u64 number, bool question, struct buffer *to);
 /* Whether its machines can be asked anything. */
 bool guest_answers_questions(const struct guest *guest);
+/* Whether it keeps its state on disk (guest_store.h). False for NULL. */
+bool guest_is_durable(const struct guest *guest);
 
 void guest_judge_init(struct cluster *cluster);
 void guest_judge_deinit(struct cluster *cluster);

@@ -226,6 +226,7 @@ static void run_server(struct sim_server *server)
     server->address_use = ADDRESSES_LOGGED;
     world.initial_members = &server->initial_members;
     world.confirms_bootstrap = cluster->config.founding == CLUSTER_FOUNDED_STANDALONE;
+    world.stored_state = server->guest_host.store.policy;
     admin_attach(server, &world);
     struct server *made = NULL;
     struct machine *machine = acknowledged_watch(server, guest_machine(server));
@@ -350,6 +351,7 @@ void sim_server_remember(struct sim_server *server)
 void cluster_crash(struct cluster *cluster, server_id id)
 {
     struct sim_server *server = &cluster->servers[id];
+    guest_store_power_cut(server);
     if (server->process == NULL) {
         disk_power_cut(&server->disk); /* the page cache of a dead process is lost, too */
         return;
