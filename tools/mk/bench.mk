@@ -17,6 +17,13 @@ $(B)/embedded_raft: $(B)/tools/mailraft/bench/embedded_raft.o
 bench-embedded: $(B)/embedded $(B)/embedded_raft ## compare libmailraft's write speed with canonical/raft (tools/setup bench)
 	tools/mailraft/bench/embedded.py $(B)
 
+$(B)/replicated_sqlite: tools/examples/library/replicated_sqlite.c $(B)/libmailraft.a
+	@echo "  LINK  $@"
+	$(Q)$(CC) -O2 -Iserver/include $(LINK) $^ $(SHARED_LIBS) -lsqlite3 -o $@
+.PHONY: bench-reopen
+bench-reopen: $(B)/replicated_sqlite ## time a restart with 200 MiB and 2 GiB of state on disk (5 GB of disk; tools/setup extended)
+	@PYTHONPATH=tools python3 -B -m mailraft.bench.reopen $<
+
 .PHONY: bench figures bench-kv
 bench: all bound ## fail on a slowdown relative to the baseline and Redis (two minutes; tools/setup bench)
 	tools/raftbench --build $(B) --only quick --seconds 0.5
