@@ -144,5 +144,6 @@ void admission_work(struct clients *clients)
 
 int admission_timeout_ms(struct clients *clients)
 {
-    return has_checks(clients) ? CHECK_INTERVAL_MS : -1;
+    u64 due_ns = u64_max(clients->port->admission.next_check_ns, clients->now_ns);
+    return has_checks(clients) ? (int)((due_ns - clients->now_ns) / NS_PER_MS) + 1 : -1;
 }
