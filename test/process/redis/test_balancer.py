@@ -4,47 +4,23 @@ import os
 import signal
 import sys
 import time
-from pathlib import Path
 
 import pytest
 
-from cluster import RAFTCTL, SLOW, TOP, Case, free_ports, run, wait_until
-from doc_shell import blocks
+from balancer import SETTINGS, Balancer
+from cluster import RAFTCTL, TOP, Case, run, wait_until
 from line_program import INSTALLED, SOURCES, Program
-from mailraft.harness import launcher
-
-PAGE = Path(TOP, "docs/load-balancer.md")
 
 
 class Application:
     """Subclasses give the command."""
     installed = INSTALLED
 
-    def start_haproxy(self, replacements):
-        text = blocks(PAGE, "haproxy")
-        port, = free_ports(1)
-        for shown, used in {"10.0.0.10:6379": f"127.0.0.1:{port}", "500ms": f"{500 * SLOW:.0f}ms",
-                            **replacements}.items():
-            self.assertIn(shown, text)
-            text = text.replace(shown, used)
-        self.assertNotIn("10.0.0.", text)
-        path = Path(self.directory, "haproxy.cfg")
-        path.write_text(text)
-        haproxy = launcher.Process(["/usr/sbin/haproxy", "-db", "-n", "200", "-f", str(path)], f"{path}.log", port)
-        self.addCleanup(haproxy.kill)
-        haproxy.start()
-        return port
-
     def start(self, replacements=()):
         """Returns the leader."""
-        self.members = self.cluster(3, blocks(PAGE, "conf"))
-        self.members.init()
-        replacements = dict(replacements)
-        for server, http in zip(self.members.servers, free_ports(3)):
-            server.start("--allow-faults", f"--http-bind=127.0.0.1:{http}")
-            replacements[f"10.0.0.{server.number}:6001 port 8001"] = f"{server.address} port {http}"
-        self.members.wait_until_joined()
-        self.program = Program(self, *self.command, self.start_haproxy(replacements), installed=self.installed)
+        self.members = self.cluster(3, SETTINGS)
+        port = Balancer(self, self.members, replacements).port
+        self.program = Program(self, *self.command, port, installed=self.installed)
         wait_until("the application works", lambda: self.program("all") == "ok")
         return self.members.wait_for_leader()
 

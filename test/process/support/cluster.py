@@ -200,10 +200,10 @@ class Server(launcher.Server):
         options.setdefault("socket_timeout", PATIENCE)
         options.setdefault("retry", Retry(NoBackoff(), 0))  # redis-py 6 resends by default
         made = PatientClient if patient else redis.Redis
-        return made("127.0.0.1", self.port, **options)
+        return made(self.host, self.port, **options)
 
     def raw(self):
-        return socket.create_connection(("127.0.0.1", self.port), timeout=PATIENCE)
+        return socket.create_connection((self.host, self.port), timeout=PATIENCE)
 
     def info(self):
         """INFO raft as a dictionary; empty when the server does not answer."""

@@ -49,6 +49,7 @@ def memory_kib(pid: int, field: str = "VmRSS") -> int:
 
 class Process:
     """A restartable program that listens on a loopback port and writes its output to a log file."""
+    host = "127.0.0.1"
 
     def __init__(self, command: Sequence[str], log_path: str, port: int) -> None:
         self.command, self.log_path, self.port = list(command), log_path, port
@@ -62,7 +63,7 @@ class Process:
 
     @property
     def address(self) -> str:
-        return f"127.0.0.1:{self.port}"
+        return f"{self.host}:{self.port}"
 
     def words(self, *more: str) -> list[str]:
         return [*self.command, *more]
@@ -81,7 +82,7 @@ class Process:
     def wait_for_port(self) -> None:
         deadline = time.monotonic() + 60
         while self.popen.poll() is None and time.monotonic() < deadline:
-            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", self.port)):
+            with contextlib.suppress(OSError), socket.create_connection((self.host, self.port)):
                 return
             time.sleep(0.01)
         raise Stuck(f"{self.words()[0]} does not start:\n{self.log_text()[-1000:]}")

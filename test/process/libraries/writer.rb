@@ -1,0 +1,32 @@
+# Usage: ruby writer.rb sidekiq|sidekiq-worker single|sentinel NAME HOST:PORT...
+# A Sidekiq application for support/applications.py, which describes its input and output. All options are the defaults.
+require "sidekiq"
+
+class Record
+  include Sidekiq::Worker
+
+  def perform(id)
+    File.write(ENV.fetch("JOBS_DONE"), "#{id}\n", mode: "a")
+  end
+end
+
+role, mode, _name, *words = ARGV
+sentinels = words.map { |word| word.split(":") }.map { |host, port| {host: host, port: Integer(port)} }
+options = mode == "sentinel" ? {url: "redis://test", sentinels: sentinels} : {url: "redis://#{words[0]}"}
+require "sidekiq/cli" if role == "sidekiq-worker"
+Sidekiq.redis = options
+
+if Sidekiq.server?
+  Sidekiq::CLI.instance.parse(["--require", File::NULL])
+  Sidekiq::CLI.instance.run(boot_app: false)
+else
+  $stdout.sync = true
+  $stdin.each_line do |line|
+    Thread.new(line.split[1]) do |id|
+      Record.perform_async(id)
+      $stdout.write("#{id} ok\n")
+    rescue => error
+      $stdout.write("#{id} #{"#{error.class}: #{error.message}".inspect}\n")
+    end
+  end
+end
