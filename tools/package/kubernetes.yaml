@@ -102,6 +102,10 @@ spec:
             - {name: sentinel, containerPort: 26001}
             - {name: peer, containerPort: 7001}
             - {name: http, containerPort: 8001}
+          # The pod must have left the Service on every node before its listeners close.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, "5"]}
           livenessProbe:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5
