@@ -18,8 +18,9 @@ from applications import all_libraries, common_libraries
 from cluster import CALM, PATIENCE, Case, wait_until
 
 FAULTS = int(os.environ.get("RESTARTS", 20))
-# Seconds between ticks. The load is high only while a server stops, and until the applications have moved.
+# Seconds between ticks. The load is high only while a server stops.
 BUSY, RELAXED = 0.02, 0.2
+DOWNTIMES = 2, 0  # seconds, in turn
 RECOVERY = 1.5 * PATIENCE  # BullMQ needs up to a minute to notice a stalled job
 
 
@@ -56,8 +57,9 @@ class Trial(Case):
         time.sleep(0.3)
         self.assertEqual(victim.end(number), 0 if number == signal.SIGTERM else -number)
         self.interval = RELAXED
-        self.wait_for_progress()
+        time.sleep(DOWNTIMES[step % len(DOWNTIMES)])
         access.start_again(victim)
+        self.wait_for_progress()
 
     def measure(self, access, libraries, number, faults):
         """Ends a server with the signal `number`, `faults` times. Returns the account of each library."""
@@ -103,15 +105,16 @@ class Short(Trial):
 
 @pytest.mark.nightly
 class Long(Trial):
-    def restart(self, access):
+    def restart(self, access, resenders=("redis-py",)):
         accounts = self.measure(access, all_libraries(), signal.SIGTERM, FAULTS)
         self.expect_none(accounts, "refusals unanswered duplicates lost exits")
+        self.expect_none(accounts, "errors", among=("ioredis", "BullMQ", "Celery", "Sidekiq", *resenders))
 
     def test_restart_haproxy(self):
         self.restart(Haproxy(self, ""))
 
     def test_restart_sentinel(self):
-        self.restart(Sentinel(self, ""))
+        self.restart(Sentinel(self, ""), resenders=("node-redis",))
 
     def test_restart_name(self):
         self.restart(Name(self, ""))

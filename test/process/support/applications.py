@@ -92,7 +92,9 @@ class Client:
         executions = self.executions(store)
         errors = collections.Counter(result for result in self.results.values() if result != "ok")
         lines = [*errors.elements(), *self.log.read_text(errors="replace").splitlines()]
+        kinds = {OPERATIONS[number % len(OPERATIONS)][0] for number, result in self.results.items() if result != "ok"}
         return {"operations": len(self.counts), "errors": errors.total(), "texts": dict(errors.most_common(3)),
+                "failed_kinds": sorted(kinds),
                 "refusals": sum(bool(REFUSAL.search(line)) for line in lines),
                 "unanswered": len(self.counts) - len(self.results),
                 "duplicates": sum(count > 1 for count in executions.values()),
