@@ -64,7 +64,7 @@ static const struct config_key keys[] = {
     DURATION("forward-timeout", RUNTIME, server.forward_timeout_ns, "5s", 10 * NS_PER_MS,
              600 * NS_PER_S),
     DURATION("stop-timeout", RUNTIME, stop_timeout, "5s", 0, 600 * NS_PER_S),
-    DURATION("stop-grace", RUNTIME, stop_grace, "0ms", 0, 600 * NS_PER_S),
+    DURATION("stop-grace", RUNTIME, stop_grace, "1s", 0, 600 * NS_PER_S),
     BYTES("message-bytes", RUNTIME, server.message_bytes_max, "1MiB", KIB, 32 * MIB),
     NUMBER("message-entries", RUNTIME, server.message_entries_max, "0", 0, 1000000),
     BYTES("window-bytes", RUNTIME, server.window_bytes_max, "8MiB", KIB, 1024 * MIB),

@@ -8,6 +8,12 @@ compare: all ## the designs side by side: build/compare/report.md and report.htm
 mistakes: all ## plant the same mistakes in each design, and regenerate their table in docs/designs.md
 	@PYTHONPATH=tools python3 -B -m mailraft.compare.mistakes $(B)
 
+.PHONY: restart-table
+restart-table: all ## measure what client libraries see in restarts and crashes, for docs/failures.md (15 minutes; root)
+	rm -rf build/restarts && mkdir build/restarts
+	-RESTART_RESULTS=build/restarts test/run-process -j1 $(B) test_restarts.Long
+	tools/docs/restart_table.py --results build/restarts
+
 .PHONY: pages
 pages: all ## generate slides and HTML timelines: build/pages/index.html
 	tools/raftcompare --build $(B) --pages build/pages
@@ -17,10 +23,12 @@ pages: all ## generate slides and HTML timelines: build/pages/index.html
 docs: $(B)/raftd $(B)/raftctl ## regenerate the command, setting, limit, metric, scenario and raftctl references in docs/
 	@tools/docs/generate.py $(B)
 	@tools/docs/readme_excerpt.py
+	@tools/docs/restart_table.py
 	@tools/mailraft/bench/publish.py
 check-docs: $(B)/raftd $(B)/raftctl ## fail if a reference or quoted message is stale, or a link or installed example is broken
 	@tools/docs/generate.py --check $(B)
 	@tools/docs/readme_excerpt.py --check
+	@tools/docs/restart_table.py --check
 	@tools/mailraft/bench/publish.py --check
 	@tools/docs/check_links.py
 	@tools/docs/check_messages.py docs/log-messages.md

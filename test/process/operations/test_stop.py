@@ -1,5 +1,7 @@
 """A server that is told to end, by SIGTERM or SIGINT: it answers before it goes."""
+import itertools
 import re
+import select
 import signal
 import socket
 import threading
@@ -10,11 +12,26 @@ import pytest
 import cluster
 from cluster import CALM, PATIENCE, Case, Load, roaming, wait_until
 from tls_clusters import Tls
-from talkers import CLIENTS, Talker, command
+from resenders import Resenders
+from talkers import command
+from wire import Wire
 
 pytestmark = pytest.mark.extended
 
 LONG_GRACE = "stop-timeout 2m\nstop-grace 15s\n"
+PATIENT = "stop-timeout 1m\nleader-wait 30s\nforward-timeout 30s\n"
+
+
+def restart_under_resenders(case, servers, connect, number=signal.SIGTERM):
+    load = Resenders(servers.servers, connect)
+    case.addCleanup(load.stopping.set)
+    for server in [servers.wait_for_leader(), *servers.followers()]:
+        load.wait_for_progress()
+        case.assertEqual(server.end(number), 0)
+        server.start()
+        servers.wait_until_joined()
+    load.check(case, servers[1].client())
+    case.assertEqual(len(set(servers.wait_until_equal())), 1)
 
 
 class Stop(Case):
@@ -22,42 +39,10 @@ class Stop(Case):
         before, cluster.DESIGN = cluster.DESIGN, design
         self.addCleanup(setattr, cluster, "DESIGN", before)
 
-    def in_turn(self, design, number):
-        """Each server in turn is told to end, and started again, under load. Nobody is left without
-        an answer, unless idle for too long, or with one that says that the outcome is unknown."""
+    def in_turn(self, design, number, settings=""):
         self.use(design)
-        servers = self.cluster(settings=CALM, name=design).start()
-        stopping = threading.Event()
-        ending = None
-        talkers = [Talker(servers.servers, i, lambda server: server != ending, stopping) for i in range(CLIENTS)]
-
-        def done():
-            return sum(len(talker.done) for talker in talkers)
-
-        def goes_on():
-            enough = done() + 10 * CLIENTS
-            wait_until("writes go on", lambda: done() >= enough)
-        order = [servers.wait_for_leader()]
-        order += [server for server in servers.servers if server is not order[0]]
-        for server in order:
-            goes_on()
-            ending = server.number
-            self.assertEqual(server.end(number), 0)
-            goes_on()
-            server.start()
-            wait_until("it follows", lambda s=server: s.info().get("raft_leader_id", 0) != 0)
-        stopping.set()
-        for talker in talkers:
-            talker.thread.join(PATIENCE)
-            self.assertEqual((talker.thread.is_alive(), talker.wrong), (False, []))
-        with servers[1].client() as client:
-            for talker in talkers:
-                for known, value in ((talker.done, lambda key: key), (talker.refused, lambda key: None)):
-                    keys = list(known)
-                    for first in range(0, len(keys), 500):
-                        part = keys[first:first + 500]
-                        self.assertEqual(client.mget(part), [value(key) for key in part])
-        self.assertEqual(len(set(servers.wait_until_equal())), 1)
+        servers = self.cluster(settings=CALM + PATIENT + settings, name=design).start()
+        restart_under_resenders(self, servers, lambda server: server.raw(), number)
 
     def test_answers_everybody_per_state(self):
         self.in_turn("per-state", signal.SIGTERM)
@@ -66,7 +51,7 @@ class Stop(Case):
         self.in_turn("dispatch", signal.SIGTERM)
 
     def test_answers_everybody_dispatch_mailbox(self):
-        self.in_turn("dispatch-mailbox", signal.SIGTERM)
+        self.in_turn("dispatch-mailbox", signal.SIGTERM, "stop-grace 0ms\n")
 
     def test_answers_everybody_step(self):
         self.in_turn("step", signal.SIGINT)
@@ -74,32 +59,21 @@ class Stop(Case):
     def test_answers_everybody_mixed(self):
         self.in_turn("mixed", signal.SIGTERM)
 
-    def test_refuses_what_is_new_and_lets_the_silent_go(self):
-        servers = self.cluster(settings=CALM).start()
-        for server in (servers.wait_for_leader(), servers.followers()[0]):
-            idle, busy = server.raw(), server.raw()
-            busy.sendall(command("SET", "key", "1"))
-            self.assertEqual(busy.recv(100), b"+OK\r\n")
-            server.signal(signal.SIGTERM)
-            heard = b""
-            while b"stopping" not in heard:  # it may be the last to be told
-                busy.sendall(command("SET", "key", "2"))
-                heard = busy.recv(100)
-                self.assertRegex(heard, rb"^(\+OK|-CLUSTERDOWN this server is stopping; .*)\r\n$")
-            busy.sendall(command("PING") + command("CONFIG", "SET", "heartbeat", "20ms"))
-            heard = b""
-            while heard.count(b"\r\n") < 2:
-                heard += busy.recv(200)
-            self.assertRegex(heard, rb"^\+PONG\r\n-CLUSTERDOWN this server is stopping")
-            self.assertEqual(idle.recv(100), b"")  # an end, and no reset
-            self.assertEqual(busy.recv(100), b"")
-            self.assertEqual(server.process.wait(PATIENCE), 0)
-            server.process = None
-            server.start()
-            servers.wait_for_leader()
+    def test_a_busy_subscriber_gets_whole_messages_and_then_the_end(self):
+        servers = self.cluster(settings=CALM + PATIENT).start()
+        server, other = servers.followers()
+        subscriber, publisher = Wire(self, server), other.client()
+        subscriber("SUBSCRIBE news")
+        wait_until("messages arrive", lambda: publisher.publish("news", 0) is not None and
+                   select.select([subscriber.socket], [], [], 0.1)[0])
+        server.signal(signal.SIGTERM)
+        numbers = itertools.count(1)
+        wait_until("it exits", lambda: publisher.publish("news", next(numbers)) < 0 or server.process.poll() == 0)
+        received = [int(message[2]) for message in iter(subscriber.read, "") if message[2] != "0"]
+        self.assertEqual(received, list(range(1, len(received) + 1)))
 
     def test_a_second_signal_ends_it_at_once(self):
-        # Without the grace period, a pause of IDLE_SECONDS in the client lets the server finish.
+        # With a short grace period, the server would finish first.
         servers = self.cluster(settings=CALM + "stop-timeout 10m\nstop-grace 5m\n").start()
         server = servers.followers()[0]
         link = server.raw()
@@ -166,6 +140,12 @@ class Grace(Tls):
         servers = self.prepare(3, LONG_GRACE + "leader-wait 10s\nclient-tls offer\npeer-tls require\n").start()
         self.restart_all(servers, lambda server: self.client(server, patient=False))
 
+    def test_resenders_with_tls(self):
+        servers = self.prepare(3, PATIENT + "client-tls offer\n").start()
+        context = self.context()
+        restart_under_resenders(
+            self, servers, lambda server: context.wrap_socket(server.raw(), server_hostname="localhost"))
+
     def test_a_transaction_is_finished_and_the_end_comes_with_its_answer(self):
         server = self.cluster(1, LONG_GRACE).start()[1]
 
@@ -206,13 +186,12 @@ class Grace(Tls):
             server.signal(signal.SIGCONT)
             self.assertEqual(link.recv(100), b"+PONG\r\n")
 
-    def test_commands_are_refused_when_it_is_over(self):
-        server = self.cluster(1, "stop-grace 2s\nstop-timeout 1m\n").start()[1]
-        with server.raw() as link:
-            link.sendall(b"WATCH key\r\n")
-            heard = link.recv(100)
-            server.signal(signal.SIGTERM)
-            while heard in (b"+OK\r\n", b"$-1\r\n"):
-                link.sendall(b"GET key\r\n")
-                heard = link.recv(100)
-            self.assertRegex(heard, b"^-CLUSTERDOWN this server is stopping")
+    def test_an_endless_transaction_is_cut_without_an_error_and_counted(self):
+        server = self.cluster(1, "stop-timeout 1m\n").start()[1]
+        wire = Wire(self, server)
+        self.assertEqual(wire("WATCH key"), "+OK")
+        server.signal(signal.SIGTERM)
+        self.assertEqual(wait_until("it is cut", lambda: [reply] if (reply := wire("GET key")) is not None else []),
+                         [""])
+        self.assertEqual(server.process.wait(PATIENCE), 0)
+        self.assertIn("connections cut inside a pipeline or transaction: 1", server.log_text())

@@ -7,7 +7,7 @@ from cluster import NOT_EXECUTED, UNKNOWN
 from mailraft.harness import resp
 
 CLIENTS = 32
-IDLE_SECONDS = 0.1  # after which a stopping server without stop-grace closes a connection
+IDLE_SECONDS = 0.1  # after which a removed server closes a connection
 
 
 def command(*words):
