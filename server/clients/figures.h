@@ -20,7 +20,7 @@ struct clients_figures {
     struct status_head head;
 #define COUNTED(member, key, metric, help)             u64 key;
 #define MEASURED(kind, key, part, metric, value, help) u64 key;
-#include "server/clients/statistics.def"
+#include "server/clients/statistics/statistics.def"
 #undef MEASURED
 #undef COUNTED
 };

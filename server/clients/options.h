@@ -4,8 +4,8 @@
 
 #include "common/liveness.h"
 #include "common/tls.h"
-#include "server/clients/access.h"
-#include "server/clients/slow_log.h"
+#include "server/clients/access/access.h"
+#include "server/clients/statistics/slow_log.h"
 #include "server/kv/kv_history.h"
 #include "server/mail/command.h"
 #include "server/mail/limits.h"
@@ -76,6 +76,7 @@ struct clients_options {
     u64 stall_ns_max;         /* a connection: without progress, while something is waited for */
     bool redirect;            /* answer -MOVED instead of forwarding, for all clients */
     bool admin_only;          /* the state machine is not the key-value store */
+    bool is_audited;          /* for tests: invariants are asserted after every change */
     bool is_protected;        /* without a password, clients of this machine alone are let in */
     const struct kv_users *written_users; /* written_users.h; borrowed; NULL: none */
     const char *acl_file;                 /* the path for ACL LOAD; borrowed; NULL or "": none */

@@ -14,7 +14,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/clients/clients.h"
-#include "server/clients/commands.h"
+#include "server/clients/commands/commands.h"
 #include "server/clients/commands/status_text.h"
 #include "server/rules/membership/membership.h"
 #include "test/unit/support/unit.h"
@@ -328,6 +328,7 @@ UNIT_HELPER struct rig *rig_create_from(struct clients_options options)
     struct rig *rig = memory_alloc_zero(1, sizeof(*rig));
     struct error error;
     error_clear(&error);
+    options.is_audited = true;
     rig->slot.ops = &rig_slot_ops;
     rig->report.write = drop_line;
     liveness_init(&rig->liveness);

@@ -1,0 +1,204 @@
+/* login.c - see login.h. */
+#include "server/clients/requests/login.h"
+
+#include "common/memory.h"
+
+/* By name, because the table of users can change in the meantime. */
+struct saved_login {
+    struct digest password;
+    u32 name_size;
+    u8 name[KV_USER_NAME_MAX];
+};
+
+void login_begin(struct connection *connection, const struct kv_user *user,
+                 const struct digest *password)
+{
+    connection->user = user;
+    connection->login = (struct login){.saved = connection->login.saved};
+    if (password != NULL)
+        connection->login.password = *password;
+}
+
+void login_save(struct connection *connection)
+{
+    const struct kv_user *user = connection->user;
+    if (connection->login.saved != NULL)
+        return;
+    struct saved_login *saved = connection->login.saved = memory_alloc_zero(1, sizeof(*saved));
+    saved->password = connection->login.password;
+    if (user != NULL) {
+        saved->name_size = user->name.size;
+        memcpy(saved->name, user->name.data, user->name.size);
+    }
+}
+
+void login_end_transaction(struct clients *clients, struct connection *connection,
+                           bool was_executed)
+{
+    struct saved_login *saved = connection->login.saved;
+    if (saved != NULL && !was_executed) {
+        const struct kv_argument name = {saved->name, saved->name_size};
+        login_begin(connection, access_admit(&clients->access, &name, &saved->password),
+                    &saved->password);
+    }
+    memory_free(saved);
+    connection->login.saved = NULL;
+}
+
+bool login_has_caught_up(struct clients *clients)
+{
+    if (clients->options.users == NULL)
+        return true;
+    if (!clients->users.were_current && !clients->stopping) {
+        struct server_status status = {0};
+        status_take_stalled(clients->options.liveness, clients->now_ns, &status);
+        /* The session of this start is registered by an entry that was appended after it. */
+        clients->users.were_current =
+            status.raft_session != 0 && clients->options.users->changes == clients->access.changes;
+    }
+    return clients->users.were_current;
+}
+
+/* "require" does not count: it exposes nothing, and a server may need it to reach its peers. */
+static bool is_config_set(const struct kv_argument *arguments, u32 count, const char *key)
+{
+    if (count < 4 || !kv_word_is(&arguments[0], "config") || !kv_word_is(&arguments[1], "set"))
+        return false;
+    for (u32 i = 2; i + 1 < count; i += 2)
+        if (kv_word_is(&arguments[i], key) && !kv_word_is(&arguments[i + 1], "require"))
+            return true;
+    return false;
+}
+
+static bool is_broadcast_tracking(const struct kv_argument *arguments, u32 count)
+{
+    if (count < 4 || !kv_word_is(&arguments[0], "client") || !kv_word_is(&arguments[1], "tracking"))
+        return false;
+    for (u32 i = 3; i < count; i++)
+        if (kv_word_is(&arguments[i], "bcast"))
+            return true;
+    return false;
+}
+
+/* These cover the cluster only once this server has caught up (fan_out.h). They must also work
+ * while it cannot. */
+static bool delays_fan_out(struct clients *clients, const struct kv_argument *arguments, u32 count)
+{
+    static const char *const names[] = {"list", "kill", "unblock"};
+    return clients->options.mode == REDIS_MODE_STANDALONE && count > 1 &&
+           kv_word_is(&arguments[0], "client") &&
+           kv_word_index(&arguments[1], names, ARRAY_LENGTH(names)) < ARRAY_LENGTH(names) &&
+           clients->configuration.feature >= FEATURE_VOLUME &&
+           clients->shedding.failing_since_ns == 0 && !login_has_caught_up(clients);
+}
+
+bool login_is_due(struct clients *clients, const struct connection *connection,
+                  const struct local_command *local, const struct kv_argument *arguments, u32 count)
+{
+    if (clients->options.users == NULL || connection->user == NULL ||
+        (connection->is_sentinel && connection->user == access_guest(&clients->access)))
+        return false;
+    /* Passwords are translated into the salted digests of the table, which must be current. */
+    if (local != NULL && count > 2 && strcmp(local->name, "acl") == 0 &&
+        kv_word_is(&arguments[1], "setuser"))
+        return true;
+    if (connection->login.is_confirmed || access_is_rescuer(&clients->access, connection->user))
+        return false;
+    if (local == NULL || is_config_set(arguments, count, "maxmemory")) /* a replicated write */
+        return true;
+    if (is_config_set(arguments, count, "notify-keyspace-events")) /* likewise */
+        return true;
+    if (!connection->is_sentinel && delays_fan_out(clients, arguments, count))
+        return true;
+    if (is_broadcast_tracking(arguments, count)) /* it reveals key names */
+        return clients->access.guarded || !login_has_caught_up(clients);
+    /* These decide where data is sent and who can read it in transit. */
+    if (is_config_set(arguments, count, "dial") || is_config_set(arguments, count, "peer-tls") ||
+        is_config_set(arguments, count, "client-tls"))
+        return clients->access.guarded || !login_has_caught_up(clients);
+    if (command_has(local, LOCAL_NO_DATA) ||
+        access_right_of(&local->access, arguments + 1, count - 1) == 0)
+        return false;
+    if (clients->access.guarded)
+        return true;
+    return !command_has(local, LOCAL_APPLIED_DATA) &&
+           !(command_has(local, LOCAL_OWN_DATA) && login_has_caught_up(clients));
+}
+
+static bool rejects(const struct access *access, const struct kv_argument *name,
+                    const struct kv_argument *password)
+{
+    const struct digest digest = sha256_of(password->data, password->size);
+    return access_admit(access, name, &digest) == NULL;
+}
+
+bool login_doubts_users(const struct clients *clients, const struct local_command *local,
+                        const struct kv_argument *arguments, u32 count)
+{
+    static const struct kv_argument default_name = {(const u8 *)"default", 7};
+    static const char *const readers[] = {"dryrun", "getuser", "list", "users"};
+    const struct access *access = &clients->access;
+    if (count < 2)
+        return false;
+    if (strcmp(local->name, "acl") == 0)
+        return kv_word_index(&arguments[1], readers, ARRAY_LENGTH(readers)) < ARRAY_LENGTH(readers);
+    if (strcmp(local->name, "auth") == 0)
+        return count == 2 ? access->is_open || rejects(access, &default_name, &arguments[1])
+                          : rejects(access, &arguments[1], &arguments[2]);
+    for (u32 i = 2; strcmp(local->name, "hello") == 0 && i + 2 < count; i += 2)
+        if (kv_word_is(&arguments[i], "auth"))
+            return rejects(access, &arguments[i + 1], &arguments[i + 2]);
+    return false;
+}
+
+/* Stores the leader's version, or -1 if it is too old to know the probe. A leader from before users
+ * does not know the barrier either. Returns false for any other reply. */
+static bool read_version(const struct suspension *suspension, i64 *version)
+{
+    static const char unknown[] = "-ERR the bytes are no command";
+    const struct buffer *reply = &suspension->result;
+    *version = -1;
+    if (reply->size > 3 && reply->data[0] == ':')
+        return kv_number_parse(reply->data + 1, reply->size - 3, version);
+    return reply->size > strlen(unknown) && memcmp(reply->data, unknown, strlen(unknown)) == 0;
+}
+
+/* Always definite, because the client's own command was not submitted. */
+static struct command_outcome failure_of(struct command_outcome step)
+{
+    return step.failed && failure_is_definite(step.why) ? step
+                                                        : outcome_of_failure(COMMAND_LEADER_LOST);
+}
+
+bool login_check_users(struct clients *clients, struct connection *connection)
+{
+    struct login *login = &connection->login;
+    const struct suspension *suspension = connection->suspension;
+    const struct access *access = &clients->access;
+    if (login->checked_at == connection->input.received)
+        return true;
+    if (!suspension_follows(connection, STEP_USERS_VERSION) &&
+        !suspension_follows(connection, STEP_USERS_BARRIER)) {
+        suspension_submit(
+            clients, connection, STEP_USERS_VERSION,
+            (struct submission){.class = COMMAND_READ, .body = submit_probe_body(clients)});
+        connection->suspension->received = connection->input.received;
+        return false;
+    }
+    i64 version = -1;
+    if (!read_version(suspension, &version)) {
+        login->check = failure_of(suspension->outcome);
+        login->checked_at = connection->input.received; /* these commands make no new attempt */
+        return true;
+    }
+    if (suspension->step == STEP_USERS_VERSION &&
+        version != kv_users_version(access->is_of_log ? access->users : NULL)) {
+        suspension_submit(clients, connection, STEP_USERS_BARRIER,
+                          (struct submission){.class = COMMAND_READ}); /* an empty read */
+        return false;
+    }
+    login->check = (struct command_outcome){0};
+    login->checked_at = suspension->received;
+    clients->users.were_current = true;
+    return true;
+}
