@@ -132,9 +132,9 @@ bool sockets_address(int fd, bool peer, struct sockaddr_storage *address)
                  : getsockname(fd, (struct sockaddr *)address, &size)) == 0;
 }
 
-bool sockets_cork(int fd)
+bool sockets_cork(int fd, bool corked)
 {
-    const int on = 1;
+    const int on = corked;
     return setsockopt(fd, IPPROTO_TCP, TCP_CORK, &on, sizeof(on)) == 0;
 }
 

@@ -49,8 +49,9 @@ void sockets_tune(int fd, u64 idle_s, u64 interval_s);
 /* The address of the other end, or of this one. False if it is unknown, as after a reset. */
 bool sockets_address(int fd, bool peer, struct sockaddr_storage *address);
 
-/* Holds back the last bytes sent until the socket is closed. Returns whether it will. */
-bool sockets_cork(int fd);
+/* While corked, the socket holds back the last bytes sent, until its output is shut or for at most
+ * 200 ms. Returns false on failure. */
+bool sockets_cork(int fd, bool corked);
 void sockets_shut_output(int fd);
 /* Also for a spare descriptor; -1 is a no-op. Closing over unread input sends a reset. */
 void sockets_close(int fd);

@@ -120,6 +120,8 @@ void tls_close(struct tls_stream *stream);
 /* Sends what there is to send, without blocking. Returns true when nothing is left; false with
  * errno otherwise (EAGAIN: the socket takes no more now). */
 WARN_UNUSED bool tls_send(struct tls_stream *stream, int socket);
+/* Whether bytes were fed that tls_read has not returned, such as a partial record. */
+bool tls_has_input(const struct tls_stream *stream);
 /* Bytes that wait for the socket. */
 size_t tls_unsent(const struct tls_stream *stream);
 /* Bytes of memory that the stream holds, about. */

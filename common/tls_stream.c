@@ -224,6 +224,11 @@ bool tls_send(struct tls_stream *stream, int socket)
     return true;
 }
 
+bool tls_has_input(const struct tls_stream *stream)
+{
+    return stream->in.size > stream->taken || SSL_has_pending(stream->ssl) == 1;
+}
+
 size_t tls_unsent(const struct tls_stream *stream)
 {
     return stream->out.size - stream->sent;

@@ -70,12 +70,10 @@ void clients_protect(struct clients *clients, bool is_protected);
 /* The TCP port that it listens on: of use when port 0 was asked for. */
 u16 clients_port(const struct clients *clients);
 
-/* Empties the port in an orderly way: whoever waits to be accepted still is, and then nobody. For
- * `grace_ns` commands are still taken, and a connection ends with its next answer; later ones are
- * refused with COMMAND_STOPPING. What is under way is answered, and silent connections are closed.
- * Returns when all have ended, or at the deadline. Thread: any but the server's and the port's.
- * Blocks. */
-void clients_drain(struct clients *clients, u64 grace_ns, u64 deadline_ns);
+/* Stops listening, and closes each connection once it has the replies to all commands that were
+ * accepted. Returns true when all are closed, and false at the deadline. Thread: any but the
+ * server's and the port's. Blocks. */
+bool clients_drain(struct clients *clients, struct drain_plan plan);
 
 /* Makes the port run a round, in which it also checks whether the server has stalled. The argument
  * is a struct clients; it is untyped so that this can be a callback. Thread: any. */

@@ -122,4 +122,12 @@ struct clients_options {
                                 * never stalls */
 };
 
+/* See clients_drain. */
+struct drain_plan {
+    u64 began_ns;    /* when the server turned unready */
+    u64 grace_ns;    /* from then on; see stop-grace */
+    u64 deadline_ns; /* clients_drain returns by then */
+    bool refuses;    /* the server cannot execute commands: they fail with COMMAND_STOPPING */
+};
+
 #endif

@@ -529,11 +529,9 @@ enum mailraft_result mailraft_start(struct mailraft *server, struct mailraft_err
 
 /* ---- stopping ---- */
 
-/* Leadership is handed over first: an attempt takes an election timeout at most, and may cost an
- * election; a server alone has nobody to hand it to, and one without patience leaves it to the
- * others to find out. Clients are served meanwhile. Then they are
- * answered and let go, and if leadership has come back by then, it is handed over once more.
- * A server that was `removed` has no leader to forward to, so it takes no new commands. */
+/* The server is unready by now, and serves clients throughout. It transfers leadership before it
+ * stops listening, because Sentinel and cluster clients connect only to the leader. If leadership
+ * has come back after the drain, it transfers it again. */
 static void drain(struct mailraft *server, bool removed)
 {
     mutex_lock(&server->settings.lock);
@@ -549,8 +547,11 @@ static void drain(struct mailraft *server, bool removed)
     if (!alone)
         hand_over_before_stop(&server->hand_over, slot, u64_min(deadline_ns, now_ns + attempts_ns));
     requests_set_closed(&server->requests, true);
-    if (server->clients != NULL)
-        clients_drain(server->clients, removed ? 0 : grace_ns, deadline_ns);
+    struct drain_plan plan = {
+        .began_ns = now_ns, .grace_ns = grace_ns, .deadline_ns = deadline_ns, .refuses = removed};
+    if (server->clients != NULL && !clients_drain(server->clients, plan) && patience_ns > 0)
+        REPORT(&server->report, REPORT_WARN, "clients",
+               "stop-timeout has passed: closing connections that may still lack replies");
     requests_drain(&server->requests, deadline_ns);
     if (!alone)
         hand_over_before_stop(

@@ -178,7 +178,7 @@ static void submit_query(struct call *call, enum query query)
     static const struct continuation master = {.resume = resume_master};
     if (query == QUERY_REPLICAS || query == QUERY_SENTINELS)
         call_request_status(call, &members, query);
-    else if (clients->stalled || clients->drain.active || sentinel_is_cut_off(clients) ||
+    else if (clients->stalled || drain_refuses(clients) || sentinel_is_cut_off(clients) ||
              replies_refuse_pipeline(&call->connection->replies, NULL))
         write_master(clients, query, &call->reply, &call->outcome);
     else

@@ -66,11 +66,17 @@ struct patience {
     struct connection_progress seen; /* when it began */
 };
 
-/* admission.c and drain.c */
+/* admission.c */
 struct idleness {
     u64 since_ns; /* 0: it was not seen idle */
     u64 bytes;    /* received and sent by then */
-    u64 quiet_ns; /* since when the drain has seen nothing in flight; 0: it has not */
+};
+
+/* drain.c */
+struct departure {
+    u64 quiet_ns; /* since when all its replies have been sent; 0: they have not */
+    u64 held_at;  /* input.received when its last reply was held back; 0: none is held */
+    bool is_cut;  /* nothing more is read or parsed */
 };
 
 /* flow.c */
@@ -171,6 +177,7 @@ struct connection {
     u64 drained_ns; /* when its socket last became full, or had room again */
     struct patience patience;
     struct idleness idle;
+    struct departure departure;
     struct turn turn;
 
     struct delivery_state delivery;

@@ -175,6 +175,7 @@ struct replies {
     bool is_tracked;        /* CLIENT TRACKING is on, so the port is told of every reply */
     bool leaving;           /* the port drains, and sends all replies: each may be the last */
     bool closing;           /* to be closed when all replies are sent */
+    bool leaves_socket;     /* closing only shuts the socket's output */
     bool closed;
 };
 
@@ -306,6 +307,8 @@ void replies_note_reset(struct replies *replies);
 /* From now on the server thread leaves all sending to the port. */
 void replies_begin_leaving(struct replies *replies);
 void replies_close_when_done(struct replies *replies);
+/* replies_close will end the stream, and leave the descriptor to the caller. */
+void replies_give_up_socket(struct replies *replies);
 /* Closes the socket. Later replies are dropped. */
 void replies_close(struct replies *replies);
 

@@ -161,6 +161,13 @@ void replies_close_when_done(struct replies *replies)
     mutex_unlock(&replies->lock);
 }
 
+void replies_give_up_socket(struct replies *replies)
+{
+    mutex_lock(&replies->lock);
+    replies->leaves_socket = true;
+    mutex_unlock(&replies->lock);
+}
+
 /* Closing over unread input resets the connection, and the client might lose the error that tells
  * it why. */
 static void discard_input(int fd)
@@ -183,9 +190,13 @@ void replies_close(struct replies *replies)
     }
     tls_stream_destroy(replies->tls);
     replies->tls = NULL;
-    if (replies->closing && replies->loss == 0)
-        discard_input(replies->fd);
-    sockets_close(replies->fd);
+    if (replies->leaves_socket) {
+        sockets_shut_output(replies->fd);
+    } else {
+        if (replies->closing && replies->loss == 0)
+            discard_input(replies->fd);
+        sockets_close(replies->fd);
+    }
     replies->fd = -1;
     output_deinit(&replies->output);
     atomic_fetch_sub_explicit(&replies->account->connections, 1, memory_order_relaxed);

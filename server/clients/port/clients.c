@@ -391,18 +391,20 @@ u16 clients_port(const struct clients *clients)
 
 /* ---- the end ---- */
 
-void clients_drain(struct clients *clients, u64 grace_ns, u64 deadline_ns)
+bool clients_drain(struct clients *clients, struct drain_plan plan)
 {
     mutex_lock(&clients->shared.lock);
     clients->shared.drain_asked = true;
-    clients->shared.grace_ns = grace_ns;
+    clients->shared.drain_plan = plan;
     mutex_unlock(&clients->shared.lock);
     clients_wake(clients);
     mutex_lock(&clients->shared.lock);
     while (!clients->shared.drained &&
-           condition_wait_until(&clients->shared.changed, &clients->shared.lock, deadline_ns))
+           condition_wait_until(&clients->shared.changed, &clients->shared.lock, plan.deadline_ns))
         continue;
+    bool drained = clients->shared.drained;
     mutex_unlock(&clients->shared.lock);
+    return drained;
 }
 
 void clients_stop(struct clients *clients)

@@ -1,102 +1,242 @@
-/* drain.c - the port before the end: everybody is answered, and then let go.
+/* drain.c - empties the port before a stop, so that clients move to other servers unharmed.
  *
- * RESP has no way to say "go elsewhere", and a client whose connection is closed while a command is
- * on its way never learns what became of that command. There is one moment at which a client that
- * waits for its answers is certainly not sending: before it has the last of them. So during the
- * grace period commands are still executed, and the end of the connection travels in the same TCP
- * segment as that answer. A connection pool finds it closed before the next use, and connects to
- * another server; its caller sees no error. Answers that the port gives by itself end nothing:
- * AUTH, HELLO and PING are usually followed by the command that they prepare.
+ * Client libraries pass an error reply to the application, but recover from a closed connection:
+ * they reconnect, and many resend what has no reply. So a drain refuses nothing, and replies to
+ * everything that it executes. It only chooses where to *cut* a connection, that is, to stop
+ * reading. A cut connection gets its outstanding replies, and is closed.
  *
- * After the grace period new commands get a definite error, until the deadline of clients_drain. At
- * any time a connection is closed when nothing is under way and nothing has come for
- * a tenth of the grace period, at least DRAIN_QUIET_NS; during that period an open transaction
- * counts as under way.
+ *   PERIOD_GRACE   Cuts a client that is idle, or that waits silently for its last reply. That
+ *                  reply is held back, and travels in one TCP segment with the end of the stream: a
+ *                  pool finds the connection closed before its next use. Replies that the port
+ *                  gives by itself end nothing, since AUTH, HELLO and PING prepare a command.
+ *   PERIOD_EMPTY   Cuts wherever no input waits.
+ *   PERIOD_LAST    Cuts inside waiting input, before a load balancer resets the connection. This is
+ *                  the last resort: redis-py and go-redis resend a whole pipeline, including the
+ *                  commands that have a reply.
  *
- * Rejected: an error sent ahead, for the next command to find. Asynchronous clients take an answer
- * without a question for a broken protocol.
+ * An open transaction or a partial command counts as waiting input. A blocked client with no pop in
+ * flight counts as idle, and gets no reply.
  *
- * Connections are looked at every DRAIN_LOOK_MS: nobody else would tell that nothing has happened.
+ * Closing a socket over unread input sends a reset, which destroys replies on their way. So the
+ * socket *lingers* after its connection has gone: its output is shut, and its input discarded.
  *
- * Thread: the port's. */
+ * A removed server cannot execute anything. It refuses commands, and cuts only idle clients.
+ *
+ * Rejected: an error sent ahead of the next command, which asynchronous clients take for a broken
+ * protocol; and Redis' MOVING notification, which stops Celery and RQ workers.
+ *
+ * Thread: the port's. It polls, because no event reports silence or an acknowledgement. */
+#include <errno.h>
+
 #include "common/clock.h"
+#include "common/memory.h"
+#include "common/tls.h"
 #include "server/clients/port/port.h"
 
-enum { DRAIN_LOOK_MS = 10 };
+#define IDLE_MIN_NS (100 * NS_PER_MS)
+/* The longest pause that is expected inside a pipeline. Linux holds a corked reply for 200 ms. */
+#define PIPELINE_PAUSE_NS (50 * NS_PER_MS)
+/* After the default grace period, this leaves 250 ms before the manual's HAProxy can give up. */
+#define PERIOD_EMPTY_MIN_NS (250 * NS_PER_MS)
+/* For a Sentinel client that has just been told that this server leads. */
+#define SENTINEL_DELAY_NS (100 * NS_PER_MS)
+/* For a client that has sent more after the cut, and so is about to notice the end. */
+#define SENDER_PATIENCE_NS (2 * NS_PER_S)
 
-#define DRAIN_QUIET_NS (100 * NS_PER_MS)
+enum { POLL_MS = 10, DISCARDS_MAX = 16 /* reads of one lingering socket in a round */ };
 
-/* Whoever has connected by now is served, and not reset by the closing of the listener. */
-static void begin(struct clients *clients, u64 grace_ns)
+enum period { PERIOD_GRACE, PERIOD_EMPTY, PERIOD_LAST };
+
+struct lingering {
+    struct lingering *next;
+    int fd;
+    bool has_sent; /* input has come after the cut */
+    u64 quiet_ns;  /* when the last reply was sent */
+};
+
+/* ---- lingering sockets ---- */
+
+static void close_and_linger(struct clients *clients, struct connection *connection)
 {
-    while (port_accept(clients))
-        continue;
-    port_close_listeners(clients);
-    clients->drain.active = true;
-    watch_send_progress(&clients->feeds.watches, clients->now_ns);
-    clients->drain.grace_ends_ns = clients->now_ns + grace_ns;
-    clients->drain.idle_ns = u64_max(DRAIN_QUIET_NS, grace_ns / 10);
-    for (struct connection *at = clients->connections; at != NULL; at = at->next)
-        replies_begin_leaving(&at->replies);
+    struct lingering *socket = memory_alloc(sizeof(*socket));
+    *socket = (struct lingering){
+        .next = clients->drain.lingering,
+        .fd = connection->replies.fd,
+        .quiet_ns = connection->departure.quiet_ns,
+    };
+    clients->drain.lingering = socket;
+    poller_remove(&clients->poller, connection->replies.fd);
+    replies_give_up_socket(&connection->replies);
+    port_close(clients, connection);
 }
 
-static bool has_more_to_say(struct connection *connection)
+/* An acknowledgement is not enough: a balancer or client whose send fails drops the replies that it
+ * has not read yet. */
+static bool has_lingered_enough(struct clients *clients, struct lingering *socket)
 {
-    return connection_is_in_transaction(connection) || connection_unparsed(connection) > 0 ||
+    for (u32 i = 0; i < DISCARDS_MAX; i++) {
+        ssize_t size = sockets_receive(socket->fd, clients->port->scratch, SCRATCH_SIZE);
+        if (size == 0 || (size < 0 && errno != EAGAIN)) /* no input can follow */
+            return true;
+        if (size < 0)
+            break;
+        socket->has_sent = true;
+    }
+    return sockets_unacknowledged(socket->fd) == 0 &&
+           clients->now_ns >=
+               socket->quiet_ns + (socket->has_sent ? SENDER_PATIENCE_NS : IDLE_MIN_NS);
+}
+
+static void close_lingering(struct clients *clients, bool all)
+{
+    for (struct lingering **link = &clients->drain.lingering; *link != NULL;) {
+        struct lingering *socket = *link;
+        if (!has_lingered_enough(clients, socket) && !all) {
+            link = &socket->next;
+            continue;
+        }
+        *link = socket->next;
+        sockets_close(socket->fd);
+        memory_free(socket);
+    }
+}
+
+/* ---- where to cut ---- */
+
+static enum period current_period(const struct clients *clients)
+{
+    const struct drain_state *drain = &clients->drain;
+    if (drain->refuses || clients->now_ns < drain->grace_ends_ns)
+        return PERIOD_GRACE;
+    return clients->now_ns < drain->last_resort_ns ? PERIOD_EMPTY : PERIOD_LAST;
+}
+
+/* The commands behind a blocked one may never get their turn, so they do not count. */
+static bool has_waiting_input(struct connection *connection)
+{
+    if (connection->blocked != NULL && replies_measure(&connection->replies).slots == 0)
+        return false;
+    return connection_unparsed(connection) > 0 || connection->input.parser != NULL ||
+           connection_is_in_transaction(connection) ||
+           (connection->replies.tls != NULL && tls_has_input(connection->replies.tls)) ||
            sockets_has_input(connection->replies.fd);
+}
+
+static void note_whether_quiet(struct connection *connection)
+{
+    struct departure *departure = &connection->departure;
+    if (!connection_is_quiet(connection) ||
+        (connection->replies.tls != NULL && tls_unsent(connection->replies.tls) > 0))
+        departure->quiet_ns = 0;
+    else if (departure->quiet_ns == 0)
+        departure->quiet_ns = clock_monotonic_ns();
+}
+
+static bool has_fallen_silent(const struct clients *clients, const struct connection *connection)
+{
+    const struct departure *departure = &connection->departure;
+    if (departure->held_at != 0)
+        return clients->now_ns >= connection->input.heard_ns + PIPELINE_PAUSE_NS;
+    return departure->quiet_ns != 0 &&
+           clients->now_ns >=
+               u64_max(departure->quiet_ns, connection->input.heard_ns) + clients->drain.idle_ns;
+}
+
+static bool should_cut(const struct clients *clients, struct connection *connection)
+{
+    switch (current_period(clients)) {
+    case PERIOD_GRACE:
+        return has_fallen_silent(clients, connection) && !has_waiting_input(connection);
+    case PERIOD_EMPTY:
+        return !has_waiting_input(connection);
+    case PERIOD_LAST:
+        return true;
+    }
+    UNREACHABLE();
+}
+
+static void cut(struct clients *clients, struct connection *connection)
+{
+    if (current_period(clients) == PERIOD_LAST && has_waiting_input(connection))
+        clients->drain.forced_cuts++;
+    connection->departure.is_cut = connection->input.has_ended = true;
+    (void)sockets_cork(connection->replies.fd, true);
+}
+
+static void attend_to(struct clients *clients, struct connection *connection)
+{
+    struct departure *departure = &connection->departure;
+    if (!departure->is_cut && departure->held_at != 0 &&
+        departure->held_at != connection->input.received) {
+        departure->held_at = 0; /* that was not the last reply */
+        (void)sockets_cork(connection->replies.fd, false);
+    }
+    note_whether_quiet(connection);
+    if (!departure->is_cut && should_cut(clients, connection))
+        cut(clients, connection);
+    if (!departure->is_cut || departure->quiet_ns == 0)
+        return;
+    if (connection->input.is_reset)
+        port_close(clients, connection);
+    else
+        close_and_linger(clients, connection);
 }
 
 void drain_note_answer(struct clients *clients, struct connection *connection)
 {
     const struct replies_measures measures = replies_measure(&connection->replies);
-    if (drain_refuses(clients) || measures.slots > 0 || measures.output_bytes == 0 ||
-        has_more_to_say(connection))
-        return;
-    /* The kernel holds the end of the answer back until the socket is closed. */
-    if (sockets_cork(connection->replies.fd))
-        replies_close_when_done(&connection->replies);
+    connection->departure.quiet_ns = 0;
+    if (!clients->drain.refuses && measures.slots == 0 && measures.output_bytes > 0 &&
+        !has_waiting_input(connection) && sockets_cork(connection->replies.fd, true))
+        connection->departure.held_at = connection->input.received;
 }
 
-static bool may_end(const struct clients *clients, struct connection *connection)
+/* ---- the whole port ---- */
+
+static void begin(struct clients *clients, const struct drain_plan *plan)
 {
-    if (!connection_is_quiet(connection) ||
-        (!drain_refuses(clients) && connection_is_in_transaction(connection))) {
-        connection->idle.quiet_ns = 0;
-        return false;
-    }
-    if (connection->idle.quiet_ns == 0)
-        connection->idle.quiet_ns = clock_monotonic_ns();
-    u64 since_ns = u64_max(connection->idle.quiet_ns, connection->input.heard_ns);
-    /* This thread may have been paused since it last polled the socket. */
-    return clients->now_ns >= since_ns + clients->drain.idle_ns &&
-           !sockets_has_input(connection->replies.fd);
+    struct drain_state *drain = &clients->drain;
+    while (port_accept(clients)) /* closing the listeners would reset these */
+        continue;
+    port_close_listeners(clients);
+    watch_send_progress(&clients->feeds.watches, clients->now_ns);
+    drain->active = true;
+    drain->refuses = plan->refuses;
+    drain->idle_ns = u64_max(IDLE_MIN_NS, plan->refuses ? 0 : plan->grace_ns / 10);
+    drain->grace_ends_ns = u64_max(plan->began_ns + plan->grace_ns, clients->now_ns);
+    u64 left_ns = plan->deadline_ns - u64_min(plan->deadline_ns, drain->grace_ends_ns);
+    drain->last_resort_ns = drain->grace_ends_ns +
+                            u64_min(u64_max(PERIOD_EMPTY_MIN_NS, plan->grace_ns / 4), left_ns / 2);
+    for (struct connection *at = clients->connections; at != NULL; at = at->next)
+        replies_begin_leaving(&at->replies);
 }
 
-static void end_the_quiet(struct clients *clients)
+static bool may_begin(struct clients *clients, const struct drain_plan *plan)
 {
-    struct connection *next;
-    for (struct connection *at = clients->connections; at != NULL; at = next) {
-        next = at->next;
-        if (!may_end(clients, at))
-            continue;
-        replies_close_when_done(
-            &at->replies); /* so that what it may have sent just now resets nothing */
-        port_close(clients, at);
-    }
+    struct drain_state *drain = &clients->drain;
+    if (drain->asked_ns == 0)
+        drain->asked_ns = clients->now_ns;
+    return !clients->sentinel.in_use ||
+           clients->now_ns >= drain->asked_ns + u64_min(SENTINEL_DELAY_NS, plan->grace_ns);
 }
 
 void drain_work(struct clients *clients)
 {
     mutex_lock(&clients->shared.lock);
     bool asked = clients->shared.drain_asked && !clients->shared.drained;
-    u64 grace_ns = clients->shared.grace_ns;
+    struct drain_plan plan = clients->shared.drain_plan;
     mutex_unlock(&clients->shared.lock);
-    if (!asked || clients->stopping)
+    if (!asked || clients->stopping || !(clients->drain.active || may_begin(clients, &plan)))
         return;
     if (!clients->drain.active)
-        begin(clients, grace_ns);
-    end_the_quiet(clients);
-    if (clients->connections != NULL)
+        begin(clients, &plan);
+    struct connection *next;
+    for (struct connection *at = clients->connections; at != NULL; at = next) {
+        next = at->next;
+        attend_to(clients, at);
+    }
+    close_lingering(clients, false);
+    if (clients->connections != NULL || clients->drain.lingering != NULL)
         return;
     mutex_lock(&clients->shared.lock);
     clients->shared.drained = true;
@@ -106,5 +246,15 @@ void drain_work(struct clients *clients)
 
 int drain_timeout_ms(struct clients *clients)
 {
-    return clients->drain.active ? DRAIN_LOOK_MS : -1;
+    return clients->drain.asked_ns != 0 ? POLL_MS : -1;
+}
+
+void drain_end(struct clients *clients)
+{
+    close_lingering(clients, true);
+    if (clients->drain.forced_cuts > 0)
+        REPORT(clients->report, REPORT_WARN, "clients",
+               "connections cut inside a pipeline or transaction: %u; their clients may repeat "
+               "commands, which a longer stop-grace avoids",
+               clients->drain.forced_cuts);
 }

@@ -164,6 +164,7 @@ static void close_all(struct clients *clients)
     while (clients->feeds.push.scheduled != NULL)
         connection_release(push_take(&clients->feeds.push), 1);
     port_release_buried(clients);
+    drain_end(clients);
 }
 
 void port_run(void *context)

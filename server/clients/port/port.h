@@ -158,10 +158,12 @@ int users_timeout_ms(struct clients *clients);
 
 /* ---- drain.c ---- */
 
-/* Begins to drain if that was requested, and closes the connections that have nothing in flight. */
+/* Begins to drain if that was requested, and cuts and closes the connections that are due. */
 void drain_work(struct clients *clients);
 int drain_timeout_ms(struct clients *clients);
-/* The server has replied during a drain: ends the connection with that reply, if it can. */
+/* The server has replied during a drain: holds the reply back, if it may be the last. */
 void drain_note_answer(struct clients *clients, struct connection *connection);
+/* When the thread ends: closes the sockets that still linger, and logs the forced cuts. */
+void drain_end(struct clients *clients);
 
 #endif

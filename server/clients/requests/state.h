@@ -56,7 +56,7 @@ struct clients_shared {
     struct configuration newest;    /* its writer, the server thread, reads it without the lock */
     bool members_changed;           /* since the port last copied `newest` */
     bool drain_asked;
-    u64 grace_ns; /* of that drain */
+    struct drain_plan drain_plan;
     bool drained; /* all connections have closed */
     bool stop_asked;
     bool input_stopped;              /* nothing is posted any more */
@@ -75,9 +75,14 @@ struct publishing {
 
 /* drain.c */
 struct drain_state {
-    bool active;
-    u64 grace_ends_ns; /* new commands are refused from then on */
-    u64 idle_ns;       /* a connection that is silent for this long is closed */
+    bool active;  /* the listeners are closed */
+    bool refuses; /* see struct drain_plan */
+    u64 asked_ns; /* when the port noticed the request; 0: it has not */
+    u64 grace_ends_ns;
+    u64 last_resort_ns;
+    u64 idle_ns;     /* a connection that is silent for this long is cut */
+    u32 forced_cuts; /* inside waiting input */
+    struct lingering *lingering;
 };
 
 /* login.c and users.c */
@@ -218,7 +223,7 @@ static inline struct watch_clock port_watch_clock(const struct clients *clients)
 
 static inline bool drain_refuses(const struct clients *clients)
 {
-    return clients->drain.active && clients->now_ns >= clients->drain.grace_ends_ns;
+    return clients->drain.refuses;
 }
 
 #endif

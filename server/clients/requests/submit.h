@@ -54,8 +54,8 @@ struct submission submission_of(struct clients *clients, struct connection *conn
 void submit_deferred(struct clients *clients, struct connection *connection);
 
 /* Whether commands with an effect are refused now; if so, stores why, unless `why` is NULL. That is
- * during a drain, a stall that is longer than leader-wait, or the rest of a refused pipeline
- * (replies.h). A command asks again after it has waited for its turn. */
+ * during a removed server's drain, a stall that is longer than leader-wait, or the rest of a
+ * refused pipeline (replies.h). A command asks again after it has waited for its turn. */
 static inline bool dispatch_refuses(const struct clients *clients,
                                     const struct connection *connection, enum command_failure *why)
 {
