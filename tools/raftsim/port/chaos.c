@@ -209,6 +209,9 @@ u64 port_chaos_run(struct cluster *cluster, const struct chaos_options *options,
     struct ports *ports = cluster->ports;
     struct workload *workload = ports->workload = workload_create(ports, options);
     cluster->checks.healthy.enabled = true;
+    workload->has_only_stops = true;
+    for (u32 i = 0; i < plan->count; i++)
+        workload->has_only_stops &= plan->faults[i].kind == CHAOS_STOP_ANY;
     world_at(&cluster->world, 0, tick, workload, 0);
     if (options->load_per_second > 0)
         world_at(&cluster->world, 0, arrive, workload, 0);

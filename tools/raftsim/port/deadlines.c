@@ -14,8 +14,7 @@ static const struct clients_options *options_for(const struct actor *actor)
 
 /* ---- closes ---- */
 
-/* Whether the port may cut the connection off, also in the middle of a command. */
-static bool may_be_cut_off(const struct actor *actor)
+bool deadlines_may_cut_off(const struct actor *actor)
 {
     const struct sim_socket *socket = &actor->client.socket;
     const struct sim_port *port = socket->port;
@@ -37,7 +36,8 @@ static void judge_close(struct actor *actor)
 {
     const struct sim_socket *socket = &actor->client.socket;
     actor->close_is_judged = true;
-    if (socket->closer != CLOSED_BY_PORT || socket->client_has_closed || may_be_cut_off(actor))
+    if (socket->closer != CLOSED_BY_PORT || socket->client_has_closed ||
+        deadlines_may_cut_off(actor))
         return;
     /* Subscribers are cut off after a gap, and strangers if their login has failed. */
     actor->is_owed_replies = actor->topics == 0 && actor->is_served;
@@ -57,6 +57,7 @@ void deadlines_note_close(struct actor *actor)
     if (!actor->client.is_closed || actor->closed_ns != 0)
         return;
     actor->closed_ns = actor_now_ns(actor);
+    stops_check_close(actor);
     bool has_read_all = actor->is_owed_replies && socket->out.end_has_arrived &&
                         socket->out.read == socket->out.written;
     if (has_read_all && actor->client.has_partial_reply)
@@ -102,7 +103,8 @@ static bool check_closed(const struct actor *actor, u64 healthy_ns)
                        (now_ns - actor->closed_ns) / NS_PER_MS);
         return true;
     }
-    if (actor->role == &roles[ROLE_PRODUCER] && actor_is_covered(actor) && !may_be_cut_off(actor))
+    if (actor->role == &roles[ROLE_PRODUCER] && actor_is_covered(actor) &&
+        !deadlines_may_cut_off(actor))
         check_finished(actor);
     return false;
 }
@@ -130,6 +132,8 @@ static void check_wait(const struct actor *actor, u64 healthy_ns)
         since_ns = u64_max(since_ns, healthy_ns + RECOVERY_NS);
     if (!actor->is_light) /* large commands and replies take turns */
         since_ns = u64_max(since_ns, port->short_ns);
+    if (actor->pending->kind == REQUEST_POP) /* until then it may have had no element */
+        since_ns = u64_max(since_ns, actor->pending->applied_ns);
     u64 now_ns = actor_now_ns(actor);
     if (actor->pending->kind == REQUEST_POP && actor->pending->result == NULL)
         check_blocked(actor, since_ns);

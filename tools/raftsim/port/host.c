@@ -186,8 +186,13 @@ static void run_drain(void *argument)
 {
     struct sim_port *port = argument;
     const struct settings_values *values = &port->ports->values;
-    clients_drain(port->clients, u64_min(values->stop_grace, values->stop_timeout / 2),
-                  clock_monotonic_ns() + values->stop_timeout);
+    const u64 now_ns = clock_monotonic_ns();
+    const struct drain_plan plan = {.began_ns = now_ns,
+                                    .grace_ns =
+                                        u64_min(values->stop_grace, values->stop_timeout / 2),
+                                    .deadline_ns = now_ns + values->stop_timeout};
+    port->grace_ends_ns = ports_now_ns(port->ports) + plan.grace_ns;
+    port->has_timed_out = !clients_drain(port->clients, plan);
     if (port->ports->workload != NULL)
         deadlines_check_drained(port);
     stop_input(port);

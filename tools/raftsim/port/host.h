@@ -44,6 +44,8 @@ struct sim_port {
     struct watcher watcher;
     struct thread drainer;
     bool is_draining;
+    u64 grace_ends_ns;       /* of that drain, in the world's time */
+    bool has_timed_out;      /* the drain has ended at stop-timeout */
     bool has_been_disturbed; /* its host has had a fault during the drain */
     bool is_stopping;        /* its input has ended */
 

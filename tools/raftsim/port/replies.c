@@ -51,6 +51,8 @@ static void take_error(struct request *request, const struct resp_value *error)
                    request->kind == REQUEST_LOGIN ? "port: a new user can log in"
                                                   : "port: no error without faults",
                    "the reply is -%.*s", shown(error), (const char *)error->text);
+    if (!is_excused(request, error))
+        stops_check_error(request, error);
     if (is_definite)
         request_ban(request, BAN_REJECTED);
     else
@@ -180,7 +182,7 @@ static bool take_timeout(struct request *request)
 static bool take_kill(const struct request *request, const struct resp_value *value)
 {
     const struct sim_socket *victim = &request->victim->client.socket;
-    if (value->type == ':' && victim->closer == CLOSED_BY_NOBODY &&
+    if (value->type == ':' && victim->closer == CLOSED_BY_NOBODY && !victim->out.is_ended &&
         victim->port == request->actor->client.socket.port)
         actor_fail(request->actor, request, "port: killed clients are closed",
                    "client %u is still connected after CLIENT KILL", victim->number);

@@ -175,6 +175,8 @@ void request_check_ban(const struct request *request)
         [BAN_DENIED] = {"port: access control", "its user may not run it"},
         [BAN_UNANSWERED] = {"port: orderly closes reply first",
                             "the server closed the connection without its reply"},
+        [BAN_DRAINED] = {"port: a drain replies to all that it executes",
+                         "a stopping server closed the connection without its reply"},
         [BAN_AFTER_END] = {"port: nothing runs after the end",
                            "it follows QUIT or a protocol error"}};
     if (request->ban != BAN_NONE)

@@ -307,9 +307,12 @@ bool sockets_address(int fd, bool peer, struct sockaddr_storage *address)
     return true;
 }
 
-bool sockets_cork(int fd)
+bool sockets_cork(int fd, bool corked)
 {
-    sim_socket_of(fd)->is_corked = true;
+    struct sim_socket *socket = sim_socket_of(fd);
+    socket->is_corked = corked;
+    if (!corked)
+        schedule(socket, &socket->out, socket->latency_ns, arrive_at_client);
     return true;
 }
 
@@ -321,7 +324,9 @@ static void end_output(struct sim_socket *socket)
 
 void sockets_shut_output(int fd)
 {
-    end_output(sim_socket_of(fd));
+    struct sim_socket *socket = sim_socket_of(fd);
+    stops_note_end(socket);
+    end_output(socket);
 }
 
 static void forget(struct sim_socket *socket, enum socket_closer closer)
@@ -356,6 +361,7 @@ void sockets_close(int fd)
         return;
     struct sim_socket *socket = sim_socket_of(fd);
     meter_sample(socket->port);
+    stops_note_end(socket);
     close_socket(socket, socket->port->is_stopping ? CLOSED_BY_EXIT : CLOSED_BY_PORT);
     notify_soon(socket);
 }

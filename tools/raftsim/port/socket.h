@@ -60,6 +60,9 @@ void sim_socket_deinit(struct sim_socket *socket);
 /* The port's process ends. Without `closed` its host fails, and clients find out later. */
 void sim_sockets_drop(struct sim_port *port, bool closed);
 
+/* stops.c: the port is about to shut the socket's output, or to close it. */
+void stops_note_end(struct sim_socket *socket);
+
 /* ---- between socket.c and poller.c ---- */
 
 /* Descriptors are far above the kernel's, so that a stray system call fails. A port's poller,

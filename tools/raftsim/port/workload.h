@@ -62,6 +62,7 @@ enum request_ban {
     BAN_PIPELINE,
     BAN_DENIED,
     BAN_UNANSWERED,
+    BAN_DRAINED,
     BAN_AFTER_END
 };
 
@@ -132,7 +133,10 @@ struct actor {
     bool is_stuck;  /* it has sent half a command, and sends no more */
     bool is_ending; /* it has sent QUIT or garbage */
     bool may_be_killed;
-    bool is_served; /* it has had a reply from the store */
+    bool is_served;     /* it has had a reply from the store */
+    bool began_healthy; /* no server had a fault when it connected */
+    u64 drained_ns;     /* when a drain ended its stream, owing it all replies; 0: none has */
+    u64 drained_input;  /* bytes that the port had read by then */
     bool close_is_judged;
     bool is_owed_replies; /* the port has closed it in order, so after all replies */
     u64 closed_ns;        /* at its own end; 0: it is open */
@@ -190,6 +194,7 @@ struct workload {
     bool has_loaded;     /* these two are costly, and happen once */
     bool has_had_crowd;
     bool has_password;
+    bool has_only_stops; /* all faults of the run are graceful stops */
     bool has_failing_scripts;
     u32 user_count;
 
@@ -259,8 +264,17 @@ void pushes_check_cache(const struct actor *actor, u8 key, u64 index, const char
 /* Bytes of the messages that have been published for it, and that it has not read. */
 u64 pushes_backlog(const struct actor *actor);
 
+/* ---- stops.c ---- */
+
+/* For an error that the client has not caused. */
+void stops_check_error(const struct request *request, const struct resp_value *error);
+/* The client has closed. Its unanswered requests are still pending. */
+void stops_check_close(struct actor *actor);
+
 /* ---- deadlines.c ---- */
 
+/* Whether the port may cut the connection off, also in the middle of a command. */
+bool deadlines_may_cut_off(const struct actor *actor);
 /* Checks a close by the port, once, and settles the requests of a closed client. */
 void deadlines_note_close(struct actor *actor);
 /* Periodically. Returns false once nothing more can become due for the actor. */

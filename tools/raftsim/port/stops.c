@@ -1,0 +1,77 @@
+/* stops.c - checks that a graceful stop is harmless to a client that reconnects, and resends the
+ * commands that have no reply. */
+#include "tools/raftsim/port/workload.h"
+
+/* After the grace period, the port waits at least this long for a connection's input to run out. */
+#define LAST_RESORT_NS (200 * NS_PER_MS)
+
+static const char replies_first[] = "port: a drain replies to all that it executes";
+
+/* Whether only graceful stops have happened while the client was connected. */
+static bool is_undisturbed(const struct actor *actor)
+{
+    const struct workload *workload = actor->workload;
+    return workload->has_only_stops && actor->began_healthy &&
+           workload->ports->cluster->config.servers != 2;
+}
+
+void stops_check_error(const struct request *request, const struct resp_value *error)
+{
+    const struct actor *actor = request->actor;
+    const struct sim_port *port = actor->client.socket.port;
+    if (port->is_draining && !port->has_timed_out &&
+        (is_undisturbed(actor) || resp_begins(error, "CLUSTERDOWN this server is stopping")))
+        actor_fail(actor, request, "port: a healthy stopping server never refuses",
+                   "the reply is -%.*s", (int)u64_min(error->size, 100), (const char *)error->text);
+}
+
+void stops_note_end(struct sim_socket *socket)
+{
+    const struct sim_port *port = socket->port;
+    if (port->ports->workload == NULL || !port->is_draining || port->is_stopping ||
+        socket->out.is_ended || socket->client_has_closed)
+        return;
+    struct actor *actor = CONTAINER_OF(socket, struct actor, client.socket);
+    /* A subscriber is cut off after a gap, and a stranger if its login has failed. */
+    bool may_be_dropped = !is_undisturbed(actor) && (actor->topics != 0 || !actor->is_served);
+    if (may_be_dropped || deadlines_may_cut_off(actor))
+        return;
+    actor->drained_ns = actor_now_ns(actor);
+    actor->drained_input = socket->in.read;
+}
+
+/* Libraries that resend a whole pipeline or transaction rely on this. */
+static void check_cut(const struct actor *actor)
+{
+    const struct request *first = actor->pending;
+    while (first != NULL && first->is_muted)
+        first = first->next;
+    if (first == NULL || first->kind == REQUEST_POP)
+        return;
+    if (first->end <= actor->drained_input || first->exec != NULL || first->kind == REQUEST_EXEC)
+        actor_fail(actor, first, "port: a drain cuts where no input waits",
+                   "the connection was cut inside a pipeline or a transaction");
+}
+
+void stops_check_close(struct actor *actor)
+{
+    const struct sim_socket *socket = &actor->client.socket;
+    if (actor->drained_ns == 0 || socket->closer == CLOSED_BY_EXIT || !sim_socket_is_over(socket))
+        return;
+    bool is_plain = is_undisturbed(actor) && !actor->is_ending;
+    if (socket->out.read < socket->out.written) {
+        if (is_plain)
+            actor_fail(actor, actor->pending, replies_first,
+                       "a reset destroyed %" PRIu64 " bytes of replies",
+                       socket->out.written - socket->out.read);
+        return;
+    }
+    if (actor->client.has_partial_reply)
+        actor_fail(actor, actor->pending, replies_first, "the last reply is incomplete");
+    for (struct request *each = actor->pending; each != NULL; each = each->next) {
+        if (!each->is_muted && each->exec == NULL)
+            request_ban(each, BAN_DRAINED);
+    }
+    if (is_plain && actor->drained_ns < socket->port->grace_ends_ns + LAST_RESORT_NS)
+        check_cut(actor);
+}
