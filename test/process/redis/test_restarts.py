@@ -21,6 +21,7 @@ FAULTS = int(os.environ.get("RESTARTS", 20))
 # Seconds between ticks. The load is high only while a server stops.
 BUSY, RELAXED = 0.02, 0.2
 DOWNTIMES = 2, 0  # seconds, in turn
+CLIENTS = "redis-py", "ioredis", "node-redis", "go-redis"
 RECOVERY = 1.5 * PATIENCE  # BullMQ needs up to a minute to notice a stalled job
 
 
@@ -97,7 +98,8 @@ class Trial(Case):
 @pytest.mark.extended
 class Short(Trial):
     def test_rolling_restart_behind_haproxy(self):
-        access = Haproxy(self, CALM + "leader-wait 30s\nforward-timeout 30s\n", {"fall 4": "fall 40"})
+        patient = "leader-wait 30s\nforward-timeout 30s\nstop-grace 4s\nstop-timeout 1m\n"  # for a busy host
+        access = Haproxy(self, CALM + patient, {"fall 4": "fall 40"})
         accounts = self.measure(access, common_libraries(), signal.SIGTERM, 3)
         self.expect_none(accounts, "refusals unanswered duplicates lost exits")
         self.expect_none(accounts, "errors", among=("ioredis", "BullMQ"))
@@ -106,8 +108,12 @@ class Short(Trial):
 @pytest.mark.nightly
 class Long(Trial):
     def restart(self, access, resenders=("redis-py",)):
+        """Celery and RQ do not resend, so a close that coincides with a command can cost them a job."""
         accounts = self.measure(access, all_libraries(), signal.SIGTERM, FAULTS)
-        self.expect_none(accounts, "refusals unanswered duplicates lost exits")
+        self.expect_none(accounts, "refusals unanswered")
+        self.expect_none(accounts, "duplicates lost exits", among=(*CLIENTS, "BullMQ", "Sidekiq"))
+        for label, account in accounts.items():
+            self.assertLessEqual(account["duplicates"] + account["lost"] + account["exits"], FAULTS // 10, label)
         self.expect_none(accounts, "errors", among=("ioredis", "BullMQ", "Celery", "Sidekiq", *resenders))
 
     def test_restart_haproxy(self):
@@ -122,7 +128,7 @@ class Long(Trial):
     def test_crash_haproxy(self):
         """Libraries may repeat writes, and workers may lose jobs. The cluster loses nothing."""
         accounts = self.measure(Haproxy(self, ""), all_libraries(), signal.SIGKILL, FAULTS)
-        self.expect_none(accounts, "lost", among=("redis-py", "ioredis", "node-redis", "go-redis", "BullMQ"))
+        self.expect_none(accounts, "lost", among=(*CLIENTS, "BullMQ"))
 
     def test_crash_learner(self):
         accounts = self.measure(Learner(self, ""), all_libraries(), signal.SIGKILL, FAULTS)

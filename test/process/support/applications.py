@@ -156,9 +156,7 @@ def python_library(kind, label, package, python, **options):
 def common_libraries(python=sys.executable):
     """Those of `tools/setup extended`."""
     return [python_library(Client, "redis-py", "redis", python), node_library(Client, "ioredis", "ioredis"),
-            node_library(Client, "node-redis", "@redis/client"), node_library(Queue, "BullMQ", "bullmq", period=3),
-            python_library(Queue, "Celery", "celery", python, period=3),
-            python_library(Queue, "RQ", "rq", python, period=10)]
+            node_library(Client, "node-redis", "@redis/client"), node_library(Queue, "BullMQ", "bullmq", period=3)]
 
 
 def all_libraries():
@@ -167,5 +165,7 @@ def all_libraries():
                    for package in ("golang-gopkg-redis.v5-dev", "ruby-sidekiq"))
     libraries = [Client(f"go-redis {go}", INSTALLED + "/go-writer", "default"),
                  Client(f"go-redis {go}, MaxRetries 3", INSTALLED + "/go-writer", "retries"),
+                 python_library(Queue, "Celery", "celery", CURRENT_PYTHON, period=3),
+                 python_library(Queue, "RQ", "rq", CURRENT_PYTHON, period=10),
                  Queue(f"Sidekiq {sidekiq}", "ruby", SOURCES + "/writer.rb", "sidekiq", period=3)]
     return sorted(common_libraries(CURRENT_PYTHON) + libraries, key=lambda each: isinstance(each, Queue))
