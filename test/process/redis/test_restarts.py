@@ -107,20 +107,23 @@ class Short(Trial):
 
 @pytest.mark.nightly
 class Long(Trial):
-    def restart(self, access, resenders=("redis-py",)):
+    def restart(self, access, resenders=("redis-py",), exempt=()):
         """Celery and RQ do not resend, so a close that coincides with a command can cost them a job."""
         accounts = self.measure(access, all_libraries(), signal.SIGTERM, FAULTS)
         self.expect_none(accounts, "refusals unanswered")
-        self.expect_none(accounts, "duplicates lost exits", among=(*CLIENTS, "BullMQ", "Sidekiq"))
-        for label, account in accounts.items():
-            self.assertLessEqual(account["duplicates"] + account["lost"] + account["exits"], FAULTS // 10, label)
+        self.expect_none(accounts, "lost exits", among=(*CLIENTS, "BullMQ", "Sidekiq"))
         self.expect_none(accounts, "errors", among=("ioredis", "BullMQ", "Celery", "Sidekiq", *resenders))
+        for label, account in accounts.items():
+            allowed = FAULTS // 10 if label.startswith(("Celery", "RQ")) else 0
+            if not label.startswith(exempt):
+                self.assertLessEqual(account["duplicates"] + account["lost"] + account["exits"], allowed, label)
 
     def test_restart_haproxy(self):
         self.restart(Haproxy(self, ""))
 
     def test_restart_sentinel(self):
-        self.restart(Sentinel(self, ""), resenders=("node-redis",))
+        """When the leader changes, node-redis drops its own connection and resends what was in flight."""
+        self.restart(Sentinel(self, ""), resenders=("node-redis",), exempt=("node-redis",))
 
     def test_restart_name(self):
         self.restart(Name(self, ""))
