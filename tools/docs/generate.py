@@ -117,12 +117,12 @@ def info() -> str:
             + "\n## Client port\n\n"
             + table(["Section", "Field", "Meaning"],
                     ([row.section.partition("_")[0].lower(), f"`{row.key}`", escape(row.help)]
-                     for row in statistics("clients") if row.section != "METRIC_ONLY")))
+                     for row in statistics("clients/statistics") if row.section != "METRIC_ONLY")))
 
 
 def metrics(port: int) -> str:
     found = {"mailraft_" + row.metric: ("counter" if row.kind == "COUNTER" else "gauge", row.help)
-             for row in statistics("status") + statistics("clients") if row.metric}
+             for row in statistics("status") + statistics("clients/statistics") if row.metric}
     # The server adds histograms, metrics with labels, and those of the process.
     for name, text, kind in re.findall(r"# HELP (\w+) (.*)\n# TYPE \1 (\w+)", http_get(port, "/metrics")):
         found[name] = kind, text
