@@ -131,6 +131,7 @@ struct actor *actor_start(struct workload *workload, enum role_id role, server_i
     actor->protocol = 2;
     rng_init(&actor->rng, rng_next(rng));
     actor->opened_ns = actor->progress_ns = actor->next_turn_ns = actor_now_ns(actor);
+    actor->client.socket.note_end = stops_note_end;
     actor->began_healthy = actor_is_covered(actor);
     actor->leaves_ns = actor->opened_ns + rng_range(rng, 200, 2500) * NS_PER_MS;
     if (role != ROLE_PRODUCER && rng_chance(rng, 1, 3))

@@ -327,7 +327,8 @@ static void end_output(struct sim_socket *socket)
 void sockets_shut_output(int fd)
 {
     struct sim_socket *socket = sim_socket_of(fd);
-    stops_note_end(socket);
+    if (socket->note_end != NULL)
+        socket->note_end(socket);
     end_output(socket);
 }
 
@@ -364,7 +365,8 @@ void sockets_close(int fd)
         return;
     struct sim_socket *socket = sim_socket_of(fd);
     meter_sample(socket->port);
-    stops_note_end(socket);
+    if (socket->note_end != NULL)
+        socket->note_end(socket);
     close_socket(socket, socket->port->is_stopping ? CLOSED_BY_EXIT : CLOSED_BY_PORT);
     notify_soon(socket);
 }

@@ -33,6 +33,8 @@ struct sim_socket {
     struct sim_stream out;
     /* Called as an event when the client may be able to read or write, or was disconnected. */
     void (*notify)(struct sim_socket *socket);
+    /* Called before the port shuts the socket's output, or closes it. May be NULL. */
+    void (*note_end)(struct sim_socket *socket);
     bool is_notified;
     bool client_has_closed;
 
@@ -60,9 +62,6 @@ void sim_socket_deinit(struct sim_socket *socket);
 
 /* The port's process ends. Without `closed` its host fails, and clients find out later. */
 void sim_sockets_drop(struct sim_port *port, bool closed);
-
-/* stops.c: the port is about to shut the socket's output, or to close it. */
-void stops_note_end(struct sim_socket *socket);
 
 /* ---- between socket.c and poller.c ---- */
 

@@ -28,8 +28,8 @@ void stops_check_error(const struct request *request, const struct resp_value *e
 void stops_note_end(struct sim_socket *socket)
 {
     const struct sim_port *port = socket->port;
-    if (port->ports->workload == NULL || !port->is_draining || port->is_stopping ||
-        socket->out.is_ended || socket->client_has_closed)
+    if (!port->is_draining || port->is_stopping || socket->out.is_ended ||
+        socket->client_has_closed)
         return;
     struct actor *actor = CONTAINER_OF(socket, struct actor, client.socket);
     /* A subscriber is cut off after a gap, and a stranger if its login has failed. */

@@ -268,6 +268,8 @@ u64 pushes_backlog(const struct actor *actor);
 
 /* For an error that the client has not caused. */
 void stops_check_error(const struct request *request, const struct resp_value *error);
+/* For sim_socket.note_end. */
+void stops_note_end(struct sim_socket *socket);
 /* The client has closed. Its unanswered requests are still pending. */
 void stops_check_close(struct actor *actor);
 
