@@ -131,7 +131,7 @@ static void check_wait(const struct actor *actor, u64 healthy_ns)
         since_ns = u64_max(since_ns, healthy_ns + RECOVERY_NS);
     if (!actor->is_light) /* large commands and replies take turns */
         since_ns = u64_max(since_ns, port->short_ns);
-    if (actor->pending->kind == REQUEST_POP) /* until then it may have had no element */
+    if (actor->pending->kind == REQUEST_POP) /* check_blocked judges the time before its pop */
         since_ns = u64_max(since_ns, actor->pending->applied_ns);
     u64 now_ns = actor_now_ns(actor);
     if (actor->pending->kind == REQUEST_POP && actor->pending->result == NULL)
