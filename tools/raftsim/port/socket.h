@@ -33,6 +33,8 @@ struct sim_socket {
     struct sim_stream out;
     /* Called as an event when the client may be able to read or write, or was disconnected. */
     void (*notify)(struct sim_socket *socket);
+    /* Called before the port shuts the socket's output, or closes it. May be NULL. */
+    void (*note_end)(struct sim_socket *socket);
     bool is_notified;
     bool client_has_closed;
 
