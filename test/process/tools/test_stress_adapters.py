@@ -1,15 +1,25 @@
 """raftstress with an adapter: the template, what a target can express, and how mistakes are reported."""
+import io
 import json
 import os
 import re
 import sys
 import tempfile
+import time
+from contextlib import redirect_stdout
 from pathlib import Path
+from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 
 from cluster import BUILD, PATIENCE, TOP, Case, run
 from conftest import is_privileged
+
+from mailraft.stress import systems
+from mailraft.stress.partitions import patterns, sweep
+from mailraft.stress.partitions.fault import PatternPartition
+from mailraft.stress.partitions.probes import Ack, Probes
 
 pytestmark = pytest.mark.extended
 
@@ -97,6 +107,27 @@ class Loading(WithAdapter):
         self.assertFalse(Path(self.directory, "system.target").exists())
 
 
+class Service(Case):
+    def test_a_long_call_limit_counts_no_write_from_before_the_failover(self):
+        now, fault = time.monotonic(), PatternPartition.__new__(PatternPartition)
+        fault.cluster, fault.began = SimpleNamespace(call_seconds=5000, retry_seconds=1), now - 1000
+        fault.probes = Probes(fault.cluster, {}, "v")
+        fault.probes.close()
+        fault.probes.acks = [Ack(1, now - 1001, now - 1000), Ack(2, now - 900, now - 899), Ack(3, now - 9, now)]
+        self.assertEqual(fault.served(), {3})
+
+    def test_a_sweep_says_if_no_new_leader_took_writes(self):
+        column = sweep.Column(systems.Mailraft(BUILD, []), [])
+        for name, served, is_said in (("3/1-2,1-3", [], True), ("3/1-2,1-3", [2], False), ("3/1-2,1-3,2-3", [], False)):
+            def finish_all(jobs, _):
+                jobs[0].result = {"safety": "kept", "served": served, "leader": 0, "outage_ms": 1}
+                return jobs
+
+            with mock.patch.object(sweep, "finish_all", finish_all), redirect_stdout(io.StringIO()) as output:
+                sweep.run([patterns.named(BUILD, name)], [column], Path(self.directory), 1, "")
+            self.assertEqual("raise --interval" in output.getvalue(), is_said, (name, served))
+
+
 class Running(WithAdapter):
     def setUp(self):
         super().setUp()
@@ -164,6 +195,19 @@ def set(node, key, value):
 def not_executed(error): return True
 ''')
         self.check(2, [r"not_executed\(\) returned True for a write whose value was read later .*timed out"])
+
+    def test_a_long_report_ends_with_its_verdict(self):
+        self.write(ADAPTER)
+        text = self.check(2, ["--least requires 9999", r"inconclusive\n  the load was sufficient: unclear\n$"],
+                          "--least", "9999")
+        self.assertNotIn("End of the log", text)
+
+    def test_a_partition_that_drops_nothing_is_no_pass(self):
+        self.write(ADAPTER)
+        code, text = self.raftstress("partitions", "--target", "my.target", "3/1-2,1-3", "--interval", "2s",
+                                     "--build", BUILD)
+        self.assertEqual(code, 2, text)
+        self.assertRegex(text, "safety unknown, .*inconclusive: every fault had an effect")
 
     def test_a_system_that_does_not_start(self):
         self.write(ADAPTER + "def connect(node): raise OSError('refused')",

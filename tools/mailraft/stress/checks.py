@@ -20,6 +20,7 @@ LEDGERS, IDENTICAL = "acknowledged writes appear once, rejected writes never", "
 LOGS_MATCH = "all committed log entries match"
 SAFETY = {LINEARIZABLE, NONE_LOST, NONE_STALE, LEDGERS, IDENTICAL, LOGS_MATCH}
 STARTED, ADAPTER_WORKS = "the cluster started", "the adapter works"  # reported only if they are in doubt
+EFFECTIVE, LOADED = "every fault had an effect", "the load was sufficient"
 LOST = "was acknowledged, but is lost"
 
 PROGRESS_SECONDS = 3  # after healing, for a leader and a write

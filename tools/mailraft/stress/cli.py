@@ -42,7 +42,7 @@ EVIDENCE_BYTES_MAX = 16 << 20  # of a file of a system with an adapter: some pre
 EPILOG = """Each fault lasts one interval and is followed by half an interval of rest. Select faults with --nemesis,
 such as "kill,pause:leader". By default all are used in turn:
 %s
-A partition's target may also be a pattern from "raftstress partitions --list", such as partition:3/1-2,1-3.
+A partition's target may also be a pattern's name from "raftstress partitions --list", such as partition:3/1-2,1-3.
 
 Exit status: 0 all guarantees held; 1 a violation was found, and the evidence is kept; 2 inconclusive (a fault
 could not be set up or had no effect, a check could not be decided, or the cluster did not work before the
@@ -463,6 +463,9 @@ def publish(options, directory, one):
     except OSError as problem:
         print("raftstress: cannot save all results: %s" % problem, file=sys.stderr)
         status = status if is_broken else EXIT_NOT_SAVED
+    if options.target:  # its settings and logs push the verdict off the screen
+        note += "\n\n" + "".join([told.title(), *("\n  %s: %s" % verdict[:2] for verdict in one.verdicts
+                                                  if verdict.state in (run.BROKEN, run.UNCLEAR))])
     print(told.markdown() + note)
     return status
 

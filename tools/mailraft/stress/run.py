@@ -506,7 +506,7 @@ class Run:
             rounds[-1].append(fault)
         idle = [" + ".join(fault.words for fault in faults) for faults in rounds
                 if all(fault.proof is None for fault in faults)]
-        promise = "every fault had an effect"
+        promise = checks.EFFECTIVE
         if idle or not over:
             return Verdict(promise, UNCLEAR, "; ".join(idle) or "there was none")
         return Verdict(promise, KEPT, "%d faults" % len(over))
@@ -517,8 +517,10 @@ class Run:
         done = sum(o["st"] == resp.DONE and o["c"] < history.CLIENTS_END and self.began_ns <= o["t1"] < first
                    for o in self.operations)
         rate = done / max((first - self.began_ns) / 1e9, 0.001)
-        return Verdict("the load was sufficient", KEPT if rate >= self.options.least else UNCLEAR,
-                       "%d operations a second before the first fault" % rate)
+        words = "%d operations a second before the first fault" % rate
+        if rate < self.options.least:
+            return Verdict(checks.LOADED, UNCLEAR, "%s; --least requires %d" % (words, self.options.least))
+        return Verdict(checks.LOADED, KEPT, words)
 
     def state(self):
         states = {verdict.state for verdict in self.verdicts}

@@ -190,9 +190,9 @@ class TargetRun(Run):
                 self.read_each(self.cluster.target.connect_to_replica(node, ANSWER_SECONDS), left, recorder, [])
             except resp.Refusal:
                 return  # a follower may refuse reads
-            except OSError:
+            except OSError as error:
                 if not patience.is_left():
-                    self.say(f"server {node.number} does not reply to the final reads")
+                    self.say(f"the final reads omit server {node.number}: {error!s:.120}")
                     return
 
     @staticmethod
@@ -238,7 +238,8 @@ class TargetRun(Run):
         self.outages.append((fault, "No server claimed to lead."))
 
     def notes(self) -> list[tuple[str, str]]:
-        if all(state == checks.KEPT or promise in checks.SAFETY for promise, state, _ in self.verdicts):
+        if all(state == checks.KEPT or promise in (*checks.SAFETY, checks.LOADED)
+               for promise, state, _ in self.verdicts):
             return []
         return [(f"End of the log of {whose}", tail(text) or "(empty)") for whose, text in self.logs()]
 

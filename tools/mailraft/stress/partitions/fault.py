@@ -1,5 +1,6 @@
 """A pattern as a fault of raftstress run: --nemesis partition:PATTERN. It measures the service of any system."""
 import math
+import secrets
 import time
 from typing import Any, Callable
 
@@ -9,7 +10,7 @@ from mailraft.stress import network
 from mailraft.stress.nemesis import OnNetwork, most_affected
 from mailraft.stress.partitions import patterns
 from mailraft.stress.partitions.judge import Judge
-from mailraft.stress.partitions.probes import Probes
+from mailraft.stress.partitions.probes import SERVED_SECONDS, Probes
 
 PATIENCE_SECONDS = 20
 REFUSALS = 5  # after which a healthy server counts as one that never takes writes
@@ -36,7 +37,8 @@ class PatternPartition(OnNetwork):
         except Stuck as problem:
             raise NotSetUp(f"before the partition: {problem}") from None
         self.nodes = dict(enumerate(sorted(self.cluster.servers, key=lambda node: node is not leader), 1))
-        self.probes = Probes(self.cluster, self.nodes, "v" * max(2 * self.pattern.mtu, 1))
+        value = secrets.token_urlsafe(3 * self.pattern.mtu // 2) or "v"  # exceeds the MTU even if it is compressed
+        self.probes = Probes(self.cluster, self.nodes, value)
         try:
             self.prepare()
             return str(super().begin(target))
@@ -85,16 +87,23 @@ class PatternPartition(OnNetwork):
         claims = [(terms[node.number], role) for role, node in self.nodes.items() if node.number in terms]
         return max(claims)[1] if claims and (self.cluster.knows_leader or len(claims) == 1) else 0
 
+    def served(self) -> set[int]:
+        """A long call-seconds must not reach back to writes from before the partition took effect."""
+        now = time.monotonic()
+        return set(self.probes.first_acks(now - min(SERVED_SECONDS * self.cluster.call_seconds,
+                                                    (now - self.began) / 2)))
+
     def end(self) -> str | None:
         try:
             self.service.update(outage_ms=math.ceil(1000 * self.probes.longest_gap(self.began, time.monotonic())),
-                                served=sorted(self.probes.served()), leader=self.leader())
+                                served=sorted(self.served()), leader=self.leader())
             if self.judge:
-                self.service.update(self.judge.verdict(self.leader, self.probes.served, self.service["outage_ms"]))
+                self.service.update(self.judge.verdict(self.leader, self.served, self.service["outage_ms"]))
         finally:
             self.healed = time.monotonic()
             proof: str | None = super().end()
-        must_be_used = self.judge and any(1 in pair for pair in self.pattern.cut)
+        # Followers need not talk to each other, and in other systems they need not send large packets.
+        must_be_used = any(1 in pair for pair in self.pattern.cut) and (self.judge or not self.pattern.mtu)
         return proof or (None if must_be_used else "the servers sent nothing that these links drop")
 
     def aftermath(self) -> dict[str, Any]:

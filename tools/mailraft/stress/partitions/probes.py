@@ -28,7 +28,9 @@ class Probes:
         self.thread.start()
 
     def work(self) -> None:
-        pools = {server: ThreadPoolExecutor(IN_FLIGHT_MAX) for server in self.nodes}
+        # With an adapter each write in flight is a process, and too many would starve the servers.
+        in_flight = min(IN_FLIGHT_MAX, round(2 * self.cluster.call_seconds / self.cluster.retry_seconds))
+        pools = {server: ThreadPoolExecutor(in_flight) for server in self.nodes}
         while not self.over.wait(self.cluster.retry_seconds):
             for server, pool in pools.items():
                 pool.submit(self.write, server)
@@ -50,9 +52,6 @@ class Probes:
     def first_acks(self, since: float) -> dict[int, float]:
         """When each server first acknowledged a write that was sent after `since`."""
         return {ack.server: ack.received for ack in self.acks[::-1] if ack.sent >= since}
-
-    def served(self) -> set[int]:
-        return set(self.first_acks(time.monotonic() - SERVED_SECONDS * self.cluster.call_seconds))
 
     def longest_gap(self, began: float, ended: float) -> float:
         times = sorted([began, ended, *(ack.received for ack in self.acks[:] if began < ack.received < ended)])

@@ -62,7 +62,8 @@ def result_of(facts: dict[str, Any], is_control: bool) -> Result:
 
     checked = {promise for promise, _, _ in facts["verdicts"]}
     violations, others = sentences(checks.BROKEN, checks.SAFETY), sentences(checks.BROKEN, checked - checks.SAFETY)
-    is_decided = facts["faults"] and checks.LINEARIZABLE in checked and not sentences(checks.UNCLEAR, checks.SAFETY)
+    is_decided = (facts["faults"] and checks.LINEARIZABLE in checked
+                  and not sentences(checks.UNCLEAR, checks.SAFETY | {checks.EFFECTIVE}))
     failures = [] if is_control else violations + others
     doubts = (others if is_control else []) + sentences(checks.UNCLEAR, checked)
     service = (facts["faults"] or [{}])[0].get("service", {})
@@ -190,6 +191,9 @@ def run(patterns: list[Pattern], columns: list[Column], out: Path, at_a_time: in
     write_report(patterns, targets, results, out, method)
     rows = [{"system": target.title, **totals(patterns, column)} for target, column in zip(targets, results)]
     print("\n".join(summary.markdown_table(list(rows[0]), [list(row.values()) for row in rows])))
+    if any(job.pattern.must_serve and job.result.get("served") == [] for job in jobs):
+        print("\nA connected majority took no writes. If the system was still failing over, raise --interval: "
+              "that pattern has not tested a new leader.")
     print(f"\nThe report is {out / PAGE}")
     if finished < len(jobs):
         raise KeyboardInterrupt
