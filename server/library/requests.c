@@ -101,7 +101,10 @@ static void take_answer(struct command_sink *sink, struct command *command, cons
     struct value value;
     size_t read = value_read(bytes, size, &value);
     if (read > 0 && value.kind == VALUE_ERROR) {
-        end(command, MAILRAFT_REFUSED, NULL, &value);
+        /* A program's machine replies with bytes, so this error is the library's own. */
+        struct failure failure;
+        bool is_failure = failure_parse(bytes, size, &failure);
+        end(command, is_failure ? result_of_failure(failure.why) : MAILRAFT_REFUSED, NULL, &value);
         return;
     }
     /* What is no simple value is for whoever knows what it asked. */
