@@ -17,7 +17,9 @@ MEANING = {"condition_wait_until": "wait", "mutex_lock": "lock", "mutex_lock_for
            "tell_persisted": "persisted"}
 APPLIERS = ("commit_and_apply", "apply_and_answer")
 # The threads that bring mail, by their names in thread_start(), and the call in which each waits for input.
-POSTERS = {"clients": "epoll_wait", "peer-reader": "secure_receive"}
+POSTERS = {"clients": "poller_wait", "peer-reader": "secure_receive"}
+# Calls through a table of functions, which the text of the caller does not show.
+INDIRECT = {"port_run": "dispatch_post"}
 
 
 class Missing(Exception):
@@ -131,6 +133,8 @@ def nearest_call(source, thread, names):
             callee = source.resolve(call.name, function.file)
             if callee is not None and callee not in queue:
                 queue.append(callee)
+        if function.name in INDIRECT:
+            queue += filter(None, [source.resolve(INDIRECT[function.name], function.file)])
     raise Missing("no thread named %s calls %s" % (thread, " or ".join(names)))
 
 
