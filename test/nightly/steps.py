@@ -18,7 +18,7 @@ LAB_TESTS = ("test_lab.", "test_lab_archive.", "test_lab_grades.")
 # The group "overload" runs this alone, because it takes gigabytes of memory.
 BULK_LOAD_TEST = "test_bulk_load."
 # These run none of the variant's programs, and CI has run them.
-TESTS_WITHOUT_PROGRAMS = ("test_alert_rules.", "test_lint_cycles.", "test_nightly.", "test_planted.")
+TESTS_WITHOUT_PROGRAMS = ("test_alert_rules.", "test_lint_cycles.", "test_nightly.", "test_planted.", "test_runners.")
 # These ignore DESIGN, and CI has run them.
 TESTS_WITHOUT_DESIGN = (*TESTS_WITHOUT_PROGRAMS, "test_install.", "test_lab_grades.", "test_raftcheck.",
                         "test_raftsim.", "test_raftsim_limits.", "test_sim_live.", "test_stress.",

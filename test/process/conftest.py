@@ -15,6 +15,8 @@ from cluster import BUILD, SLOW, TOP, die_with_parent
 SANITIZER_SKIPS = r"sanitizer|loaded first|uses the release build"
 PRIVILEGE_SKIPS = r"\broot\b|can be mounted|no name server can be played"
 HOST_SKIPS = r"core files|no IPv6|no address but loopback|the reference is Redis 7\.0"
+# The make targets and CI pass these variables to the tests, so a command that repeats a failure needs them too.
+INPUTS = ("DESIGN", "PREVIOUS_RAFTD", "PACKAGES", "EXAMPLES", "ALL_LABS")
 
 
 def pytest_addoption(parser):
@@ -27,7 +29,7 @@ def pytest_addoption(parser):
 
 def full_name(item):
     """Of a test, or of the report of a test or a file."""
-    path, _, case = item.nodeid.partition("::")
+    path, _, case = re.sub(r"@\w+$", "", item.nodeid).partition("::")  # pytest-xdist appends the group
     return os.path.basename(path).removesuffix(".py") + "." + case.replace("::", ".")
 
 
@@ -62,9 +64,10 @@ def pytest_collection_modifyitems(session, config, items):
 
 def pytest_terminal_summary(terminalreporter):
     build = os.path.relpath(BUILD, TOP)
+    variables = "".join(f"{name}={shlex.quote(os.environ[name])} " for name in INPUTS if name in os.environ)
     failures = terminalreporter.getreports("failed") + terminalreporter.getreports("error")
-    for name in sorted(set(map(full_name, failures))):
-        terminalreporter.write_line("repeat: " + shlex.join(["test/run-process", build, name]))
+    for name in sorted(set(map(full_name, failures)) - {".selection"}):
+        terminalreporter.write_line(f"repeat: {variables}" + shlex.join(["test/run-process", build, name]))
 
 
 def pytest_runtest_setup():
