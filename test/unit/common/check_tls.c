@@ -17,7 +17,7 @@
 /* An authority; a certificate for server-1.test and 127.0.0.1 by it, for nine days; and another
  * authority. */
 static const char script[] =
-    "cd %s && exec 2>openssl.log && K='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes' &&"
+    "cd '%s' && exec 2>openssl.log && K='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes' &&"
     "for a in authority other; do"
     "  openssl req -x509 $K -keyout $a.key -out $a.crt -days 100 -subj /CN=$a || exit; done &&"
     "openssl req $K -keyout own.key -out own.csr -subj /CN=own &&"

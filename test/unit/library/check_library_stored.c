@@ -122,7 +122,7 @@ static void rebuild(u32 place)
 static void run_shell(const char *format)
 {
     char command[1400];
-    (void)snprintf(command, sizeof(command), "cd %s && %s", cluster_root, format);
+    (void)snprintf(command, sizeof(command), "cd '%s' && %s", cluster_root, format);
     ck_assert_int_eq(system(command), 0); /* NOLINT(cert-env33-c) */
 }
 
