@@ -231,6 +231,7 @@ static void evict(struct clients *clients, struct connection *connection)
                    (unsigned long long)((clients->now_ns - connection->active_ns) / NS_PER_S));
     port_close(clients, connection);
     connection_drop_input(connection); /* now, for the account says whether more have to go */
+    push_trim(&clients->feeds.push);
 }
 
 static void look_at_memory(struct clients *clients)
@@ -238,6 +239,7 @@ static void look_at_memory(struct clients *clients)
     u64 max = clients->account.memory_max;
     u64 wanted = clients->port->eviction.continues ? max - max / 8 : max;
     clients->port->eviction.continues = false;
+    push_trim(&clients->feeds.push); /* no client is evicted for a message that has been sent */
     u64 before = atomic_load(&clients->account.memory);
     if (before <= wanted)
         return;

@@ -40,15 +40,26 @@ void push_send_with(struct push *push, struct connection *connection, struct sha
     queue(push, connection, &(struct push_message){push->message.data, push->message.size, tail});
 }
 
+static bool holds(const struct shared_bytes *shared, const u8 *data, size_t size)
+{
+    return shared != NULL && shared->size == size && memcmp(shared->data, data, size) == 0;
+}
+
 /* Watchers and trackers encode their messages one by one, and often get the same. */
 static struct shared_bytes *share(struct push *push, const u8 *data, size_t size)
 {
-    struct shared_bytes *recent = push->recent;
-    if (recent == NULL || recent->size != size || memcmp(recent->data, data, size) != 0) {
-        shared_bytes_release(recent);
-        push->recent = shared_bytes_create(push->account, data, size);
+    struct shared_bytes **kept = &push->recent;
+    if (size >= PUSH_LARGE_MIN) {
+        for (u32 i = 0; i < PUSH_LARGE_KEPT; i++)
+            if (holds(push->large[i], data, size))
+                return push->large[i];
+        kept = &push->large[push->large_next++ % PUSH_LARGE_KEPT];
+    } else if (holds(*kept, data, size)) {
+        return *kept;
     }
-    return push->recent;
+    shared_bytes_release(*kept);
+    *kept = shared_bytes_create(push->account, data, size);
+    return *kept;
 }
 
 void push_bytes(struct push *push, struct connection *connection)
@@ -79,18 +90,27 @@ struct connection *push_take(struct push *push)
     return connection;
 }
 
-void push_end_round(struct push *push)
+static void release_if_unused(struct shared_bytes **kept)
+{
+    if (*kept == NULL || (*kept)->references > 1)
+        return;
+    shared_bytes_release(*kept);
+    *kept = NULL;
+}
+
+void push_trim(struct push *push)
 {
     if (push->message.capacity > PUSH_CAPACITY_KEPT)
         buffer_deinit(&push->message);
-    if (push->recent != NULL && push->recent->references == 1) {
-        shared_bytes_release(push->recent);
-        push->recent = NULL;
-    }
+    release_if_unused(&push->recent);
+    for (u32 i = 0; i < PUSH_LARGE_KEPT; i++)
+        release_if_unused(&push->large[i]);
 }
 
 void push_deinit(struct push *push)
 {
     buffer_deinit(&push->message);
     shared_bytes_release(push->recent);
+    for (u32 i = 0; i < PUSH_LARGE_KEPT; i++)
+        shared_bytes_release(push->large[i]);
 }

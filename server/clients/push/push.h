@@ -14,6 +14,8 @@
 
 enum {
     PUSH_CAPACITY_KEPT = 64 * 1024, /* a larger scratch buffer is freed after use */
+    PUSH_LARGE_MIN = 64 * 1024,     /* a watcher has at most one such message unsent */
+    PUSH_LARGE_KEPT = 16,           /* of these are remembered, for watchers that lag */
     PUSH_SHARED_MIN = 2048          /* smaller messages are copied */
 };
 
@@ -21,7 +23,11 @@ enum {
 struct push {
     struct connection *scheduled; /* the list holds a reference to each */
     struct buffer message;
-    struct shared_bytes *recent; /* the latest large message, which others may be sent too */
+    /* Shared messages that others may be sent too: the latest below PUSH_LARGE_MIN, and a ring of
+     * the larger ones. NULL: none. */
+    struct shared_bytes *recent;
+    struct shared_bytes *large[PUSH_LARGE_KEPT];
+    u32 large_next;
     struct account *account;
     struct report *report;
     struct report_limit slow_lines; /* about clients that fall behind */
@@ -41,8 +47,8 @@ void push_schedule(struct push *push, struct connection *connection);
 /* Removes the first scheduled connection, which must exist. Its reference passes to the caller. */
 struct connection *push_take(struct push *push);
 
-/* Frees the scratch memory that nothing uses. */
-void push_end_round(struct push *push);
+/* Frees the scratch memory and the shared messages that no connection uses. */
+void push_trim(struct push *push);
 void push_deinit(struct push *push);
 
 #endif

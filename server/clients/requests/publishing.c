@@ -109,7 +109,7 @@ void publishing_end_round(struct clients *clients)
     struct pubsub *pubsub = &clients->feeds.pubsub;
     struct publishing *publishing = &clients->publishing;
     pubsub_flush(pubsub);
-    push_end_round(&clients->feeds.push);
+    push_trim(&clients->feeds.push);
     if (pubsub->has_subscribers && pubsub->subscribers.subscriptions.count == 0)
         pubsub->has_subscribers = false;
     bool has_waiters = pubsub->has_subscribers || clients->feeds.tracking.table.count > 0 ||
