@@ -11,6 +11,11 @@
 #include "server/clients/requests/blocked.h"
 #include "server/clients/requests/publishing.h"
 
+enum {
+    LARGE_COMMAND_BYTES = 16 * 1024,
+    READ_FIRST_MAX = 1024 * 1024 /* bytes that are read in one turn while replies wait */
+};
+
 static void watch(struct clients *clients, struct connection *connection, u32 interest)
 {
     if (connection->interest != interest && !connection->input.is_reset &&
@@ -87,6 +92,24 @@ static void suspend_input(struct clients *clients, struct connection *connection
     watch(clients, connection, (connection->interest & ~(u32)EPOLLIN) | hang_up);
 }
 
+/* The reply to a SELECT or MULTI may provoke a reset. So a large command after it is read before
+ * the reply is sent, as far as it has arrived. */
+static void read_before_replying(struct clients *clients, struct connection *connection)
+{
+    const struct input *input = &connection->input;
+    input_read(clients, connection);
+    if (connection_unparsed(connection) < LARGE_COMMAND_BYTES)
+        return;
+    u64 end = input->received + READ_FIRST_MAX;
+    for (u64 before = 0; before < input->received && input->received < end;) {
+        if (connection->replies.closed || connection->replies.wait != WAIT_NOTHING ||
+            connection_unread(connection) == 0 || input_rests(clients, connection))
+            return;
+        before = input->received;
+        input_read(clients, connection);
+    }
+}
+
 void port_serve_event(struct clients *clients, struct connection *connection, u32 events)
 {
     if (connection->replies.closed)
@@ -108,7 +131,7 @@ void port_serve_event(struct clients *clients, struct connection *connection, u3
         if (input_rests(clients, connection))
             suspend_input(clients, connection);
         else
-            input_read(clients, connection);
+            read_before_replying(clients, connection);
     }
     port_serve(clients, connection);
     watch_note_room(&clients->feeds.watches, connection);

@@ -11,6 +11,8 @@ from wire import Wire
 
 pytestmark = pytest.mark.extended
 
+LARGE = "x" * 8_000_000  # more than a socket takes
+
 
 class Port(Case):
     def test_an_error_of_a_script_is_only_data(self):
@@ -32,6 +34,45 @@ class Port(Case):
                     wire.send(*pipeline)
                     wire.close()
         wait_until("all jobs have arrived", lambda: cluster[1].client().llen("jobs") == 30)
+
+    def test_a_producer_of_a_large_job_need_not_read_either(self):
+        server = self.cluster(1, CALM).start()[1]
+        job = ("LPUSH", "jobs", "x" * 80_000)
+        server.popen.send_signal(signal.SIGSTOP)  # so the clients have closed before the first reply
+        try:
+            for pipeline in (["SELECT 0", job], ["MULTI", job, "EXEC"]):
+                wire = Wire(self, server)
+                wire.send(*pipeline)
+                wire.close()
+        finally:
+            server.popen.send_signal(signal.SIGCONT)
+        wait_until("both jobs have arrived", lambda: server.client().llen("jobs") == 2)
+
+    def stall_watcher(self, server, prefix, key):
+        """Watches the whole history, and stops reading when the change of `key` begins to arrive."""
+        wire = Wire(self, server)
+        wire.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        wire.send(f"RAFT.WATCH {prefix} FROM 0")
+        self.assertIn(f"{key}\r\n".encode(), iter(wire.file.readline, b""))
+
+    def test_watchers_share_a_large_change_that_follows_another(self):
+        server = self.cluster(1, CALM).start()[1]
+        client = server.client()
+        client.set("key:small", "s" * 3000)
+        client.set("key:large", LARGE)
+        for _ in range(6):
+            self.stall_watcher(server, "key", "key:large")
+        self.assertLess(client.info("memory")["mem_clients_normal"], 2 * len(LARGE))
+
+    def test_an_eviction_frees_the_watchers_message_at_once(self):
+        limits = "client-input-bytes 10MiB\nclient-output-bytes 10MiB\nclients-memory-bytes 20MiB\n"
+        server = self.cluster(1, CALM + limits + "max-value-bytes 8MiB\nwatch-history-bytes 64MiB\n").start()[1]
+        client = server.client()
+        for key in "abc":
+            client.set(key, LARGE)
+        for key in "abc":
+            self.stall_watcher(server, key, key)
+        self.assertEqual(wait_until("a watcher is evicted", lambda: client.info("stats")["evicted_clients"]), 1)
 
     def test_every_server_knows_a_new_user_and_a_new_right(self):
         cluster = self.cluster(3, CALM).start()
