@@ -71,8 +71,9 @@ static bool may_take_write(struct clients *clients, struct connection *connectio
 bool checks_has_turn(struct clients *clients, struct connection *connection, enum lane lane,
                      enum reply_kind kind)
 {
-    if (flow_admits(&clients->flow, connection, lane,
-                    replies_expected_bytes(&connection->replies, lane, kind)))
+    /* A read is deferred if its reply turns out large, so it waits for no grant on a guess. */
+    u64 bytes = lane == LANE_LOG ? replies_expected_bytes(&connection->replies, lane, kind) : 0;
+    if (flow_admits(&clients->flow, connection, lane, bytes))
         return true;
     replies_set_wait(&connection->replies, WAIT_TURN);
     return false;
