@@ -17,7 +17,7 @@ MEANING = {"condition_wait_until": "wait", "mutex_lock": "lock", "mutex_lock_for
            "tell_persisted": "persisted"}
 APPLIERS = ("commit_and_apply", "apply_and_answer")
 # The threads that bring mail, by their names in thread_start(), and the call in which each waits for input.
-POSTERS = {"clients": "epoll_wait", "peer-reader": "secure_receive"}
+POSTERS = {"clients": "poller_wait", "peer-reader": "secure_receive"}
 
 
 class Missing(Exception):
