@@ -124,6 +124,8 @@ def nearest_call(source, thread, names):
     """The call of one of these functions that is nearest to where the thread starts."""
     queue = [source.resolve(call.arguments[2][0], call.caller.file) for call in source.callers["thread_start"]
              if call.arguments[1] == ['"%s"' % thread]]
+    if thread == "clients" and queue:  # its table of chores hides this call
+        queue.append(source.resolve("dispatch_post", queue[0].file))
     for function in queue:
         for call in calls_in(function.body, function):
             if call.name in names:
