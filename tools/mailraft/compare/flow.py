@@ -18,8 +18,6 @@ MEANING = {"condition_wait_until": "wait", "mutex_lock": "lock", "mutex_lock_for
 APPLIERS = ("commit_and_apply", "apply_and_answer")
 # The threads that bring mail, by their names in thread_start(), and the call in which each waits for input.
 POSTERS = {"clients": "poller_wait", "peer-reader": "secure_receive"}
-# Calls through a table of functions, which the text of the caller does not show.
-INDIRECT = {"port_run": "dispatch_post"}
 
 
 class Missing(Exception):
@@ -126,6 +124,8 @@ def nearest_call(source, thread, names):
     """The call of one of these functions that is nearest to where the thread starts."""
     queue = [source.resolve(call.arguments[2][0], call.caller.file) for call in source.callers["thread_start"]
              if call.arguments[1] == ['"%s"' % thread]]
+    if thread == "clients" and queue:  # its table of chores hides this call
+        queue.append(source.resolve("dispatch_post", queue[0].file))
     for function in queue:
         for call in calls_in(function.body, function):
             if call.name in names:
@@ -133,8 +133,6 @@ def nearest_call(source, thread, names):
             callee = source.resolve(call.name, function.file)
             if callee is not None and callee not in queue:
                 queue.append(callee)
-        if function.name in INDIRECT:
-            queue += filter(None, [source.resolve(INDIRECT[function.name], function.file)])
     raise Missing("no thread named %s calls %s" % (thread, " or ".join(names)))
 
 
