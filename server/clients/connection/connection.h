@@ -39,6 +39,7 @@ struct input {
     bool has_ended;             /* nothing more is read */
     bool hung_up;               /* the client has closed its side, after input that is not read */
     bool is_reset;              /* the socket has failed, and has left the poller */
+    bool is_cut;                /* by the drain: what is held is not parsed either */
 };
 
 /* How far a client has come. */
@@ -59,7 +60,6 @@ enum connection_patience {
 
 /* bounds.c */
 struct patience {
-    enum connection_patience kind;
     struct connection *next; /* in the list of those that have one, by deadline */
     struct connection *previous;
     u64 ends_ns;
@@ -76,7 +76,6 @@ struct idleness {
 struct departure {
     u64 quiet_ns; /* since when all its replies have been sent; 0: they have not */
     u64 held_at;  /* input.received when its last reply was held back; 0: none is held */
-    bool is_cut;  /* nothing more is read or parsed */
 };
 
 /* flow.c */
@@ -163,6 +162,7 @@ struct connection {
     bool is_reserved;  /* it came when max-clients was reached: see admission.h */
     bool is_killed;    /* a command has asked the port to close it */
     bool is_monitor;
+    enum connection_patience patience_kind; /* outside `patience`, where it would need padding */
 
     const struct kv_user *user; /* of clients->access.users; NULL: it has not authenticated */
     struct login login;

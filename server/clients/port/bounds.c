@@ -39,7 +39,7 @@ enum {
 
 void bounds_forget(struct clients *clients, struct connection *connection)
 {
-    if (connection->patience.kind == PATIENCE_NONE)
+    if (connection->patience_kind == PATIENCE_NONE)
         return;
     if (connection->patience.previous != NULL)
         connection->patience.previous->patience.next = connection->patience.next;
@@ -49,13 +49,13 @@ void bounds_forget(struct clients *clients, struct connection *connection)
         connection->patience.next->patience.previous = connection->patience.previous;
     else
         clients->port->eviction.patient_last = connection->patience.previous;
-    connection->patience.kind = PATIENCE_NONE;
+    connection->patience_kind = PATIENCE_NONE;
 }
 
 static void begin_patience(struct clients *clients, struct connection *connection,
                            enum connection_patience patience)
 {
-    connection->patience.kind = patience;
+    connection->patience_kind = patience;
     connection->patience.ends_ns = clients->now_ns + clients->options.stall_ns_max;
     connection->patience.seen = connection_progress(connection);
     connection->patience.next = NULL;
@@ -104,7 +104,7 @@ void bounds_note(struct clients *clients, struct connection *connection)
         return;
     connection_note_input(connection);
     enum connection_patience patience = patience_for(clients, connection);
-    if (patience == connection->patience.kind)
+    if (patience == connection->patience_kind)
         return;
     bounds_forget(clients, connection);
     if (patience != PATIENCE_NONE)
@@ -113,9 +113,9 @@ void bounds_note(struct clients *clients, struct connection *connection)
 
 static bool gets_on(const struct clients *clients, struct connection *connection)
 {
-    if (connection->patience.kind == PATIENCE_HOST)
+    if (connection->patience_kind == PATIENCE_HOST)
         return !sockets_host_is_gone(connection->replies.fd, clients->options.stall_ns_max);
-    if (connection->patience.kind == PATIENCE_NAME)
+    if (connection->patience_kind == PATIENCE_NAME)
         return false;
     struct connection_progress before = connection->patience.seen;
     struct connection_progress now = connection_progress(connection);
@@ -129,7 +129,7 @@ static void end_impatiently(struct clients *clients, struct connection *connecti
     const char *why = "";
     char address[SOCKET_NAME_SIZE];
     char patience[QUANTITY_TEXT_SIZE];
-    switch (connection->patience.kind) {
+    switch (connection->patience_kind) {
     case PATIENCE_NONE:
         UNREACHABLE();
     case PATIENCE_HALF:
@@ -162,7 +162,7 @@ static void look_at_patience(struct clients *clients)
     struct connection *connection;
     while ((connection = clients->port->eviction.patient_first) != NULL &&
            connection->patience.ends_ns <= clients->now_ns) {
-        enum connection_patience patience = connection->patience.kind;
+        enum connection_patience patience = connection->patience_kind;
         if (!gets_on(clients, connection)) {
             end_impatiently(clients, connection);
             continue;

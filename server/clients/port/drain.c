@@ -159,22 +159,22 @@ static void cut(struct clients *clients, struct connection *connection)
 {
     if (current_period(clients) == PERIOD_LAST && has_waiting_input(connection))
         clients->drain.forced_cuts++;
-    connection->departure.is_cut = connection->input.has_ended = true;
+    connection->input.is_cut = connection->input.has_ended = true;
     (void)sockets_cork(connection->replies.fd, true);
 }
 
 static void attend_to(struct clients *clients, struct connection *connection, bool may_cut)
 {
     struct departure *departure = &connection->departure;
-    if (!departure->is_cut && departure->held_at != 0 &&
+    if (!connection->input.is_cut && departure->held_at != 0 &&
         departure->held_at != connection->input.received) {
         departure->held_at = 0; /* that was not the last reply */
         (void)sockets_cork(connection->replies.fd, false);
     }
     note_whether_quiet(connection);
-    if (may_cut && !departure->is_cut && should_cut(clients, connection))
+    if (may_cut && !connection->input.is_cut && should_cut(clients, connection))
         cut(clients, connection);
-    if (!departure->is_cut || departure->quiet_ns == 0)
+    if (!connection->input.is_cut || departure->quiet_ns == 0)
         return;
     if (connection->input.is_reset)
         port_close(clients, connection);

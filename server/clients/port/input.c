@@ -155,7 +155,7 @@ void input_parse_held(struct clients *clients, struct connection *connection)
 {
     struct buffer *input = &connection->input.bytes;
     if (connection_unparsed(connection) == 0 || connection->replies.wait != WAIT_NOTHING ||
-        connection->departure.is_cut)
+        connection->input.is_cut)
         return;
     connection->input.start += parse(clients, connection, input->data + connection->input.start,
                                      input->size - connection->input.start);
