@@ -163,7 +163,7 @@ static void cut(struct clients *clients, struct connection *connection)
     (void)sockets_cork(connection->replies.fd, true);
 }
 
-static void attend_to(struct clients *clients, struct connection *connection)
+static void attend_to(struct clients *clients, struct connection *connection, bool may_cut)
 {
     struct departure *departure = &connection->departure;
     if (!departure->is_cut && departure->held_at != 0 &&
@@ -172,7 +172,7 @@ static void attend_to(struct clients *clients, struct connection *connection)
         (void)sockets_cork(connection->replies.fd, false);
     }
     note_whether_quiet(connection);
-    if (!departure->is_cut && should_cut(clients, connection))
+    if (may_cut && !departure->is_cut && should_cut(clients, connection))
         cut(clients, connection);
     if (!departure->is_cut || departure->quiet_ns == 0)
         return;
@@ -192,6 +192,27 @@ void drain_note_answer(struct clients *clients, struct connection *connection)
 }
 
 /* ---- the whole port ---- */
+
+/* node-redis looks for the master when its subscription to Sentinel's events ends, and then resends
+ * the commands in flight. So such a subscription ends after the other connections. */
+static bool leaves_last(const struct clients *clients, const struct connection *connection)
+{
+    return clients->sentinel.in_use && !clients->drain.refuses &&
+           connection->listens.count[TOPIC_PATTERN] > 0 &&
+           (connection->is_sentinel || clients->options.mode == REDIS_MODE_ALL);
+}
+
+static void attend_to_all(struct clients *clients)
+{
+    bool has_others = false;
+    for (const struct connection *at = clients->connections; at != NULL; at = at->next)
+        has_others |= !leaves_last(clients, at);
+    struct connection *next;
+    for (struct connection *at = clients->connections; at != NULL; at = next) {
+        next = at->next;
+        attend_to(clients, at, !has_others || !leaves_last(clients, at));
+    }
+}
 
 static void begin(struct clients *clients, const struct drain_plan *plan)
 {
@@ -230,11 +251,7 @@ void drain_work(struct clients *clients)
         return;
     if (!clients->drain.active)
         begin(clients, &plan);
-    struct connection *next;
-    for (struct connection *at = clients->connections; at != NULL; at = next) {
-        next = at->next;
-        attend_to(clients, at);
-    }
+    attend_to_all(clients);
     close_lingering(clients, false);
     if (clients->connections != NULL || clients->drain.lingering != NULL)
         return;

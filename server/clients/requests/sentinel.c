@@ -5,6 +5,8 @@
 #include "server/clients/requests/submit.h"
 
 enum { CHECK_INTERVAL_MS = 100, CUT_OFF_ELECTION_TIMEOUTS = 3 };
+/* Longer than a drain with the default stop-grace. */
+enum { EVENT_DELAY_MS = 2000 };
 
 bool sentinel_note_event(struct sentinel *sentinel, const struct mailraft_event *event)
 {
@@ -57,7 +59,6 @@ static void publish_master(struct clients *clients, const char *channel)
     publish(clients, channel, &text);
 }
 
-/* node-redis reacts to +slave, and not to +switch-master. */
 static void publish_switch(struct clients *clients, const char *from, const char *to)
 {
     struct buffer text;
@@ -66,37 +67,73 @@ static void publish_switch(struct clients *clients, const char *from, const char
     append_address(&text, from);
     append_address(&text, to);
     publish(clients, "+switch-master", &text);
+}
 
+static void publish_replica(struct clients *clients, const char *address)
+{
+    struct buffer text;
     buffer_init(&text);
-    buffer_append_format(&text, "slave %s", from);
-    append_address(&text, from);
+    buffer_append_format(&text, "slave %s", address);
+    append_address(&text, address);
     buffer_append_format(&text, " @ %s", clients->options.sentinel.name);
-    append_address(&text, to);
+    append_address(&text, clients->sentinel.address);
     publish(clients, "+slave", &text);
 }
 
-void sentinel_refresh(struct clients *clients)
+static void publish_delayed_events(struct clients *clients)
 {
     struct sentinel *sentinel = &clients->sentinel;
-    dispatch_take_members(clients);
+    if (sentinel->settles_ns == 0 || clients->now_ns < sentinel->settles_ns)
+        return;
+    bool is_down = sentinel->down_since_ns != 0;
+    if (is_down != sentinel->is_down_published)
+        publish_master(clients, is_down ? "+sdown" : "-sdown");
+    if (sentinel->replaced[0] != '\0')
+        publish_replica(clients, sentinel->replaced);
+    sentinel->is_down_published = is_down;
+    sentinel->replaced[0] = '\0';
+    sentinel->settles_ns = 0;
+}
+
+/* With `redirect`, the old leader serves nothing, so its clients must leave at once. */
+static void delay_events(struct clients *clients)
+{
+    struct sentinel *sentinel = &clients->sentinel;
+    bool waits = sentinel->in_use && !clients->options.redirect;
+    if (sentinel->master != SERVER_NONE)
+        sentinel->settles_ns = clients->now_ns + (waits ? EVENT_DELAY_MS * NS_PER_MS : 0);
+}
+
+static void track_leader(struct clients *clients)
+{
+    struct sentinel *sentinel = &clients->sentinel;
     const struct member *leader =
         configuration_member(&clients->configuration, reachable_leader(clients));
-    bool had_master = sentinel->master != SERVER_NONE;
     if (leader == NULL || leader->client_address[0] == '\0') {
         if (sentinel->down_since_ns != 0)
             return;
         sentinel->down_since_ns = clients->now_ns;
-        if (had_master)
-            publish_master(clients, "+sdown");
+        delay_events(clients);
         return;
     }
-    if (had_master && strcmp(sentinel->address, leader->client_address) != 0)
+    if (sentinel->master != SERVER_NONE && strcmp(sentinel->address, leader->client_address) != 0) {
         publish_switch(clients, sentinel->address, leader->client_address);
-    else if (had_master && sentinel->down_since_ns != 0)
-        publish_master(clients, "-sdown");
+        memcpy(sentinel->replaced, sentinel->address, ADDRESS_SIZE);
+        sentinel->is_down_published = false;
+        delay_events(clients);
+    } else if (sentinel->down_since_ns != 0) {
+        delay_events(clients);
+    }
     sentinel->master = leader->id;
     sentinel->down_since_ns = 0;
     memcpy(sentinel->address, leader->client_address, ADDRESS_SIZE);
+}
+
+void sentinel_refresh(struct clients *clients)
+{
+    dispatch_take_members(clients);
+    track_leader(clients);
+    publish_delayed_events(clients);
 }
 
 bool sentinel_is_cut_off(const struct clients *clients)
@@ -111,13 +148,19 @@ bool sentinel_is_cut_off(const struct clients *clients)
            CUT_OFF_ELECTION_TIMEOUTS * status.raft_election_timeout_ms * NS_PER_MS;
 }
 
+static bool checks_for_cut_off(const struct clients *clients)
+{
+    return clients->sentinel.in_use && clients->sentinel.down_since_ns != 0 && !clients->stopping;
+}
+
 bool sentinel_work(struct clients *clients)
 {
     struct sentinel *sentinel = &clients->sentinel;
-    if (sentinel->down_since_ns == 0 && sentinel->master == reachable_leader(clients))
+    if (sentinel->down_since_ns == 0 && sentinel->settles_ns == 0 &&
+        sentinel->master == reachable_leader(clients))
         return false;
     sentinel_refresh(clients);
-    if (sentinel_timeout_ms(clients) < 0 || clients->now_ns < sentinel->next_check_ns)
+    if (!checks_for_cut_off(clients) || clients->now_ns < sentinel->next_check_ns)
         return false;
     sentinel->next_check_ns = clients->now_ns + CHECK_INTERVAL_MS * NS_PER_MS;
     return sentinel_is_cut_off(clients);
@@ -125,6 +168,6 @@ bool sentinel_work(struct clients *clients)
 
 int sentinel_timeout_ms(const struct clients *clients)
 {
-    bool checks = clients->sentinel.in_use && clients->sentinel.down_since_ns != 0;
-    return checks && !clients->stopping ? CHECK_INTERVAL_MS : -1;
+    bool has_events = clients->sentinel.settles_ns != 0 && !clients->stopping;
+    return has_events || checks_for_cut_off(clients) ? CHECK_INTERVAL_MS : -1;
 }

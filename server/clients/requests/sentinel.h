@@ -8,6 +8,10 @@
  * starts only once Sentinel is in use: a client has queried this server, or a peer has reported a
  * query by publishing to SENTINEL_HELLO.
  *
+ * node-redis ignores +switch-master. At +sdown or +slave, it drops its connection to the old master
+ * and resends the commands in flight, which then run twice. So these events wait until a leader
+ * that is stopping has replied to its clients and closed their connections.
+ *
  * Thread: the port's, except for sentinel_note_event. */
 #ifndef MAILRAFT_CLIENTS_SENTINEL_H
 #define MAILRAFT_CLIENTS_SENTINEL_H

@@ -116,6 +116,10 @@ struct sentinel {
     char address[ADDRESS_SIZE]; /* its client address; it may have left the configuration */
     u64 down_since_ns;          /* 0: `master` is reachable through this server */
     u64 next_check_ns;
+
+    u64 settles_ns;              /* when the delayed events are due; 0: none are pending */
+    char replaced[ADDRESS_SIZE]; /* the previous master, until +slave has named it */
+    bool is_down_published;
 };
 
 /* See shedding.h. */

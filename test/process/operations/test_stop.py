@@ -72,6 +72,18 @@ class Stop(Case):
         received = [int(message[2]) for message in iter(subscriber.read, "") if message[2] != "0"]
         self.assertEqual(received, list(range(1, len(received) + 1)))
 
+    def test_a_subscription_to_sentinel_events_ends_last(self):
+        """node-redis would leave the server with commands in flight, and resend them."""
+        server = self.cluster(1, LONG_GRACE).start()[1]
+        events, writer = Wire(self, server), Wire(self, server)
+        events("SENTINEL MASTERS")
+        events("PSUBSCRIBE +slave")
+        self.assertEqual(writer("WATCH key"), "+OK")
+        server.signal(signal.SIGTERM)
+        self.assertEqual(select.select([events.socket], [], [], 2.5)[0], [])  # an idle client gets 1.5 s
+        writer.socket.close()
+        self.assertEqual(events.read(), "")
+
     def test_a_second_signal_ends_it_at_once(self):
         # With a short grace period, the server would finish first.
         servers = self.cluster(settings=CALM + "stop-timeout 10m\nstop-grace 5m\n").start()

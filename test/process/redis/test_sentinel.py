@@ -4,6 +4,7 @@ import os
 import select
 import signal
 import subprocess
+import time
 
 import pytest
 import redis
@@ -83,6 +84,22 @@ class Protocol(Case):
                              [old.port])
         old.start()
         wait_until("the mark is cleared", lambda: not failed_ports(new))
+
+    def test_the_events_that_move_node_redis_leave_time_for_a_drain(self):
+        cluster = self.cluster(3, CALM)
+        old = start(cluster)
+        old.client().sentinel_masters()
+        subscription = old.client().pubsub()
+        subscription.subscribe("+sdown", "+slave")
+        for _ in range(2):
+            self.assertEqual(subscription.get_message(timeout=PATIENCE)["type"], "subscribe")
+        began, target = time.monotonic(), str(cluster.followers()[0].number)
+        wait_until("the transfer", lambda: run(RAFTCTL, "-c", cluster.config, "transfer", target)[0] == 0)
+        event = subscription.get_message(timeout=PATIENCE)
+        self.assertGreater(time.monotonic() - began, 1.5)
+        while event["channel"] != "+slave":
+            event = subscription.get_message(timeout=PATIENCE)
+        self.assertRegex(event["data"], rf"^slave {HOST}:\d+ {HOST} \d+ @ test {HOST} \d+$")
 
     def test_the_leader_marks_a_frozen_follower(self):
         cluster = self.cluster()
