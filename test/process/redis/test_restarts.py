@@ -5,6 +5,7 @@ The nightly tests use default timers, and write their counts to $RESTART_RESULTS
 import contextlib
 import itertools
 import json
+import math
 import os
 import signal
 import time
@@ -107,23 +108,19 @@ class Short(Trial):
 
 @pytest.mark.nightly
 class Long(Trial):
-    def restart(self, access, resenders=("redis-py",), exempt=()):
-        """Celery and RQ do not resend, so a close that coincides with a command can cost them a job."""
+    def restart(self, access, resenders=("redis-py",)):
+        """Celery records a job after it has popped it, and drops the job if that command meets a close."""
         accounts = self.measure(access, all_libraries(), signal.SIGTERM, FAULTS)
-        self.expect_none(accounts, "refusals unanswered")
-        self.expect_none(accounts, "lost exits", among=(*CLIENTS, "BullMQ", "Sidekiq"))
+        self.expect_none(accounts, "refusals unanswered duplicates exits")
         self.expect_none(accounts, "errors", among=("ioredis", "BullMQ", "Celery", "Sidekiq", *resenders))
         for label, account in accounts.items():
-            allowed = FAULTS // 10 if label.startswith(("Celery", "RQ")) else 0
-            if not label.startswith(exempt):
-                self.assertLessEqual(account["duplicates"] + account["lost"] + account["exits"], allowed, label)
+            self.assertLessEqual(account["lost"], math.ceil(FAULTS / 20) if label.startswith("Celery") else 0, label)
 
     def test_restart_haproxy(self):
         self.restart(Haproxy(self, ""))
 
     def test_restart_sentinel(self):
-        """When the leader changes, node-redis drops its own connection and resends what was in flight."""
-        self.restart(Sentinel(self, ""), resenders=("node-redis",), exempt=("node-redis",))
+        self.restart(Sentinel(self, ""), resenders=("node-redis",))
 
     def test_restart_name(self):
         self.restart(Name(self, ""))
