@@ -228,3 +228,8 @@ class Ioredis(NodeFailover, Case):
 
 class NodeRedis(NodeFailover, Case):
     library = "node-redis"
+
+    @pytest.mark.nightly
+    def test_freeze(self):
+        """Only Sentinel's delayed events can move the client."""
+        self.check(lambda _, leader: leader.signal(signal.SIGSTOP), secure=False, ask_leader_first=False)
