@@ -122,6 +122,14 @@ class Small(SqliteCase):
                     "INSERT OR ROLLBACK INTO t(id) VALUES(1)", "EXPLAIN SELECT * FROM json_each(1)"):
             self.assertRegex(ask(two, sql), "^error: ", sql)
         must(one, "ALTER TABLE counts RENAME TO renamed; CREATE INDEX i ON t(v); DROP TABLE renamed")
+        must(one, "ALTER TABLE t ADD COLUMN checked DEFAULT 1 CHECK(checked > 0)")
+        self.assertRegex(ask(one, "ALTER TABLE t ADD COLUMN wrong DEFAULT 0 CHECK(wrong > 0)"), "^error: CHECK")
+        # An ignored row exhausts the counter too. SQLite reports that as a full disk.
+        must(one, "CREATE TABLE s(id INTEGER PRIMARY KEY AUTOINCREMENT, u UNIQUE); INSERT INTO s(u) VALUES(1)")
+        ignored = "INSERT OR IGNORE INTO s VALUES(9223372036854775807, 1)"
+        self.assertRegex(ask(two, ignored + ", (NULL, 2)"), "^error: .*full")
+        must(two, ignored)
+        self.assertRegex(ask(three, "INSERT INTO s(u) VALUES(2)"), "^error: .*full")
         self.assertEqual(self.check_files_are_equal(), 5)
 
     def test_a_rollback_spares_the_other_commands_of_its_batch(self):

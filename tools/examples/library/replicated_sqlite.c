@@ -1,5 +1,6 @@
 /* replicated_sqlite.c - an SQLite database that several processes keep equal, each on its own disk.
  *
+ *     sudo apt-get install libsqlite3-dev
  *     cc replicated_sqlite.c -o replicated_sqlite $(pkg-config --cflags --libs mailraft sqlite3)
  *     ./replicated_sqlite 1 one     # and in two more terminals "2 two" and "3 three"
  *
@@ -7,7 +8,8 @@
  * and is not logged. A third argument names a configuration file.
  *
  * The database may be larger than memory, and a restart reopens it. Every state has a file of its
- * own, and the link DIRECTORY/state.db names the stored one.
+ * own, and the link DIRECTORY/state.db names the stored one. If a start refuses the stored state,
+ * save that file, then start once with REBUILD_STATE=1 in the environment.
  *
  * Servers replicate the SQL text, so it must have the same result everywhere. Random numbers and
  * the current time are made deterministic, and what depends on a connection or a host is refused.
@@ -55,6 +57,7 @@ struct state {
 };
 
 static _Thread_local sqlite3_int64 now_ms;
+static _Thread_local bool is_disk_full;
 
 /* A reply must not depend on this server's disk or memory. A restart continues at the last sync. */
 static void require(bool holds, const struct state *state, const char *what)
@@ -83,6 +86,36 @@ static int current_time(sqlite3_vfs *vfs, sqlite3_int64 *julian_ms)
     (void)vfs;
     *julian_ms = now_ms + 210866760000000; /* 1970 as a Julian date */
     return SQLITE_OK;
+}
+
+/* SQLITE_FULL means either a full disk or an exhausted AUTOINCREMENT. Only the second is the same
+ * on all servers, so every file gets a copy of its methods that notes the first. */
+struct watched_methods {
+    sqlite3_io_methods methods;
+    const sqlite3_io_methods *original;
+};
+
+static int write_watched(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)
+{
+    const struct watched_methods *watched = (const void *)file->pMethods;
+    int code = watched->original->xWrite(file, data, size, offset);
+    is_disk_full |= code == SQLITE_FULL;
+    return code;
+}
+
+static int open_watched(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags,
+                        int *out_flags)
+{
+    sqlite3_vfs *original = sqlite3_vfs_find(NULL);
+    struct watched_methods *watched = (void *)((char *)file + original->szOsFile);
+    int code = original->xOpen(original, name, file, flags, out_flags);
+    (void)vfs;
+    if (code == SQLITE_OK) {
+        *watched = (struct watched_methods){*file->pMethods, file->pMethods};
+        watched->methods.xWrite = write_watched;
+        file->pMethods = &watched->methods;
+    }
+    return code;
 }
 
 /* splitmix64, seeded with the log index. It is predictable, so do not make secrets from it. */
@@ -135,9 +168,11 @@ static int authorize(void *context, int action, const char *first, const char *s
 {
     const struct state *state = context;
     (void)trigger;
-    bool is_of_connection = action == SQLITE_PRAGMA || action == SQLITE_ATTACH ||
-                            action == SQLITE_TRANSACTION || action == SQLITE_SAVEPOINT ||
-                            action == SQLITE_ANALYZE || action == SQLITE_CREATE_TEMP_TRIGGER ||
+    /* ALTER TABLE uses quick_check to test a new constraint. */
+    bool is_pragma = action == SQLITE_PRAGMA && !is_named(first, "quick_check");
+    bool is_of_connection = is_pragma || action == SQLITE_ATTACH || action == SQLITE_TRANSACTION ||
+                            action == SQLITE_SAVEPOINT || action == SQLITE_ANALYZE ||
+                            action == SQLITE_CREATE_TEMP_TRIGGER ||
                             (action == SQLITE_INSERT && is_named(database, "temp"));
     bool is_position = is_named(first, "raft_position") || is_named(second, "raft_position");
     bool sets_sequence =
@@ -147,7 +182,7 @@ static int authorize(void *context, int action, const char *first, const char *s
     return state->runs_client && is_refused ? SQLITE_DENY : SQLITE_OK;
 }
 
-/* After the highest rowid, SQLite picks random ones, or reports a full disk. */
+/* After the highest rowid, SQLite picks random ones. */
 static void note_row(void *context, int operation, const char *database, const char *table,
                      sqlite3_int64 rowid)
 {
@@ -282,6 +317,7 @@ static bool run(struct state *state, const struct command *command, bool may_wri
     char *after_clock;
     now_ms = strtoll(command->text, &after_clock, 10);
     state->random = command->index * 0xd1342543de82ef95;
+    is_disk_full = false;
     state->has_last_rowid = false;
     state->runs_client = true;
     sqlite3_set_last_insert_rowid(state->db, 0);
@@ -298,9 +334,9 @@ static bool run(struct state *state, const struct command *command, bool may_wri
     state->runs_client = false;
     bool is_sql_error = code == SQLITE_ERROR || code == SQLITE_CONSTRAINT || code == SQLITE_AUTH ||
                         code == SQLITE_MISMATCH || code == SQLITE_TOOBIG ||
-                        (code == SQLITE_READONLY && !may_write);
-    require(code == SQLITE_OK || is_sql_error || (code == SQLITE_FULL && state->has_last_rowid),
-            state, "run a statement");
+                        (code == SQLITE_READONLY && !may_write) ||
+                        (code == SQLITE_FULL && !is_disk_full);
+    require(code == SQLITE_OK || is_sql_error, state, "run a statement");
     bool succeeded = code == SQLITE_OK && !state->has_last_rowid;
     if (!succeeded) {
         const char *why =
@@ -347,7 +383,7 @@ static void apply(void *context, const struct mailraft_entry *entry, const void 
             require(run(state, each, true, NULL), state, "repeat a command");
     }
     free(command);
-    if (!state->is_stored) { /* a rebuild has no position to keep, and can be long */
+    if (!state->is_stored) { /* it may replay a whole log, and be saved without a sync */
         must(state, "COMMIT");
         forget_batch(state);
     }
@@ -552,6 +588,8 @@ int main(int argc, char **argv)
     setenv("TZ", "UTC", 1); /* for the modifier 'localtime' */
     vfs = *sqlite3_vfs_find(NULL);
     vfs.zName = "replicated";
+    vfs.szOsFile += (int)sizeof(struct watched_methods);
+    vfs.xOpen = open_watched;
     vfs.xCurrentTimeInt64 = current_time;
     sqlite3_vfs_register(&vfs, 0);
     options.id = (uint32_t)strtoul(argv[1], NULL, 10);
