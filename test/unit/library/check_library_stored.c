@@ -221,6 +221,24 @@ START_TEST(start__a_restore_replaces_the_state_of_the_lost_cluster)
 }
 END_TEST
 
+/* The new directory begins with a snapshot of a state that applied "b" and was never synced. */
+START_TEST(start__a_salvage_replaces_the_state_of_the_lost_cluster)
+{
+    char path[1200];
+    begin(_i, 1);
+    (void)snprintf(path, sizeof(path), "%s/1.lost", cluster_root);
+    cluster_wipe(0);
+    cluster_founding = MAILRAFT_SALVAGE;
+    cluster_from = path;
+    cluster_recreate(0, &machine);
+    cluster_start(0);
+    cluster_do(0, "x");
+    stop(0);
+    ck_assert_str_eq(disks[0].told.text, "abx");
+    cluster_end();
+}
+END_TEST
+
 /* The directory would give the same indexes and term to other commands. */
 START_TEST(start__refuses_a_state_that_is_ahead_of_the_whole_cluster)
 {

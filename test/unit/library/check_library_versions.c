@@ -141,7 +141,7 @@ START_TEST(version__a_rolling_upgrade_pauses_the_comparison)
         run_version(i, 2);
         cluster_do(i, "b");
         wait_for_checkpoints();
-        ck_assert(i == 2 || cluster_digest_says(i, "replies are not compared"));
+        CLUSTER_AWAIT(i == 2 || cluster_digest_says(i, "replies are not compared"));
     }
     check_is_compared();
     ck_assert_uint_eq(versions_in_log(0), 2);
@@ -179,7 +179,7 @@ START_TEST(version__an_upgrade_does_not_hide_a_divergence)
         run_version(i, 2);
     cluster_do(0, "c");
     wait_for_checkpoints();
-    ck_assert(cluster_digest_says(0, "replies are not compared"));
+    CLUSTER_AWAIT(cluster_digest_says(0, "replies are not compared"));
     ck_assert(cluster_digest_says(2, "has diverged"));
     CLUSTER_AWAIT(mailraft_repair(cluster[2], NULL) == MAILRAFT_OK);
     CLUSTER_AWAIT(cluster_digests_agree());

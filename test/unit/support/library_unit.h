@@ -116,6 +116,7 @@ static struct mailraft *cluster_create(u32 id, const struct mailraft_machine *ma
         options.founding = cluster_founding;
     options.ended = cluster_ended;
     options.from = cluster_from;
+    options.consent = MAILRAFT_MAY_LOSE;
     if (machine != NULL) {
         cluster_machines[id - 1] = *machine;
         cluster_machines[id - 1].context = &cluster_told[id - 1];
