@@ -112,14 +112,14 @@ struct mailraft_machine {
     /* For a state on disk, which a start then need not rebuild. Optional, but define both or
      * neither; they require snapshots.
      *
-     * sync follows each batch of commands and precedes each snapshot. It stores the changes and
-     * `position`, at most MAILRAFT_POSITION_SIZE_MAX opaque bytes, in one atomic step: after any
-     * crash, the stored state is that of some sync, with the position of the same one. It need not
-     * wait for the disk. Return false if it fails; the server then stops.
+     * sync follows each batch of commands. It stores the changes and `position`, at most
+     * MAILRAFT_POSITION_SIZE_MAX opaque bytes, in one atomic step that need not wait for the disk.
+     * Return false if it fails; the server then stops. destroy discards what was not synced, and
+     * never deletes the stored state.
      *
-     * A state from create must not touch the stored state until its first sync, which replaces the
-     * stored state and must be durable. The replaced state may still be open. destroy discards
-     * what was not synced, and never deletes the stored state. */
+     * A state from create must not touch the stored state until its first sync, which replaces it
+     * and must be durable; the replaced state may still be open. Before that sync, a state may
+     * apply a whole log and be saved, so its snapshot must include the unsynced commands. */
     bool (*sync)(void *state, const void *position, size_t size);
     /* Called at each start. Sets `*state` to the stored state and writes its position, or leaves
      * `*state` NULL if none is stored. Return false if it cannot be read; the start then fails. */
