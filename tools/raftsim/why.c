@@ -24,6 +24,7 @@ struct look {
     struct past past;
     struct audit audit;
     bool json;
+    bool is_paper;
 };
 
 /* The rules behind what the simulator's judge watches over. */
@@ -204,6 +205,12 @@ static void keep_to_the_paper(struct reasons *reasons)
             (void)snprintf(reason.text, sizeof(reason.text), "its links to these servers fail%s",
                            strchr(reasons->list[i].text, ':'));
         }
+        if (reason.kind == REASON_UNRECOGNISED)
+            (void)snprintf(reason.text, sizeof(reason.text),
+                           "it has lost its persistent state, so its vote does not count");
+        char *remedy = strstr(reason.text, ": run raftctl ");
+        if (remedy != NULL)
+            *remedy = '\0';
         reasons->list[kept++] = reason;
     }
     reasons->count = kept;
@@ -241,6 +248,17 @@ void why_answer(struct cluster *cluster, const struct past *past, const struct q
     answer(cluster, past, NULL, question, reasons);
 }
 
+json_t *why_json(const struct reasons *reasons, bool is_paper)
+{
+    json_t *object = reasons_json(reasons);
+    json_t *list = json_object_get(object, "reasons");
+    for (size_t i = 0; is_paper && i < json_array_size(list); i++) {
+        json_object_set_new(json_array_get(list, i), "next", json_text(""));
+        json_object_set_new(json_array_get(list, i), "runbook", json_text(""));
+    }
+    return object;
+}
+
 static void take_line(void *context, const char *line, size_t size)
 {
     struct look *to = context;
@@ -254,6 +272,7 @@ static void see(void *context, struct cluster *cluster)
     struct look *to = context;
     if (!to->seen || cluster_failure(cluster) != NULL) {
         to->seen = true;
+        to->is_paper = cluster_is_paper(cluster);
         to->time_ns = cluster_now_ns(cluster);
         answer(cluster, &to->past, &to->audit, &to->question, &to->reasons);
     }
@@ -332,7 +351,7 @@ int why_end(int code)
         return code;
     buffer_init(&text);
     if (look.json) {
-        json_write(reasons_json(&look.reasons), &text);
+        json_write(why_json(&look.reasons, look.is_paper), &text);
     } else {
         if (look.time_ns != UINT64_MAX)
             buffer_append_format(&text, "at %" PRIu64 ".%03" PRIu64 " s:\n",

@@ -10,6 +10,9 @@
 void why_answer(struct cluster *cluster, const struct past *past, const struct question *question,
                 struct reasons *reasons);
 
+/* Returns a new object with all reasons. In paper mode it has no advice for operators. */
+json_t *why_json(const struct reasons *reasons, bool is_paper);
+
 /* Reads the words of a question; none: whatever is not as it should be. `look` is to see the run or
  * runs, of which the first one counts, or the one that fails. False: they are no question, which
  * standard error has been told. `file` is the scenario; NULL: a run of chaos. */

@@ -113,6 +113,16 @@ class Lessons(Session):
             for words in ("steps down", "more than its syncs", "raftctl"):
                 self.assertEqual(words in text, not is_paper, text)
 
+    def test_why_advises_operators_only_outside_paper_mode(self):
+        path = Path(self.directory, "why.scn")
+        for kind, fault in (("unrecognised", "crash 3\nwipe 3\nrestart 3"), ("diverged", "diverge 3")):
+            for is_paper in (False, True):
+                path.write_text("cluster 3\n" + "paper\n" * is_paper +
+                                f"elect 1\nset corrupt no\nrun 500ms\n{fault}\nrun 2s\n")
+                _, text = run(RAFTSIM, "why", "--json", str(path))
+                self.assertIn(f'"{kind}"', text)
+                self.assertEqual("raftctl" in text, not is_paper, text)
+
     def test_one_message_is_dropped_or_postponed(self):
         self.start()
         for order, arrivals_ms in (("heal", [112, 117]), ("drop 1 -> 2", [117]), ("drop 1 -> 2 nth 2", [112]),

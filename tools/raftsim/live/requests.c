@@ -111,7 +111,7 @@ static enum error_code write_why(struct live_session *session, const char *text,
                          "expected a question such as: leader, vote 2 3, index 7, lag 3, leader in "
                          "term 2, vote 2 3 in term 2");
     why_answer(session->cluster, &session->past, &question, &reasons);
-    json_write(reasons_json(&reasons), to);
+    json_write(why_json(&reasons, cluster_is_paper(session->cluster)), to);
     return ERROR_NONE;
 }
 
