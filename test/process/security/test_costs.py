@@ -271,7 +271,8 @@ class Vanished(Case):
             ask(b"MSET a 1 b 2")
         idle = [dial(self.theirs) for _ in range(10)]
         late = dial(self.theirs)  # has answers to get, and does not read them: that is its right
-        late.sendall(b"GET k\r\n" * 2000)
+        # They fit an idle window. Commands that waited behind unread replies would make it a stalled client.
+        late.sendall(b"GET k\r\n" * 200)
         wait_until("all are there", lambda: b"connected_clients:12" in ask(b"INFO clients"))
         time.sleep(4)
         self.assertIn(b"connected_clients:12", ask(b"INFO clients"))
