@@ -298,7 +298,7 @@ void report_say(struct report *report, enum report_level level, const char *room
 {
     if ((int)level > atomic_load_explicit(&report->level, memory_order_relaxed))
         return;
-    struct formatted message;
+    struct formatted message = {0};
     va_list arguments;
     va_start(arguments, format);
     format_message(&message, format, arguments);
@@ -343,7 +343,7 @@ bool report_say_limited(struct report *report, struct report_limit *limit, enum 
     if ((int)level > atomic_load_explicit(&report->level, memory_order_relaxed) ||
         !report_allows(limit, &left_out))
         return false;
-    struct formatted message;
+    struct formatted message = {0};
     va_list arguments;
     va_start(arguments, format);
     format_message(&message, format, arguments);

@@ -182,7 +182,8 @@ static void deliver_locked(struct replies *replies, u64 number, const struct slo
     if (then != NULL) {
         bool lacks_status = slot->class == COMMAND_STATUS; /* the value is an error */
         if (lacks_status ? then->status_is_optional : then->resume != NULL) {
-            complete_locked(replies, slot, lacks_status ? &(struct slot_reply){0} : reply);
+            static const struct slot_reply no_status;
+            complete_locked(replies, slot, lacks_status ? &no_status : reply);
             return;
         }
         filtered.reply = *reply;

@@ -135,7 +135,7 @@ struct actor *actor_start(struct workload *workload, enum role_id role, server_i
     actor->began_healthy = actor_is_covered(actor);
     actor->leaves_ns = actor->opened_ns + rng_range(rng, 200, 2500) * NS_PER_MS;
     if (role != ROLE_PRODUCER && rng_chance(rng, 1, 3))
-        actor->client.write_bytes_max = is_small ? 8U << rng_range(rng, 0, 5) : 8 * KIB;
+        actor->client.write_bytes_max = is_small ? 8U << rng_range(rng, 0, 5) : (u32)(8 * KIB);
     actor->next_active = workload->active;
     workload->active = actor;
     resp_client_wake(&actor->client, 0);
