@@ -43,8 +43,8 @@ struct sim_port {
     struct publications publications;
     struct watcher watcher;
     struct thread drainer;
+    u64 grace_ends_ns; /* of its drain, in the world's time */
     bool is_draining;
-    u64 grace_ends_ns;       /* of that drain, in the world's time */
     bool has_timed_out;      /* the drain has ended at stop-timeout */
     bool has_been_disturbed; /* its host has had a fault during the drain */
     bool is_stopping;        /* its input has ended */

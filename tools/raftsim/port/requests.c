@@ -99,7 +99,7 @@ static void encode(struct request *request, char *line)
     struct buffer *to = &actor->client.unsent;
     char token[TOKEN_SIZE + 1];
     char text[LINE_SIZE + TOKEN_SIZE];
-    char *words[WORDS_MAX];
+    char *words[WORDS_MAX] = {0};
     char *rest = NULL;
     u32 count = 0;
     format_token(request->id, token);
