@@ -4,6 +4,7 @@
 #include "server/rules/identity/peer_identity.h"
 #include "server/rules/identity/trust.h"
 #include "server/rules/install.h"
+#include "server/rules/requests/read_lease.h"
 #include "server/rules/safeguards/backlog.h"
 #include "server/rules/safeguards/divergence.h"
 #include "server/rules/safeguards/keep_alive.h"
@@ -32,6 +33,7 @@ void replicate_to_peers(struct raft *raft, struct leadership *leadership, u64 no
 {
     leadership->lacks_space = reserve_stops_growth(raft, leadership);
     orders->count = 0;
+    read_lease_renew(raft, leadership, now_ns);
     leadership_begin_round(raft, leadership);
     divergence_settle(raft, leadership, now_ns);
     for (u32 position = 0; position < leadership->count; position++) {

@@ -74,6 +74,7 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->quota_index = 0;
     leadership->version_index = 0;
     leadership->round = 0;
+    leadership->lease_renewed_ns = now_ns;
     leadership->round_due = false;
     leadership->hands_over = false;
     leadership->awake_ns = now_ns;
@@ -668,7 +669,7 @@ void replicate_anew(struct raft *raft, struct progress *progress)
 
 u64 leadership_next_heartbeat_ns(const struct raft *raft, const struct leadership *leadership)
 {
-    u64 next_ns = UINT64_MAX;
+    u64 next_ns = read_lease_renewal_ns(raft, leadership);
     for (u32 position = 0; position < leadership->count; position++) {
         const struct progress *progress = &leadership->peers[position];
         if (progress->id != raft->self)

@@ -182,6 +182,7 @@ struct leadership {
     u64 first_index;       /* of this term's first entry; reads wait until it is committed */
     u64 registered_index;  /* of the newest registration that it has appended; 0: none */
     u64 round;             /* newest confirming round that was begun */
+    u64 lease_renewed_ns;  /* when read_lease_renew last asked for a round */
     bool round_due;        /* reads came: the next messages carry a new round */
     bool hands_over;       /* a successor was told to campaign: from then on there is no lease */
     bool lacks_space;      /* growing writes were refused when it last replicated (reserve.h) */

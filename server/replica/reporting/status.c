@@ -12,6 +12,7 @@
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/identity/trust.h"
 #include "server/rules/reason_text.h"
+#include "server/rules/requests/read_lease.h"
 #include "server/rules/time/dates.h"
 
 /* ---- the server itself ---- */
@@ -442,6 +443,7 @@ static void take_leadership(struct server *server, const struct leader_pending *
     status->raft_writes_blocked = pending_lacks_space(&server->raft, lead, 0, true, &why);
     status->raft_waiting_writes = lead->writes.count;
     status->raft_waiting_reads = lead->reads.count + ways_back_waiting(&server->ways_back);
+    status->raft_read_lease = read_lease_state(&server->raft, &lead->leadership, now_ns);
     status->raft_uncommitted_bytes = lead->leadership.uncommitted_bytes;
 }
 

@@ -29,6 +29,12 @@ void read_lease_promise(struct raft *raft, const struct append_request *request,
 
 /* ---- the leader ---- */
 
+/* Marks a round as due once per heartbeat interval. A promise counts from the first message of its
+ * round, so without new rounds the lease would expire between reads. */
+void read_lease_renew(const struct raft *raft, struct leadership *leadership, u64 now_ns);
+/* When that is next due; UINT64_MAX: never. */
+u64 read_lease_renewal_ns(const struct raft *raft, const struct leadership *leadership);
+
 /* The message to this peer is about to leave: asks for a promise, if the server is set to. */
 void read_lease_ask(const struct raft *raft, const struct leadership *leadership,
                     struct progress *progress, u64 now_ns, struct append_request *request);
@@ -39,5 +45,9 @@ void read_lease_answered(struct progress *progress, const struct append_reply *r
 /* Whether a read that came before now_ns needs no round, since a quorum has promised. Marks a round
  * as due when half of the time is over: it brings the next lease. */
 bool read_lease_covers(const struct raft *raft, struct leadership *leadership, u64 now_ns);
+
+/* The value of INFO's raft_read_lease. */
+const char *read_lease_state(const struct raft *raft, const struct leadership *leadership,
+                             u64 now_ns);
 
 #endif
