@@ -42,6 +42,7 @@ struct command {
     bool after_write;  /* READ: the same client has a write under way, which it must see */
     bool may_redirect; /* the client asked for redirects instead of forwarding */
     bool logged_read;  /* WRITE: it changes nothing, and is logged only to keep its order */
+    bool is_probe;     /* READ: a count above zero may be stale (replica/commands/probe.h) */
     bool record_room;  /* WRITE: the body comes with room for a record's header (entry.h) */
     bool by_own_log;   /* WRITE: it is answered when this server has applied it, not sooner */
     bool is_applied;   /* with the reply: this server has applied through `wait_index` for it */

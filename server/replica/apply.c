@@ -491,6 +491,19 @@ u64 server_read(struct server *server, struct command *read, const struct machin
     return execute_read(server, read, context);
 }
 
+const struct buffer *server_peek(struct server *server, const struct command *read)
+{
+    const struct raft *raft = &server->raft;
+    struct machine_context context =
+        context_of_reads(server, log_time_at(&raft->log, raft->last_applied), 0);
+    context.progress = NULL;
+    buffer_clear(&server->answer);
+    server->machine->ops->read(server->machine, &context, read->body.data, read->body.size,
+                               &server->answer);
+    (void)machine_work(server);
+    return &server->answer;
+}
+
 u64 server_begin_reads(struct server *server, const struct machine_context *context)
 {
     struct ways_back *ways = &server->ways_back;

@@ -45,6 +45,8 @@ u64 server_begin_reads(struct server *server, const struct machine_context *cont
 /* Answers a confirmed read from the machine as it is now, or lets it wait for room on the way back.
  * Consumes it. Returns the work. */
 u64 server_read(struct server *server, struct command *read, const struct machine_context *context);
+/* What a short read would return from the applied state. Valid until the next command executes. */
+const struct buffer *server_peek(struct server *server, const struct command *read);
 
 /* [All Servers 1, §5.3] Applies what is committed, up to a batch; of a leader, answers whoever
  * waits for it. `lead` is NULL in other states. */

@@ -93,6 +93,7 @@ void blocking_steps_request(struct blocking_steps *steps, struct blocking_reques
         *request = (struct blocking_request){
             .command = steps->info->command, .arguments = steps->words + 1, .count = steps->count};
     }
+    request->may_be_stale = steps->step == STEP_PROBE && !waiters_are_blocked(&steps->waiter);
 }
 
 /* ---- replies from the server ---- */

@@ -32,6 +32,7 @@ struct blocking_request {
     enum kv_command command;
     const struct kv_argument *arguments; /* valid until the next reply is taken */
     u32 count;
+    bool may_be_stale; /* a probe that need not be linearizable if it finds something */
     struct kv_argument storage[5];
 };
 

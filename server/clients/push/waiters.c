@@ -19,7 +19,8 @@ struct waiter_queue {
     bool is_filled;    /* Guarded by the lock. As the latest pending signal says. */
     u8 database;
     enum kv_type type;
-    u32 streak; /* successful attempts since one found nothing */
+    u32 streak;        /* successful attempts since one found nothing */
+    u32 blocked_count; /* links of waiters that have waited */
     u32 size;
     u64 group; /* seeded hash of the consumer group, whose name may be long; 0: none */
     u8 name[];
@@ -189,6 +190,7 @@ void waiters_remove(struct waiters *waiters, struct waiter *waiter, bool served)
     for (u32 i = 0; i < waiter->link_count; i++) {
         struct waiter_link *link = &waiter->links[i];
         struct waiter_queue *queue = link->queue;
+        queue->blocked_count -= waiter->has_waited;
         mutex_lock(&waiters->lock);
         *(link->previous != NULL ? &link->previous->next : &queue->first) = link->next;
         *(link->next != NULL ? &link->next->previous : &queue->last) = link->previous;
@@ -206,11 +208,21 @@ void waiters_remove(struct waiters *waiters, struct waiter *waiter, bool served)
 
 /* ---- attempts ---- */
 
+bool waiters_are_blocked(const struct waiter *waiter)
+{
+    for (u32 i = 0; i < waiter->link_count; i++)
+        if (waiter->links[i].queue->blocked_count > 0)
+            return true;
+    return false;
+}
+
 void waiters_park(struct waiters *waiters, struct waiter *waiter, u64 now_ns)
 {
     ASSERT(waiter->state == WAITER_BUSY);
-    for (u32 i = 0; i < waiter->link_count; i++)
+    for (u32 i = 0; i < waiter->link_count; i++) {
         waiter->links[i].queue->streak = 0;
+        waiter->links[i].queue->blocked_count += !waiter->has_waited;
+    }
     waiters->blocked_count += !waiter->has_waited;
     waiter->has_waited = true;
     waiter->has_signal = waiter->signalled;

@@ -78,6 +78,8 @@ u64 waiters_add(struct waiters *waiters, struct waiter *waiter, const struct wai
 /* Removes a waiter in any state. `served`: its attempt has succeeded. */
 void waiters_remove(struct waiters *waiters, struct waiter *waiter, bool served);
 
+/* Whether any waiter on this one's keys, itself included, has found nothing. */
+bool waiters_are_blocked(const struct waiter *waiter);
 /* The attempt of a busy waiter has found nothing. */
 void waiters_park(struct waiters *waiters, struct waiter *waiter, u64 now_ns);
 /* The attempt of a busy waiter needs another step, even after the deadline. */

@@ -13,6 +13,12 @@ static const char closing_error[] = "UNBLOCKED the connection is closing; nothin
 
 static void take_reply(struct completion *completion);
 
+/* The port does not watch a connection's input while earlier commands hold it up. */
+static bool has_closed_unnoticed(const struct connection *connection)
+{
+    return sockets_has_hung_up(connection->replies.fd);
+}
+
 static void submit_step(struct clients *clients, struct blocked *blocked)
 {
     static const struct continuation then = {.resume = take_reply, .relays = true};
@@ -22,6 +28,7 @@ static void submit_step(struct clients *clients, struct blocked *blocked)
     struct submission step = submission_of(clients, connection, connection->database,
                                            request.command, request.arguments, request.count);
     step.then = &then;
+    step.is_probe = request.may_be_stale && !has_closed_unnoticed(connection);
     submit(clients, connection, &step);
     blocked->active_ns = clients->now_ns;
 }
@@ -35,12 +42,6 @@ static bool is_late(const struct clients *clients, const struct blocked *blocked
     struct server_status status;
     status_take_stalled(clients->options.liveness, clients->now_ns, &status);
     return elapsed_ns > status.raft_election_timeout_ms * NS_PER_MS;
-}
-
-/* The port does not watch a connection's input while earlier commands hold it up. */
-static bool has_closed_unnoticed(const struct connection *connection)
-{
-    return sockets_has_hung_up(connection->replies.fd);
 }
 
 /* A client that has closed only its sending side looks like one that has left. It is served if the

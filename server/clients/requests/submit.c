@@ -165,6 +165,7 @@ void submit(struct clients *clients, struct connection *connection,
                  : command_create(class, submission->body, &clients->sink);
     command->record_room = class == COMMAND_WRITE;
     command->logged_read = submission->logged_read;
+    command->is_probe = submission->is_probe;
     command->by_own_log = submission->by_own_log;
     command->number = submission->number;
     command->arrived_ns = clients->now_ns;

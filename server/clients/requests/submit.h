@@ -37,6 +37,7 @@ struct submission {
     u16 number;                      /* in command_times.h; 0: not timed */
     enum reply_kind reply_kind;      /* of a write */
     bool logged_read;                /* a read with the class of a write (ordering.h) */
+    bool is_probe;                   /* as in struct command */
     bool by_own_log;                 /* a write that completes when this server has applied it */
     bool to_config_writer;           /* goes to options.config.rewrite, not to the server thread */
 };

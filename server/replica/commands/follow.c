@@ -5,6 +5,7 @@
 #include "server/replica/commands/barrier.h"
 #include "server/replica/commands/hold.h"
 #include "server/replica/commands/own_writes.h"
+#include "server/replica/commands/probe.h"
 #include "server/replica/long_work.h"
 #include "server/rules/requests/serve.h"
 #include "server/rules/safeguards/keep_alive.h"
@@ -38,7 +39,7 @@ void follow_take_command(struct server *server, struct command *command)
         return;
     else if (command->may_redirect && !command->again)
         server_redirect(server, command);
-    else
+    else if (!command->is_probe || !probe_reply_early(server, NULL, command))
         forwarding_put(&server->forwarding, command);
 }
 

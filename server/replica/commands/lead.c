@@ -9,6 +9,7 @@
 #include "server/replica/commands/own_writes.h"
 #include "server/replica/commands/parked.h"
 #include "server/replica/commands/pending.h"
+#include "server/replica/commands/probe.h"
 #include "server/replica/commands/readmit_reply.h"
 #include "server/replica/commands/transfer.h"
 #include "server/replica/identity.h"
@@ -139,6 +140,8 @@ void lead_take(struct server *server, struct leader_pending *lead, struct comman
         take_write(server, lead, command);
         return;
     case COMMAND_READ:
+        if (command->is_probe && probe_reply_early(server, &lead->leadership, command))
+            return;
         pending_take_read(&server->raft, lead, command, now_ns);
         return;
     case COMMAND_STATUS:
