@@ -198,6 +198,7 @@ struct kv_view {
     _Atomic u64 expires[KV_DATABASES]; /* keys with a TTL or an expiry date */
     _Atomic u64 scripts;               /* in the script cache */
     _Atomic u64 script_bytes;          /* of their sources */
+    _Atomic u32 string_bytes_max;      /* no stored string is longer */
     /* Since the start, and written only by the state machine's thread: */
     _Atomic u64 hits;    /* keys that read-only commands have found, */
     _Atomic u64 misses;  /* and have not found */

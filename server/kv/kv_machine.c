@@ -119,6 +119,7 @@ static void update_view(const struct kv *kv)
 {
     if (kv->view == NULL)
         return;
+    atomic_store_explicit(&kv->view->string_bytes_max, kv->string_bytes_max, memory_order_relaxed);
     atomic_store_explicit(&kv->view->scripts, kv->scripts.count, memory_order_relaxed);
     atomic_store_explicit(&kv->view->script_bytes, kv->scripts.bytes, memory_order_relaxed);
     for (u32 i = 0; i < KV_DATABASES; i++) {

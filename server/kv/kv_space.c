@@ -304,6 +304,8 @@ static void note_written(struct kv *kv, const struct kv_item *old, struct kv_ite
     item->revision = !kv_level(kv)->has_revisions ? KV_REVISION_OLD : kv->now.id.index;
     item->digest = kv_key_digest(key_hash, value_hash, item->revision, kv_item_due(item), 0);
     add_digest(kv, item->database, item->digest - digest_before);
+    if (item->type == KV_TYPE_STRING && item->size > kv->string_bytes_max)
+        kv->string_bytes_max = item->size;
     if (kv_item_has_trees(item))
         return;             /* see note_collection */
     if (kv->journal.active) /* APPEND does not copy a large value */

@@ -265,6 +265,7 @@ struct kv {
     struct machine_save save;
     struct machine_anchor anchor;
     bool anchor_is_stale; /* a plain no-op has followed it, so the next command drops it */
+    u32 string_bytes_max; /* of the longest string that this state has ever held */
     bool announced;       /* view->ready was told that this is a new state */
     bool is_replacement;  /* of another state, and not in use yet */
     u32 notify; /* KV_NOTIFY_IS_SET and the event classes; 0: each server uses its setting */

@@ -35,6 +35,7 @@ struct input {
     u64 received;               /* bytes since the start */
     u64 heard_ns;               /* when bytes last came */
     u64 complete_ns;            /* no complete command in `bytes` was read before this */
+    u32 command_bytes_max;      /* of the longest command so far */
     u8 guard;                   /* enum connection_guard */
     bool has_ended;             /* nothing more is read */
     bool hung_up;               /* the client has closed its side, after input that is not read */

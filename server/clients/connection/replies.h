@@ -117,6 +117,7 @@ struct replies_lane {
     /* A cautious size for those, which limits the depth of a pipeline. It rises at once, and falls
      * only while it holds up the connection. */
     u32 guess_bytes;
+    u32 bytes_max; /* of the newest logged reply (reply_kind.h); see replies_guess_min_locked */
     _Atomic u32 recent_bytes; /* their measured size */
     u16 succeeded;            /* these three are yet to be added to struct lane_totals */
     u16 failed;
@@ -265,8 +266,10 @@ struct allowance {
 };
 
 /* How many commands of that kind may be taken now. If none may, `wait` says why, and the port gets
- * the connection back when that has changed. All earlier commands must have their slots. */
-struct allowance replies_may_take(struct replies *replies, enum connection_take take);
+ * the connection back when that has changed. All earlier commands must have their slots.
+ * `reply_bytes_max` is that of the largest among them (reply_kind.h). */
+struct allowance replies_may_take(struct replies *replies, enum connection_take take,
+                                  u32 reply_bytes_max);
 /* Begins WAIT_BLOCKED or WAIT_TURN, or replaces it by a wait that can end. */
 void replies_set_wait(struct replies *replies, enum connection_wait wait);
 /* Whether a wait has just ended. */

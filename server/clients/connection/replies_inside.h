@@ -4,7 +4,10 @@
 
 #include "server/clients/connection/replies.h"
 
-enum { CHARGE_STEP = 4 * 1024 /* by this much the account may lag until the next flush */ };
+enum {
+    CHARGE_STEP = 4 * 1024,  /* by this much the account may lag until the next flush */
+    LOGGED_REPLIES_MAX = 256 /* of unknown size in flight, about */
+};
 
 static inline struct slot *slot_at(const struct replies *replies, u64 number)
 {
@@ -25,6 +28,14 @@ static inline enum lane slot_lane(const struct slot *slot)
 static inline u64 replies_unsent_locked(const struct replies *replies)
 {
     return replies->output.size - replies->output.pushed + replies->stored_bytes;
+}
+
+/* A logged reply cannot be deferred if it turns out large. So however small the recent ones were,
+ * the guess falls only to the size that it can have, or until LOGGED_REPLIES_MAX fit. */
+static inline u32 replies_guess_min_locked(const struct replies *replies,
+                                           const struct replies_lane *lane)
+{
+    return (u32)u64_min(lane->bytes_max, account_output_max(replies->account) / LOGGED_REPLIES_MAX);
 }
 
 /* What the connection is charged for. */

@@ -4,8 +4,7 @@
 #include "server/clients/connection/replies_inside.h"
 
 enum {
-    SMALL_REPLY = 1024,       /* always kept: SLOTS_MAX of them are harmless */
-    LOGGED_REPLIES_MAX = 256, /* in flight, about: they cannot be deferred if they turn out large */
+    SMALL_REPLY = 1024,   /* always kept: SLOTS_MAX of them are harmless */
     OUTPUT_OVERSHOOT = 2, /* the replies in flight may make the output this multiple of its limit */
     SHARE_BYTES_MIN = 64 * 1024
 };
@@ -19,9 +18,7 @@ static void note_reply_size_locked(struct replies *replies, const struct slot *s
 {
     struct replies_lane *lane = &replies->lanes[slot_lane(slot)];
     lane->awaited--;
-    if (replies->wait == WAIT_OUTPUT &&
-        (slot_is_unlogged_read(slot) ||
-         lane->guess_bytes > account_output_max(replies->account) / LOGGED_REPLIES_MAX))
+    if (replies->wait == WAIT_OUTPUT && lane->guess_bytes > replies_guess_min_locked(replies, lane))
         lane->guess_bytes -= lane->guess_bytes / 8;
     lane->guess_bytes = (u32)u64_max(size, lane->guess_bytes);
     u32 recent_bytes = atomic_load_explicit(&lane->recent_bytes, memory_order_relaxed);

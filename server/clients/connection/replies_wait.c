@@ -48,9 +48,15 @@ static struct allowance allowance_locked(const struct replies *replies, enum con
         .count = take == TAKE_READ ? with_data : slots, .logged = slots, .logged_data = with_data};
 }
 
-struct allowance replies_may_take(struct replies *replies, enum connection_take take)
+struct allowance replies_may_take(struct replies *replies, enum connection_take take,
+                                  u32 reply_bytes_max)
 {
+    struct replies_lane *log = &replies->lanes[LANE_LOG];
     mutex_lock(&replies->lock);
+    if (reply_bytes_max != 0) {
+        log->bytes_max = reply_bytes_max;
+        log->guess_bytes = (u32)u64_max(log->guess_bytes, replies_guess_min_locked(replies, log));
+    }
     enum connection_wait wait = wait_for_locked(replies, take);
     replies->wait = (u8)wait;
     struct allowance allowance =

@@ -17,4 +17,22 @@ static inline enum reply_kind reply_kind_of(const struct kv_call *call)
     return kv_call_has(call, KV_POPS) ? REPLY_POPPED : REPLY_SHORT;
 }
 
+/* About the largest size that the reply can have, if no string exceeds `string_bytes_max`.
+ * 0: it is short. UINT32_MAX: there is no bound. */
+static inline u32 reply_size_bound(enum kv_command command, enum reply_kind kind,
+                                   u32 string_bytes_max)
+{
+    enum { FRAME_BYTES = 32 };
+    static const bool is_scalar[KV_COMMAND_END] = {
+        [KV_EXISTS] = true,  [KV_TYPE] = true,   [KV_TTL] = true,       [KV_PTTL] = true,
+        [KV_STRLEN] = true,  [KV_GETBIT] = true, [KV_LLEN] = true,      [KV_HLEN] = true,
+        [KV_HEXISTS] = true, [KV_SCARD] = true,  [KV_SISMEMBER] = true, [KV_ZCARD] = true,
+        [KV_ZSCORE] = true,  [KV_XLEN] = true};
+    if (kind == REPLY_SHORT)
+        return 0;
+    if (command == KV_GET)
+        return FRAME_BYTES + string_bytes_max;
+    return is_scalar[command] ? FRAME_BYTES : UINT32_MAX;
+}
+
 #endif

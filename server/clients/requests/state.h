@@ -33,6 +33,7 @@ struct row {
     enum connection_take take;
     u32 left;              /* how many more may be taken without asking the connection */
     u32 logged_data_left;  /* how many of those may return data, in a row of writes */
+    u32 reply_bytes_max;   /* of each of these (reply_kind.h) */
     struct command *first; /* that has no place yet, in the list of this round's commands; NULL: all
                               have theirs */
 };

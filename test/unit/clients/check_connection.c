@@ -165,7 +165,7 @@ static void port_takes(void)
     if (now.waits || now.taken == COMMANDS)
         return;
     now.wanted = takes[rng_range(&now.rng, 0, ARRAY_LENGTH(takes) - 1)];
-    u32 row = replies_may_take(&now.connection->replies, now.wanted).count;
+    u32 row = replies_may_take(&now.connection->replies, now.wanted, UINT32_MAX).count;
     if (row == 0) {
         now.waits = true;
         return;
@@ -294,9 +294,10 @@ END_TEST
 START_TEST(connection__has_a_limited_number_of_slots)
 {
     begin(1);
-    ck_assert_uint_eq(replies_may_take(&now.connection->replies, TAKE_WRITE).count, SLOTS_MAX);
+    ck_assert_uint_eq(replies_may_take(&now.connection->replies, TAKE_WRITE, UINT32_MAX).count,
+                      SLOTS_MAX);
     (void)give_slots(COMMAND_WRITE, SLOTS_MAX);
-    ck_assert_uint_eq(replies_may_take(&now.connection->replies, TAKE_WRITE).count, 0);
+    ck_assert_uint_eq(replies_may_take(&now.connection->replies, TAKE_WRITE, UINT32_MAX).count, 0);
     connection_release(now.connection, SLOTS_MAX);
     end();
 }
@@ -307,14 +308,14 @@ START_TEST(connection__an_answer_while_the_port_looks_calls_it_again)
 {
     begin(1);
     u64 read = give_slots(COMMAND_READ, 1);
-    ck_assert(!replies_may_take(&now.connection->replies, TAKE_WRITE).count);
+    ck_assert(!replies_may_take(&now.connection->replies, TAKE_WRITE, UINT32_MAX).count);
     u32 notice = replies_deliver(&now.connection->replies, &(struct command){.slot = read},
                                  &(struct slot_reply){.value = (const u8 *)"+a\r\n", .size = 4});
     ck_assert_uint_eq(notice, NOTICE_PORT | NOTICE_DIRTY);
     replies_note_taken(&now.connection->replies);
     ck_assert(replies_end_wait(&now.connection->replies));
     read = give_slots(COMMAND_READ, 1);
-    ck_assert(!replies_may_take(&now.connection->replies, TAKE_WRITE).count);
+    ck_assert(!replies_may_take(&now.connection->replies, TAKE_WRITE, UINT32_MAX).count);
     notice = replies_deliver(&now.connection->replies, &(struct command){.slot = read},
                              &(struct slot_reply){.value = (const u8 *)"+b\r\n", .size = 4});
     ck_assert_uint_eq(notice, NOTICE_PORT); /* it is dirty still */
