@@ -32,6 +32,11 @@ bench-disks: all bound ## check the targets for slow and stopped disks, against 
 	@test/build-release --optimised $(firstword $(RELEASE)) build/previous/$(firstword $(RELEASE))-optimised
 	tools/raftbench --build $(B) --only disk-targets --rounds 10 \
 	    --versus build/previous/$(firstword $(RELEASE))-optimised/build/release
+.PHONY: bench-release
+bench-release: all bound ## compare speed with the previous release; fail below 0.9 (12 minutes; tools/setup bench)
+	@test/build-release --optimised $(lastword $(RELEASE)) build/previous/$(lastword $(RELEASE))-optimised
+	tools/raftbench --build $(B) --only regression --rounds 15 --seconds 0.3 --changelog docs/CHANGELOG.md \
+	    --versus build/previous/$(lastword $(RELEASE))-optimised/build/release
 FIGURES ?=
 figures: all bound ## measure the results in docs/performance.md and README.md (30 minutes; root; FIGURES=--only PART|--resume|--smoke)
 	tools/mailraft/bench/figures.py --build $(B) $(FIGURES)

@@ -13,7 +13,8 @@ import pytest
 from cluster import BUILD, CALM, TOP, Case, run
 
 from mailraft.bench import blocks, clusters, data_types, disks, faults, figures, host, publish, recovery, snapshots
-from mailraft.bench import chart, everyday, replicated, spread, turns, verdicts
+from mailraft.bench import chart, everyday, per_machine, regression, replicated, round_trips, spread, turns, verdicts
+from mailraft.bench import applications
 from mailraft.stress import checks
 
 pytestmark = pytest.mark.extended
@@ -22,13 +23,14 @@ PUBLISH = Path(TOP, "tools/mailraft/bench/publish.py")
 RATES = {"bound": (400, 800, 4000), "Redis": (100, 200, 1000), "per-state": (80, 190, 500), "etcd": (10, 10, 10),
          "dispatch": (40, 95, 250), "step": (80, 190, 500), "mailraft": (80, 190, 500),
          replicated.THEIRS: (40, 95, 250), replicated.WITHOUT_WAIT: (160, 380, 1000),
-         everyday.THROUGH_LOG: (10, 20, 100)}
+         everyday.THROUGH_LOG: (10, 20, 100), per_machine.SPREAD: (200, 400, 2000),
+         round_trips.NEAR: (70, 140, 700), round_trips.APART: (60, 120, 600)}
 SERIES = {"series": [[90, 2.5], [0, 0], [70, 1200]], "compactions": 2}
 
 
 def rows(loads, *servers):
     return turns.summary({(load, server): [{**dict.fromkeys(turns.TIMED, 1), "rate": rate, "errors": 0, "moved": False,
-                                            "others": 0.1, **SERIES} for rate in RATES[server]]
+                                            "others": 0.1, "busiest_cpu": 1 / rate, **SERIES} for rate in RATES[server]]
                           for load in loads for server in servers}, {})
 
 
@@ -60,6 +62,9 @@ class Results(Case):
             "replicated": rows(replicated.LOADS, "mailraft", replicated.THEIRS, "Redis", "etcd"),
             "zones": rows([*replicated.LOADS, replicated.FOLLOWER_GET], "mailraft", replicated.THEIRS),
             "sustained": {"keys": 1000, "rows": rows([replicated.SUSTAINED], "mailraft", replicated.THEIRS)},
+            "per-machine": rows(per_machine.LOADS, "Redis", per_machine.OURS, per_machine.SPREAD),
+            "round-trips": {"trips": {"SET": [[1.1], [3.1]]},
+                            "rows": rows(round_trips.LOCAL_GETS, "Redis", round_trips.NEAR, round_trips.APART)},
             "kills": {"per-state": [10, 12, 51]},
             "disks": {"5 ms": rows([disks.MOSTLY_READS], *everybody)}, "disk-targets": {"elections": [0]},
             "tails": rows([disks.WRITERS], "per-state"), "locks": rows([disks.WRITERS], "Redis", "mailraft"),
@@ -78,9 +83,9 @@ class Blocks(Results):
 
     def test_ratios_are_of_one_round(self):
         texts = blocks.render(self.results())
-        self.assertIn("| SET, 64 | 190 (80.0–500) | 200 (100–1,000) | 10.0 (10.0–10.0) | "
+        self.assertIn("| SET, 16 | 190 (80.0–500) | 200 (100–1,000) | 10.0 (10.0–10.0) | "
                       "0.80 (0.50–0.95) | 19.0 (8.00–50.0) |", texts["loads"])
-        self.assertRegex(texts["loads"], r"\| GET, 64 \|.* 0.80 \(0.50–0.95\) \|")
+        self.assertRegex(texts["loads"], r"\| GET, 64 x 16 \|.* 0.80 \(0.50–0.95\) \|")
         self.assertRegex(texts["readme-speed"], r"\| SET, 64 \| 190 \(80.0–500\) \|.*\| 0.80 \(0.50–0.95\) \|")
         self.assertIn("| dispatch | 0.50 (0.50–0.50) |", texts["designs"])
         self.assertIn("12.0 (10.0–51.0) ms.", texts["failover"])
@@ -91,8 +96,29 @@ class Blocks(Results):
         for part, expected in (("everyday", ["0.80", "at least 0.85", "**missed**"]),
                                ("everyday", ["1.00", "at most 25", "met"]), ("zones", ["2.00", "at least 1", "met"]),
                                ("sustained", ["2.00", "at least 1", "met"]), ("locks", ["0.80", "at least 0.6", "met"]),
+                               ("round-trips", ["3.00", "at most 2", "**missed**"]),
+                               ("round-trips", ["0.70", "at least 0.65", "met"]),
                                ("recovery", ["1.50", "at least 500,000", "**missed**"])):
             self.assertIn(expected, [row[1:] for row in verdicts.judge({part: results[part]})])
+
+    def test_a_load_has_its_rate_in_one_table(self):
+        texts = blocks.render(self.results())
+        tables = [set(re.findall(r"(?m)^\| (.*?) \|", texts[name]))
+                  for name in ("loads", "replicated", "zones", "everyday", "pipelines", "slow-disks")]
+        for load in (*turns.HEADLINE, *everyday.TARGETS):
+            self.assertEqual(sum(load.name in names for names in tables), 1, load.name)
+
+    def test_the_cost_per_machine_is_the_busiest_servers(self):
+        self.assertIn("| SET, 63 | 0.50 (0.50–0.50) | 1.25 (1.05–2.00) |", blocks.render(self.results())["per-machine"])
+
+    def test_a_release_compares_every_load_and_explains_the_slower_ones(self):
+        published = [*turns.HEADLINE, *everyday.TARGETS, *(target.load for target in applications.MULTIPLEXED)]
+        self.assertLessEqual({load.name for load in published},
+                             {load.name for group in regression.GROUPS for load in group.loads})
+        found = [{"load": name, "rate": [0.1, rate, 2]}
+                 for name, rate in (("SET, 1", 0.9), ("SET, 64", 0.89), ("SET, 64 x 16", 0.5))]
+        changelog = '# Changes\n\n## New\n"SET, 64\n x 16" pays for checksums.\n\n## Old\n"SET, 64" too.'
+        self.assertEqual(regression.unexplained(found, changelog), ["SET, 64"])
 
     def test_bars_show_medians_in_order_and_stay_in_the_chart(self):
         picture = ElementTree.fromstring(chart.draw_ratios("a < b", {"low": [0.1, 0.5, 2], "high": [float("inf")]}))
@@ -257,7 +283,7 @@ class Measuring(Results):
     @pytest.mark.nightly
     @unittest.skipIf(shutil.which(clusters.CURRENT_REDIS) is None, "needs tools/setup newer")
     def test_loads_against_the_current_redis(self):
-        for part in ("everyday", "sustained"):
+        for part in ("everyday", "sustained", "per-machine", "round-trips"):
             found = figures.run_part(part, ["--build", BUILD, "--directory", self.directory, *figures.SMOKE.split()])
             for one in blocks.timed_runs(found):
                 self.assertLess(one["errors"], one["sent"], one)  # an election can cause some

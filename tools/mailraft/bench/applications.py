@@ -51,9 +51,13 @@ def measure(bench: Any, targets: list[Target]) -> dict[str, Any]:
     return {"ratios": ratios, "rows": turns.summary(rows, {})}
 
 
-def measure_multiplexed(bench: Any) -> dict[str, Any]:
+def require_ioredis() -> None:
     if shutil.which("node") is None or not os.path.isdir(os.path.join(turns.NODE_PATH, "ioredis")):
         raise Stuck(f"needs node, and ioredis in {turns.NODE_PATH}; run tools/setup bench, or set NODE_PATH")
+
+
+def measure_multiplexed(bench: Any) -> dict[str, Any]:
+    require_ioredis()
     return measure(bench, MULTIPLEXED)
 
 

@@ -3,8 +3,8 @@ import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from mailraft.bench import applications, bitmaps, data_types, disks, memory, recovery, targets
-from mailraft.bench import chart, everyday, replicated, turns
+from mailraft.bench import bitmaps, data_types, disks, memory, recovery, targets
+from mailraft.bench import chart, everyday, per_machine, replicated, round_trips, turns
 from mailraft.bench.spread import figure, spread
 from mailraft.stress import checks
 
@@ -66,14 +66,10 @@ def throughput_table(rounds: int, rows: Iterable[Sequence[str]]) -> str:
 
 
 def loads(results: Results) -> str:
-    rows = results["headline"]
-    throughput = throughput_table(rounds_of(rows), ([load, *throughput_cells(rows, load)] for load in load_names(rows)))
-    columns = [(title, server, key) for title, server in (("mailraft", OURS), ("Redis", "Redis"), ("etcd", "etcd"))
-               for key in ("p50", "p99")]
-    latency = table(["Latency in ms", *(f"{title} {key}" for title, _, key in columns)],
-                    ([load, *(spread(values_of(rows, load, server, key)) for _, server, key in columns)]
-                     for load in README_LOADS))
-    return f"{throughput}\n\n{latency}"
+    """A load has one figure on the page, so this omits those that the comparisons with current Redis show."""
+    rows, elsewhere = results["headline"], {load.name for load in (*replicated.LOADS, *everyday.TARGETS)}
+    return throughput_table(rounds_of(rows), ([load, *throughput_cells(rows, load)]
+                                              for load in load_names(rows) if load not in elsewhere))
 
 
 def pipelines(results: Results) -> str:
@@ -133,6 +129,25 @@ def everyday_loads(results: Results) -> str:
     return rates + "\n\n" + measure_table("mailraft alone", [logged_publishes(rows), *remote_latencies(rows)])
 
 
+def cost_per_machine(results: Results) -> str:
+    rows = results["per-machine"]
+    return table([f"The busiest server's CPU ÷ Redis ({rounds_of(rows)} rounds)", "Clients spread over all servers",
+                  "All clients at the leader"],
+                 ([load, *(spread(ratios(rows, load, "Redis", "busiest_cpu", server))
+                           for server in (per_machine.SPREAD, per_machine.OURS))] for load in load_names(rows)))
+
+
+def local_reads(rows: Rows) -> list[Measure]:
+    return [Measure(f"{load}, {place}", ratios(rows, load, "Redis", server=place))
+            for place in (round_trips.NEAR, round_trips.APART) for load in load_names(rows)]
+
+
+def trips(found: dict[str, Any]) -> str:
+    counts = table([f"Latency in round trips ({rounds_of(found['rows'])} commands)", "At the leader", "At a follower"],
+                   ([name, *map(spread, both)] for name, both in found["trips"].items()))
+    return counts + "\n\n" + measure_table("ops/s ÷ Redis", local_reads(found["rows"]))
+
+
 def fastest_form(rows: Rows, load: str, system: str) -> str:
     """Redis with replicas is measured with and without WAIT, and is judged by the higher median rate."""
     forms = (system, replicated.WITHOUT_WAIT) if system == replicated.THEIRS else (system,)
@@ -140,11 +155,12 @@ def fastest_form(rows: Rows, load: str, system: str) -> str:
     return max(forms, key=lambda form: rates.get(form, 0))
 
 
-def comparison(rows: Rows) -> str:
+def comparison(rows: Rows, prefix: str = "") -> str:
     def ratio(load: turns.Load, other: str) -> str:
         return "" if other == replicated.OURS else spread(ratios(rows, load.name, other, server=replicated.OURS))
     return table([f"Load ({rounds_of(rows)} rounds)", "System", "ops/s", "p50 ms", "p99 ms", "mailraft ÷ system"], (
-        [load.name, server, *(spread(values_of(rows, load.name, server, key)) for key in ("rate", "p50", "p99")),
+        [prefix + load.name, server,
+         *(spread(values_of(rows, load.name, server, key)) for key in ("rate", "p50", "p99")),
          ratio(load, server)] for load in replicated.LOADS
         for server in (row["server"] for row in rows if row["load"] == load.name)))
 
@@ -152,7 +168,7 @@ def comparison(rows: Rows) -> str:
 def zones(results: Results) -> str:
     rows = results["zones"]
     times = values_of(rows, replicated.FOLLOWER_GET.name, replicated.OURS, "p50")
-    return f"{comparison(rows)}\n\nA lone GET at a follower has a p50 of {spread(times)} ms."
+    return f"{comparison(rows, '1 ms apart: ')}\n\nA lone GET at a follower has a p50 of {spread(times)} ms."
 
 
 def sustained_table(found: dict[str, Any]) -> str:
@@ -188,6 +204,10 @@ def show(part: str, rows: Rows) -> None:
     """Prints a part for raftbench."""
     turns.show_costs(rows)
     print(BLOCKS[part][1]({part: rows}) + "\n")
+
+
+def show_round_trips(found: dict[str, Any]) -> None:
+    print(trips(found) + "\n")
 
 
 def show_sustained(found: dict[str, Any]) -> None:
@@ -266,10 +286,6 @@ def baseline(results: Results) -> str:
 
 
 def other_measures(results: Results) -> Iterator[Measure]:
-    if "headline" in results:
-        load = applications.SETS
-        yield Measure(f"{load.name}: the leader's CPU ÷ Redis",
-                      ratios(results["headline"], load.name, "Redis", "leader_cpu"))
     if "tails" in results:
         runs, = (row["runs"] for row in results["tails"] if row["server"] == OURS)
         for key, words in (("p99", "p99"), ("p999", "p99.9")):
@@ -370,6 +386,8 @@ BLOCKS: dict[str, tuple[str, Callable[[Results], str]]] = {
     "readme-faults": ("faults", readme_faults), "readme-speed": ("run", readme_speed),
     "replicated": ("replicated", lambda results: comparison(results["replicated"])), "zones": ("zones", zones),
     "sustained": ("sustained", sustained), "everyday": ("everyday", everyday_loads),
+    "per-machine": ("per-machine", cost_per_machine),
+    "round-trips": ("round-trips", lambda results: trips(results["round-trips"])),
     "everyday-chart": ("everyday", lambda _: f"![Throughput relative to one Redis, by load]({EVERYDAY_CHART})"),
 }
 

@@ -23,6 +23,7 @@ from functools import partial
 from mailraft.bench import applications, clusters, costs, fail_over, hostile, idle, loads, networks, reference
 from mailraft.bench import bitmaps, blocks, everyday, faults, memory, recovery, regression, replicated, scale, secure
 from mailraft.bench import data_types, disks, groups, large_values, locks, sentinel, snapshots, tails, targets, verdicts
+from mailraft.bench import per_machine, round_trips
 from mailraft.harness import BUILD, INSTALLED, inputs, open_standard_streams, progress, release
 
 # How it is measured and shown, in this order; by itself only what is marked so.
@@ -46,6 +47,8 @@ PARTS = {
     "zones": (partial(replicated.measure, in_zones=True), partial(blocks.show, "zones"), False),
     "sustained": (replicated.measure_sustained, blocks.show_sustained, False),
     "sustained-zones": (partial(replicated.measure_sustained, in_zones=True), blocks.show_sustained, False),
+    "per-machine": (per_machine.measure, partial(blocks.show, "per-machine"), False),
+    "round-trips": (round_trips.measure, blocks.show_round_trips, False),
     "designs": (loads.designs, loads.show, False),
     "recovery": (recovery.measure, recovery.show, False),
     "memory": (memory.measure, memory.show, False),
@@ -117,7 +120,9 @@ def read_options():
                              "small: writes of one design; bound: variants of the "
                              "baseline; disks: 1 ms and 5 ms syncs; disk-targets: slow and stopped disks, with "
                              "--versus; multiplexed: writes and reads on one connection; leader: the leader's CPU "
-                             "per command; secure: cost of TLS, ACLs and metrics; regression: everyday commands, with "
+                             "per command; per-machine: the busiest server's; round-trips: of each command, and the "
+                             "rate of local reads; secure: cost of TLS, ACLs and metrics; "
+                             "regression: the headline, everyday and pipelined loads, with "
                              "--versus; quick: fail if a ratio is a fifth worse than the reference")
     sizing.add_argument("--rounds", "--runs", type=int, default=3,
                         help="rounds per load and server; medians are reported (default: 3)")
@@ -142,6 +147,8 @@ def read_options():
     sizing.add_argument("--fault-seconds", type=int, default=10, help="duration of each fault in faults (default: 10)")
     output.add_argument("--keep", action="store_true",
                         help="save the results of quick as the reference (tools/mailraft/bench/reference.json)")
+    output.add_argument("--changelog", metavar="FILE",
+                        help="regression: fail if a load is below 0.9, unless this file's newest section quotes its name")
     output.add_argument("--json", metavar="FILE", help="merge the results into this JSON file")
     parser.add_argument("raftd", nargs="*", metavar="-- RAFTD-OPTION", help="more options for raftd")
     options = parser.parse_args()
@@ -157,6 +164,8 @@ def read_options():
         parser.error("--sustain must be at least 1")
     if options.fault_seconds < 1:
         parser.error("--fault-seconds must be at least 1")
+    if options.changelog and not os.path.isfile(options.changelog):
+        parser.error("--changelog: %s is not a file" % options.changelog)
     for path in [options.directory] + ([reference.FILE] if options.keep else []):
         if not os.access(path, os.W_OK):
             parser.error("cannot write to %s; see --directory and --keep" % path)

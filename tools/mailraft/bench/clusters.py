@@ -15,7 +15,7 @@ DESIGNS = list(launcher.DESIGNS)
 # A file of the log has to hold the largest command: with these settings 2 MiB are enough for it.
 SMALL_FILES = ["max-value-bytes 512KiB", "client-input-bytes 1MiB"]
 CURRENT_REDIS = os.environ.get("CURRENT_REDIS") or os.path.join(TOP, "build/references/redis/bin/redis-server")
-WITH_CURRENT_REDIS = {"everyday", "replicated", "zones", "sustained", "sustained-zones"}
+WITH_CURRENT_REDIS = {"everyday", "replicated", "zones", "sustained", "sustained-zones", "per-machine", "round-trips"}
 
 
 class Contender:
@@ -199,7 +199,7 @@ def missing(build, parts):
         needs.append("etcd")
     if "disks" in parts:
         needs.append("strace")
-    if set(parts) & {"disks", "disk-targets", "multiplexed"}:
+    if set(parts) & {"disks", "disk-targets", "multiplexed", "regression"}:
         own.append("slow.so")
     if set(parts) & WITH_CURRENT_REDIS:
         needs.append(CURRENT_REDIS)

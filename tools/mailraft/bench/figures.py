@@ -32,6 +32,8 @@ class Part(NamedTuple):
 PLAN = {
     "faults": Part("--fault-seconds 10", 275),
     "headline": Part("--rounds 12 --seconds 0.5", 275),
+    "per-machine": Part("--rounds 6 --seconds 0.5", 55),
+    "round-trips": Part("--rounds 15 --seconds 0.3", 65),
     "designs": Part("--rounds 6 --seconds 0.5", 60),
     "multiplexed": Part("--rounds 6 --seconds 0.4", 40),
     "kills": Part("--design per-state --kills 50", 25),
@@ -46,7 +48,7 @@ PLAN = {
     "memory": Part("--rounds 2 --keys 10000000", 30),
     "everyday": Part("--rounds 3 --seconds 0.4", 125),
     "replicated": Part("--rounds 3 --seconds 5", 235),
-    "zones": Part("--rounds 3 --seconds 5", 140),
+    "zones": Part("--rounds 3 --seconds 1", 45),
     "sustained": Part("--sustain 120", 340),
 }
 SMOKE = "--rounds 1 --seconds 0.1 --kills 2 --data 8 --keys 20000 --fault-seconds 3 --sustain 3"

@@ -25,6 +25,8 @@
  * must get every job or message; a lone client without a pipeline waits for each.
  *   --expect TEXT     replies to the preceding --command or --receive begin with this text
  *   --receivers N, --receiver-port N   their number (1) and their server (PORT)
+ *   --spread N,N  the clients connect to these ports in turn, instead of PORT
+ *   --readonly    each client first sends READONLY
  *   --tls FILE    speaks TLS, and trusts the authorities in this file
  *   --user NAME   logs in as this user, with the password in LOAD_PASSWORD
  *
@@ -69,7 +71,9 @@ enum { CLIENTS_MAX = 10000, PIPELINE_MAX = 9999, RATE_MAX = 10 * 1000 * 1000, VA
 u32 load_value_size = 256;
 static const struct protocol *protocol = &load_resp;
 static u32 count, pipeline, keys = 100000, first, gets, rate; /* rate 0: a closed loop */
-static bool fill, pairs, has_series, has_receivers;
+static bool fill, pairs, has_series, has_receivers, is_readonly;
+static u16 ports[16]; /* of --spread */
+static u32 port_count;
 static u32 receiver_count = 1, receiver_port; /* port 0: that of the clients */
 static const char *authorities, *user;        /* NULL: no TLS, no AUTH */
 
@@ -226,6 +230,8 @@ static void join(struct client *client, u16 port)
         load_shake_hands(client, authorities);
     if (user != NULL)
         load_log_in(client, user, password != NULL ? password : "");
+    if (is_readonly)
+        load_send_expecting_ok(client, "READONLY\r\n");
     protocol->join(client);
 }
 
@@ -330,7 +336,7 @@ static void usage(void)
             "usage: load [--keys N] [--first N] [--value N] [--gets N] [--rate N] [--fill] [--etcd]"
             " [--pairs] [--multi] [--lock SHA] [--group] [--setbit] [--pfadd]"
             " [--waitaof] [--series] [--command WORDS] [--receive WORDS] [--expect TEXT]"
-            " [--wait-first] [--receivers N] [--receiver-port N]"
+            " [--wait-first] [--receivers N] [--receiver-port N] [--spread N,N] [--readonly]"
             " [--tls FILE] [--user NAME] PORT CLIENTS PIPELINE SECONDS\n");
     exit(EX_USAGE);
 }
@@ -352,6 +358,13 @@ static bool read_operation_option(int option)
         return true;
     case 'P':
         receiver_port = number(optarg, 1, UINT16_MAX);
+        return true;
+    case 'S':
+        while (optarg != NULL && port_count < ARRAY_LENGTH(ports))
+            ports[port_count++] = (u16)number(strsep(&optarg, ","), 1, UINT16_MAX);
+        return optarg == NULL;
+    case 'o':
+        is_readonly = true;
         return true;
     default:
         return false;
@@ -376,7 +389,8 @@ static void read_options(int argc, char **argv)
         {"setbit", 0, NULL, 'b'},        {"pfadd", 0, NULL, 'h'},      {"multi", 0, NULL, 'm'},
         {"waitaof", 0, NULL, 'w'},       {"series", 0, NULL, 's'},     {"command", 1, NULL, 'c'},
         {"expect", 1, NULL, 'x'},        {"receive", 1, NULL, 'R'},    {"receivers", 1, NULL, 'N'},
-        {"receiver-port", 1, NULL, 'P'}, {"wait-first", 0, NULL, 'W'}, {NULL, 0, NULL, 0},
+        {"receiver-port", 1, NULL, 'P'}, {"wait-first", 0, NULL, 'W'}, {"spread", 1, NULL, 'S'},
+        {"readonly", 0, NULL, 'o'},      {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         if (option == 'k')
@@ -430,7 +444,7 @@ int main(int argc, char **argv)
     epoll = epoll_create1(EPOLL_CLOEXEC);
     prctl(PR_SET_TIMERSLACK, 1000); /* an open loop sends when it is due */
     for (u32 i = 0; i < count; i++)
-        join(&clients[i], port);
+        join(&clients[i], port_count > 0 ? ports[i % port_count] : port);
     for (u32 i = 0; has_receivers && i < receiver_count; i++)
         join_receiver(&receivers[i], receiver_port != 0 ? (u16)receiver_port : port);
     load_awaits_delivery = has_receivers && count == 1 && pipeline == 1;

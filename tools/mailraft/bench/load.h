@@ -67,6 +67,8 @@ bool load_expect(const char *beginning);
 /* Before the first command. `authorities`: the file of those who sign the server's certificate. */
 void load_shake_hands(struct client *client, const char *authorities);
 void load_log_in(struct client *client, const char *user, const char *password);
+/* Waits for the reply, and exits unless it is OK. */
+void load_send_expecting_ok(struct client *client, const char *command);
 /* Encrypts all that is unsent; returns whether the socket has taken it all. */
 bool load_send_tls(struct client *client);
 /* What has come, decrypted if need be; 0: nothing yet. `room` is well above 16 KiB. */

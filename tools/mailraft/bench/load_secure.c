@@ -85,8 +85,15 @@ void load_log_in(struct client *client, const char *user, const char *password)
                          strlen(user), user, strlen(password), password);
     errno = E2BIG;
     load_check(size < sizeof(text), "user and password");
-    load_check(client->tls != NULL ? tls_write(client->tls, text, size) && load_send_tls(client)
-                                   : send(client->fd, text, size, MSG_NOSIGNAL) == (ssize_t)size,
+    load_send_expecting_ok(client, text);
+}
+
+void load_send_expecting_ok(struct client *client, const char *command)
+{
+    char text[4 * CREDENTIAL_SIZE];
+    size_t size = strlen(command);
+    load_check(client->tls != NULL ? tls_write(client->tls, command, size) && load_send_tls(client)
+                                   : send(client->fd, command, size, MSG_NOSIGNAL) == (ssize_t)size,
                "send");
     for (size = 0; size == 0 || (size < sizeof(text) && text[size - 1] != '\n');)
         size += (size_t)snprintf(text + size, sizeof(text) - size, "%s", await_text(client));

@@ -37,22 +37,24 @@ def tell(proxy, *words):
 class Distant(clusters.Mailraft):
     """Three servers that call each other through a proxy, and have a slow disk."""
 
-    def __init__(self, directory, build, place, **more):
-        self.place, self.proxy = place, None
+    def __init__(self, directory, build, place, settings=(), tools=None, **more):
+        """`tools` is the build that has the proxy and slow.so, if `build` lacks them."""
+        self.place, self.proxy, self.tools = place, None, tools or build
         # The defaults of cluster.conf are for servers that are close to each other.
         timeout = max(150, place.trip * 10 // 1000)
-        settings = ["election-timeout %dms..%dms" % (timeout, 2 * timeout), "heartbeat %dms" % (timeout // 3)]
+        settings = ["election-timeout %dms..%dms" % (timeout, 2 * timeout), "heartbeat %dms" % (timeout // 3),
+                    *settings]
         super().__init__(directory, build, settings=settings, **more)
 
     def environment(self, build):
         if not self.place.sync:
             return {}
-        return {**preload(os.path.join(os.path.abspath(build), "slow.so")), "SYNC_US": str(self.place.sync)}
+        return {**preload(os.path.join(os.path.abspath(self.tools), "slow.so")), "SYNC_US": str(self.place.sync)}
 
     def start(self):
         super().start()
         if self.place.trip:
-            self.proxy = start_proxy(self.build)
+            self.proxy = start_proxy(self.tools)
             for caller in self.servers:
                 self.dial_through_proxy(caller)
             self.leader(self.servers)

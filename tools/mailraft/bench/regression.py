@@ -1,57 +1,89 @@
-"""Everyday commands relative to the build that --versus names: SET, GET, small transactions and locks."""
+"""The headline, everyday and pipelined loads relative to the build that --versus names, in one run."""
+import hashlib
+from collections.abc import Callable, Iterator, Sequence
+from pathlib import Path
 from statistics import median
-from typing import Any
+from typing import Any, NamedTuple
 
-from mailraft.bench import clusters, locks, turns
+from mailraft.bench import applications, clusters, disks, everyday, locks, networks, replicated, turns
+from mailraft.bench.spread import spread
 from mailraft.bench.turns import Load
-from mailraft.harness import resp
 from mailraft.harness.patience import Stuck
 
-TARGET = 0.95
+LIMIT = 0.9
+THIS, OTHER = "this", "other"
+TRANSACTIONS = [Load("MULTI with two SETs, 64", 64, options=("--multi",)),
+                Load("lock and unlock, 64", 64, options=("--lock", hashlib.sha1(locks.RELEASE.encode()).hexdigest()))]
+BACKLOG = [everyday.custom(f"4 workers drain a backlog with {words.split()[0]}, 1 ms between servers", 4, 1,
+                           everyday.command(words, reply))
+           for words, reply in (("BRPOP backlog 1", "*2\r\n"), ("BLMOVE backlog running RIGHT LEFT 1", "$100\r\n"))]
+BACKLOG_RATE_MAX = 4000  # jobs per second: each takes a worker at least one round trip
 
 
-def loads(release_sha: str) -> dict[Load, tuple[str, ...]]:
-    """The load generator's options for each load."""
-    return {Load("SET, 64", 64): (),
-            Load("SET, 64 x 16", 64, 16): (),
-            Load("GET, 64", 64, gets=100): (),
-            Load("GET, 64 x 16", 64, 16, gets=100): (),
-            Load("MULTI with two SETs, 64", 64): ("--multi",),
-            Load("lock and unlock, 64", 64): ("--lock", release_sha)}
+def fill_keys(run: Any, cluster: Any, rounds: int) -> None:
+    run.fill([cluster])
+    cluster.ask(cluster.leader(), "SCRIPT", "LOAD", locks.RELEASE)
 
 
-def load_release_script(cluster: Any) -> str:
-    with resp.Connection("127.0.0.1:%d" % cluster.find()[0], 10) as connection:
-        return str(connection.ask("script", "load", locks.RELEASE).decode())
+def fill_backlog(run: Any, cluster: Any, rounds: int) -> None:
+    jobs = int(BACKLOG_RATE_MAX * (run.seconds + 1) * rounds * len(BACKLOG))
+    run.fill([cluster], jobs, *everyday.command(f"LPUSH backlog {everyday.BODY}", ":"))
+
+
+def fill_everyday(run: Any, cluster: Any, rounds: int) -> None:
+    everyday.prepare(run, cluster)
+
+
+class Group(NamedTuple):
+    """Loads that share a pair of clusters."""
+    loads: Sequence[Load]
+    prepare: Callable[[Any, Any, int], None]
+    place: networks.Place = networks.PLACES[0]
+
+
+GROUPS = [Group([*turns.HEADLINE, *TRANSACTIONS, applications.PAIRS, applications.FOLLOWER_PAIRS, applications.TASKS],
+                fill_keys),
+          Group([applications.SLOW_TASKS], fill_keys, networks.Place("slow disks", 0, disks.SYNC_MS * 1000)),
+          Group([load for load in everyday.TARGETS if load.name not in {one.name for one in turns.HEADLINE}],
+                fill_everyday),
+          Group(BACKLOG, fill_backlog, replicated.ZONES)]
+
+
+def compare(bench: Any, group: Group) -> Iterator[dict[str, Any]]:
+    directory, options = bench.new_directory(), bench.options
+    run = everyday.Turns(options.build, bench.directory, options.seconds)
+    with bench.started(*(networks.Distant(directory, build, group.place, tools=options.build, name=name,
+                                          raftd=options.raftd)
+                         for name, build in ((THIS, options.build), (OTHER, options.versus)))) as both:
+        for cluster in both:
+            group.prepare(run, cluster, options.rounds)
+        rows = run.time_all(both, group.loads, options.rounds, bench.note)
+    for load in group.loads:
+        pairs = list(zip(rows[load, THIS], rows[load, OTHER]))
+        yield {"load": load.name, "errors": sum(row["errors"] for pair in pairs for row in pair),
+               **{key: [this[key] / max(other[key], 1e-9) for this, other in pairs] for key in ("rate", "cpu")}}
+
+
+def unexplained(rows: list[dict[str, Any]], changelog: str) -> list[str]:
+    """The slower loads that the changelog's newest section does not name in double quotes."""
+    newest = " ".join("".join(changelog.split("\n## ")[:2]).split())
+    return [row["load"] for row in rows if median(row["rate"]) < LIMIT and f'"{row["load"]}"' not in newest]
 
 
 def measure(bench: Any) -> list[dict[str, Any]]:
-    directory, options = bench.new_directory(), bench.options
+    options = bench.options
     if not options.versus:
         raise Stuck("needs --versus with the directory of another build, such as the last release's")
-    run = turns.Turns(options.build, bench.directory, options.seconds)
-    with bench.started(*(clusters.Mailraft(directory, build, name, raftd=options.raftd)
-                         for name, build in (("this", options.build), ("other", options.versus)))) as both:
-        run.fill(both)
-        release_sha, = {load_release_script(cluster) for cluster in both}
-        pairs: dict[Load, list[dict[str, Any]]] = {}
-        for done in range(options.rounds):
-            bench.note("round %d of %d" % (done + 1, options.rounds))
-            for load, speech in loads(release_sha).items():
-                for cluster in both:
-                    cluster.speech = speech
-                pairs.setdefault(load, []).append({cluster.name: run.time(cluster, load)
-                                                   for cluster in turns.rotated(both, done)})
-    return [{"load": load.name, "errors": sum(row["errors"] for pair in own for row in pair.values()),
-             **{key: [pair["this"][key] / max(pair["other"][key], 1e-9) for pair in own] for key in ("rate", "cpu")}}
-            for load, own in pairs.items()]
-
-
-def median_and_range(ratios: list[float]) -> str:
-    return "%.2f (%.2f to %.2f)" % (median(ratios), min(ratios), max(ratios))
+    applications.require_ioredis()
+    rows = [row for group in GROUPS for row in compare(bench, group)]
+    for load in unexplained(rows, Path(options.changelog).read_text("utf-8")) if options.changelog else ():
+        bench.note(f'"{load}" is below {LIMIT} of the other build; fix it, or quote this name and give the reason in '
+                   f"the newest section of {options.changelog}")
+        bench.failed = True
+    return rows
 
 
 def show(rows: list[dict[str, Any]]) -> None:
-    turns.table(["Relative to the other build", "ops/s", "CPU per operation", "target %.2f" % TARGET, "errors"],
-                [[row["load"], median_and_range(row["rate"]), median_and_range(row["cpu"]),
-                  "met" if median(row["rate"]) >= TARGET else "**missed**", str(row["errors"])] for row in rows])
+    turns.table(["Relative to the other build", "ops/s", "CPU per operation", f"target {LIMIT}", "errors"],
+                [[row["load"], spread(row["rate"]), spread(row["cpu"]),
+                  "met" if median(row["rate"]) >= LIMIT else "**missed**", str(row["errors"])] for row in rows])

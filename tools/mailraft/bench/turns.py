@@ -160,9 +160,10 @@ class Turns:
         port, pids = contender.find()
         try:
             began, machine = time.monotonic(), machine_used()
-            before = used(pids, self.directory)
+            before, cpu_before = used(pids, self.directory), list(map(cpu_us, pids))
             row = self.load(contender, contender.follower(port) if load.at_follower else port, load,
                             seconds or self.seconds)
+            row["busiest_cpu"] = max(cpu_us(pid) - then for pid, then in zip(pids, cpu_before)) / row["sent"]
             after = used(pids, self.directory)
             machine, took = machine_used() - machine, time.monotonic() - began
             memory = sum(memory_kib(pid) for pid in pids) / 1024

@@ -4,7 +4,7 @@ from functools import partial
 from statistics import median
 from typing import Any
 
-from mailraft.bench import blocks, everyday, groups, locks, recovery, replicated, targets, turns
+from mailraft.bench import blocks, everyday, groups, locks, recovery, replicated, round_trips, targets, turns
 from mailraft.bench.blocks import Rows
 from mailraft.bench.targets import AT_LEAST, AT_MOST
 
@@ -50,6 +50,14 @@ def of_sustained(found: dict[str, Any]) -> Targets:
     return rate_against(found["rows"], replicated.SUSTAINED.name, replicated.THEIRS, 1)
 
 
+def of_round_trips(found: dict[str, Any]) -> Targets:
+    for name, both in found["trips"].items():
+        for where, trips, most in zip(("the leader", "a follower"), both, round_trips.COMMANDS[name].most):
+            yield f"{name}: round trips at {where}", round(median(trips)), AT_MOST, most
+    for words, values in blocks.local_reads(found["rows"]):
+        yield f"{words}: ops/s ÷ Redis", median(values), AT_LEAST, round_trips.LOCAL_OF_REDIS
+
+
 def of_recovery(found: dict[str, Any]) -> Targets:
     for key, limit in (("catch_up", targets.CATCH_UP_RATE), ("replay", targets.RESTART_RATE),
                        ("install_of_disk", targets.INSTALL_OF_DISK)):
@@ -59,6 +67,7 @@ def of_recovery(found: dict[str, Any]) -> Targets:
 PARTS: dict[str, Any] = {
     **targets.PARTS, "everyday": of_everyday, "replicated": of_replicated, "zones": of_zones,
     "sustained": of_sustained, "sustained-zones": lambda found: in_zones(of_sustained(found)), "recovery": of_recovery,
+    "round-trips": of_round_trips,
     "locks": partial(of_one_load, limit=locks.TARGET), "groups": partial(of_one_load, limit=groups.TARGET)}
 
 
