@@ -191,6 +191,7 @@ class Failures(Blocking):
             wire("EXISTS jobs")
         for other in others:
             other.signal(signal.SIGSTOP)
+        wait_until("the server notices the outage", lambda: server.info()["raft_state"] != "leader")
         for leaver, before in zip(leavers, ([], ["SET k 1"], ["SET k 1", "GET k"])):
             leaver.send(*before, "BRPOP jobs 1")
             leaver.socket.shutdown(socket.SHUT_WR)  # the server sees the same as after a close

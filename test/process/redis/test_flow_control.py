@@ -64,6 +64,14 @@ class Memory(Case):
         replies = wire.pipeline(*["GETEX small EX 900"] * 3000, *["GETEX large EX 900"] * 1000)
         self.assertEqual(lengths(replies), [1] * 3000 + [40000] * 1000)
 
+    def test_large_reads_between_writes_follow_many_small_ones(self):
+        server, large = self.start(), VALUE[:40000]
+        Wire(self, server)("HSET", "hash", "field", large)
+        # A value that is no string; one that the pipeline itself stores; and the same, stored by another client.
+        for read, write in ("HGET hash field", "INCR n"), ("GET k", ("SET", "k", large)), ("GET k", "INCR n"):
+            replies = Wire(self, server).pipeline(*["INCR n", "GET n"] * 3000, write, *["INCR n", read, read] * 500)
+            self.assertEqual(replies.count(large), 1000, read)
+
     def test_reads_that_are_larger_than_expected_wait_and_keep_their_order(self):
         server = self.start(3)
         wire, writer = Wire(self, server), Wire(self, server)

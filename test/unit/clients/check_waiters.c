@@ -71,6 +71,27 @@ START_TEST(signal__wakes_the_head_of_that_queue)
 }
 END_TEST
 
+START_TEST(are_blocked__while_a_waiter_on_any_key_has_found_nothing)
+{
+    waiters_init(&waiters);
+    (void)waiters_add(&waiters, &all[1], &(struct waiter_keys){0, KV_TYPE_LIST, keys, 2, NULL},
+                      NEVER);
+    (void)waiters_add(&waiters, &all[2], &(struct waiter_keys){0, KV_TYPE_LIST, keys + 1, 1, NULL},
+                      NEVER);
+    ck_assert(!waiters_are_blocked(&all[1]));
+    block(0, 1, KV_TYPE_LIST, NEVER);
+    ck_assert(waiters_are_blocked(&all[1]));
+    ck_assert(!waiters_are_blocked(&all[2]));
+    waiters_expire(&waiters, &all[0]);
+    ck_assert_str_eq(take_all(1), "a");
+    waiters_park(&waiters, &all[0], 1); /* it still counts once */
+    remove_range(0, 1, false);
+    ck_assert(!waiters_are_blocked(&all[1]));
+    remove_range(1, 3, false);
+    waiters_deinit(&waiters);
+}
+END_TEST
+
 START_TEST(remove__a_backlog_wakes_more_and_more)
 {
     waiters_init(&waiters);

@@ -43,6 +43,8 @@ START_TEST(read_lease__counts_from_before_the_question)
     ck_assert(covered(T_BEGIN + SAFE - 1));
     ck_assert(leadership.round_due); /* the next one should be there in time */
     ck_assert(!covered(T_BEGIN + SAFE));
+    ck_assert_str_eq(read_lease_state(&raft, &leadership, T_BEGIN + SAFE - 1), "held");
+    ck_assert_str_eq(read_lease_state(&raft, &leadership, T_BEGIN + SAFE), "expired");
     release();
 }
 END_TEST
@@ -103,6 +105,8 @@ START_TEST(read_lease__ends_when_leadership_is_handed_over)
         transfer_go_on(&raft, &leadership, &transfer, T_BEGIN, &message, &result, &who),
         TRANSFER_SEND);
     ck_assert(!covered(T_BEGIN));
+    ck_assert_str_eq(read_lease_state(&raft, &leadership, T_BEGIN), "ended-by-transfer");
+    ck_assert_uint_eq(read_lease_renewal_ns(&raft, &leadership), UINT64_MAX);
     /* For good: the order may still be on its way when the transfer is given up. */
     message = sent_to(3, T_BEGIN + 60 * T_MS);
     ck_assert_uint_eq(message.as.append_request.lease_ns, 0);

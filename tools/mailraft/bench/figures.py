@@ -32,7 +32,7 @@ class Part(NamedTuple):
 PLAN = {
     "faults": Part("--fault-seconds 10", 275),
     "headline": Part("--rounds 12 --seconds 0.5", 275),
-    "per-machine": Part("--rounds 6 --seconds 0.5", 55),
+    "per-machine": Part("--rounds 6 --seconds 0.5", 52),
     "round-trips": Part("--rounds 15 --seconds 0.3", 65),
     "designs": Part("--rounds 6 --seconds 0.5", 60),
     "multiplexed": Part("--rounds 6 --seconds 0.4", 40),
