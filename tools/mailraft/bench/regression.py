@@ -5,7 +5,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any, NamedTuple
 
-from mailraft.bench import applications, clusters, disks, everyday, locks, networks, replicated, turns
+from mailraft.bench import applications, disks, everyday, locks, networks, replicated, turns
 from mailraft.bench.spread import spread
 from mailraft.bench.turns import Load
 from mailraft.harness.patience import Stuck

@@ -5,6 +5,7 @@ from typing import Any, NamedTuple
 from mailraft.bench import clusters, networks, replicated, turns
 from mailraft.bench.turns import Load
 from mailraft.harness import resp
+from mailraft.harness.patience import Stuck
 
 FAR = networks.Place("round trips dominate", 15000, 0)  # the longest with the default timeouts
 PAUSE_SECONDS = 0.2
@@ -43,7 +44,7 @@ def count_trips(port: int, command: Command, rounds: int) -> list[float]:
             reply = connection.say(*command.words.split())
             trips.append((time.monotonic() - began) * 1e6 / FAR.trip)
             if reply != command.reply:
-                raise clusters.Failed(f"{command.words} returned {reply!r}")
+                raise Stuck(f"{command.words} returned {reply!r}")
     return trips[1:]  # the first command also confirms the login
 
 
