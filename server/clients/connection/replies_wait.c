@@ -65,7 +65,7 @@ struct allowance replies_may_take(struct replies *replies, enum connection_take 
     return allowance;
 }
 
-/* Half of a limit must be free again, so that the port is not woken for each reply. */
+/* A good part of a limit must be free again, so that the port is not woken for each reply. */
 bool replies_wait_is_over_locked(const struct replies *replies)
 {
     /* A deferred read turns a wait for replies into WAIT_OUTPUT, in which input is read ahead. */
@@ -82,7 +82,7 @@ bool replies_wait_is_over_locked(const struct replies *replies)
     case WAIT_ALL:
         return defers || replies->first == replies->end;
     case WAIT_SLOTS:
-        return defers || replies->end - replies->first <= SLOTS_MAX / 2;
+        return defers || replies->end - replies->first <= SLOTS_MAX - SLOTS_MAX / 4;
     case WAIT_OUTPUT:
         return !defers &&
                expected_output_locked(replies) <= account_output_max(replies->account) / 2;
