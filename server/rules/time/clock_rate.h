@@ -3,8 +3,11 @@
  * Leases and keys that end by themselves are promised for clocks that go nearly alike (ticks.h). A
  * new entry has the leader's time, and comes a little later: how much later differs, but never less
  * than the quickest way. So of the entries of some seconds the quickest one counts, and it is
- * compared with the quickest one of before. With 10 s in between, a way that has become 10 ms
- * longer looks like a clock that is a thousandth too fast.
+ * compared with the quickest one of before.
+ *
+ * One comparison proves nothing: a quiet window holds a single entry, which may be late, and a
+ * route or the log's time can change in a step. Only a wrong clock drifts alike in every interval,
+ * so the reported rate changes only as far as all recent intervals demand.
  *
  * Thread: the one that runs the server's rules. Never blocks. */
 #ifndef MAILRAFT_RULES_CLOCK_RATE_H
@@ -13,7 +16,9 @@
 #include "common/types.h"
 
 /* So long the quickest entry is looked for. */
-#define CLOCK_RATE_WINDOW_NS (10 * NS_PER_S)
+#define CLOCK_RATE_WINDOW_NS (4 * NS_PER_S)
+
+enum { CLOCK_RATE_INTERVALS = 4 };
 
 /* When an entry came, and how much later that was by two clocks that have nothing in common. */
 struct clock_sight {
@@ -23,11 +28,13 @@ struct clock_sight {
 
 /* All zeros: nothing was compared yet. */
 struct clock_rate {
-    u64 term;                    /* of the leader whose clock it is */
-    u64 began_ns;                /* the window that goes on */
-    struct clock_sight quickest; /* in it, */
-    struct clock_sight before;   /* and in the last one */
-    u64 rate_ppm;                /* 1000000: as fast as the leader's; more: faster; 0: not known */
+    u64 term;                             /* of the leader whose clock it is */
+    u64 began_ns;                         /* the window that goes on */
+    struct clock_sight quickest;          /* in it, */
+    struct clock_sight before;            /* and in the last one */
+    u64 intervals;                        /* measured in this term */
+    u64 recent_ppm[CLOCK_RATE_INTERVALS]; /* their rates, as a ring */
+    u64 rate_ppm; /* 1000000: as fast as the leader's; more: faster; 0: not known */
 };
 
 /* An entry that the leader of `term` has just appended, at `leader_ns` of its clock, was there at

@@ -60,4 +60,56 @@ START_TEST(clock_rate_note__another_leader_has_another_clock)
 }
 END_TEST
 
+/* Entry `n` of a cluster that takes a write every 12 s. */
+static void note_rare_entry(struct clock_rate *rate, u64 n, u64 late_ms, u64 ppm)
+{
+    u64 leader_ms = 12000 * (n + 1);
+    clock_rate_note(rate, 1, leader_ms * T_MS, (leader_ms + late_ms) * ppm);
+}
+
+START_TEST(clock_rate_note__late_entries_are_no_drift)
+{
+    static const u64 late_ms[][12] = {
+        {1000},
+        {0, 0, 1000, 0, 1000, 0, 1000, 0, 1000},
+        {0, 0, 0, 0, 0, 0, 900, 900, 900, 900, 900, 900}, /* a longer route */
+        {0, 0, 0, 0, 1000, 2000, 3000, 2000, 1000},
+        {0, 0, 0, 0, 200, 1000, 1300, 4000, 4500},
+    };
+    for (size_t i = 0; i < ARRAY_LENGTH(late_ms); i++) {
+        struct clock_rate rate = {0};
+        for (u64 n = 0; n < ARRAY_LENGTH(late_ms[i]); n++) {
+            note_rare_entry(&rate, n, late_ms[i][n], 1000000);
+            ck_assert_uint_eq(rate.rate_ppm, n > CLOCK_RATE_INTERVALS ? 1000000 : 0);
+        }
+    }
+}
+END_TEST
+
+START_TEST(clock_rate_note__late_entries_hide_no_known_drift)
+{
+    for (u64 ppm = 980000; ppm <= 1020000; ppm += 40000) {
+        struct clock_rate rate = {0};
+        for (u64 n = 0; n < 20; n++) {
+            note_rare_entry(&rate, n, n % 7 == 6 ? 1000 : 0, ppm);
+            if (n > CLOCK_RATE_INTERVALS)
+                ck_rate(&rate, ppm);
+        }
+    }
+}
+END_TEST
+
+START_TEST(clock_rate_note__a_step_is_no_drift_and_a_corrected_clock_is_noticed)
+{
+    struct clock_rate rate = {0};
+    u64 own_ns = NS_PER_S;
+    for (u64 second = 0; second < 120; second++) {
+        own_ns += (second < 30 ? 1050 : second == 80 ? 6000 : 1000) * T_MS;
+        clock_rate_note(&rate, 1, second * NS_PER_S, own_ns);
+        if (second == 25 || second >= 55)
+            ck_rate(&rate, second == 25 ? 1050000 : 1000000);
+    }
+}
+END_TEST
+
 UNIT_MAIN("clock_rate")
