@@ -54,6 +54,26 @@ class OutdatedServer(Logins):
     def test_empty_with_the_old_password(self):
         self.check("old", "empty")
 
+    def test_a_follower_that_applies_late_confirms_no_revoked_login(self):
+        cluster = self.start(3, "old", "leader-wait 50ms\nforward-timeout 500ms\n")
+        server = cluster.followers()[0]
+        confirmed = Wire(self, server, "old")
+        wait_until("it serves", lambda: confirmed("GET secret") == "42")
+        self.assertEqual(confirmed("CONFIG SET election-timeout 50s..60s"), "+OK")
+        # It receives no entries, but keeps its leader and can forward commands.
+        self.ok("CONFIG", "SET", "fault", "%d loss=100%% only=append" % server.number)
+        self.ok("ACL SETUSER default resetpass >new")
+        wait_until("it leaves reads to the leader", lambda: confirmed("GET secret") == "42")
+        revoked = Wire(self, server, "old")
+
+        def waits_to_catch_up():
+            reply = revoked("GET secret")
+            self.assertRegex(reply, "^-(BUSY|CLUSTERDOWN)")  # the latter if the leader replies late
+            return "has not caught up" in reply
+        wait_until("the login waits for the new table of users", waits_to_catch_up)
+        self.ok("CONFIG", "SET", "fault", "")
+        wait_until("the login is revoked", lambda: revoked("GET secret").startswith("-NOAUTH"))
+
     def test_a_valid_login_survives_and_its_failed_watch_aborts_exec(self):
         cluster = self.cluster(2, "leader-wait 50ms\n")
         cluster.init()
