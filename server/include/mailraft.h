@@ -189,6 +189,10 @@ struct mailraft_options {
     /* Discards the stored state of a `machine` that has one, even another cluster's, and rebuilds
      * it from the snapshot and the log. This applies to every start while it is set. */
     bool rebuild_state;
+
+    /* mailraft_join: the ID of a dead member, which is removed when this server has caught up and
+     * takes its place. The call fails while that member answers the leader. 0: none. */
+    uint32_t replaces;
 };
 #define MAILRAFT_OPTIONS                        \
     {                                           \
@@ -240,8 +244,8 @@ enum mailraft_result mailraft_rescue(const struct mailraft_options *options,
  * address and the ports of the member that replies. `*id` receives options->id or, if that is 0, an
  * ID assigned by the cluster. options->config_file is created if absent, and this server's line is
  * added if missing; its passwords and certificates are used. The data directory is checked first;
- * create it afterwards with mailraft_make and MAILRAFT_JOIN. `told` receives a summary and may be
- * NULL. Blocks. */
+ * create it afterwards with mailraft_make and MAILRAFT_JOIN. `told` may be NULL; it receives a
+ * summary, and a warning on a second line if a voter is dead. Blocks. */
 enum mailraft_result mailraft_join(const struct mailraft_options *options, const char *through,
                                    const char *listen, bool learner, uint32_t *id,
                                    struct mailraft_answer *told, struct mailraft_error *error);

@@ -6,114 +6,21 @@
 #include <inttypes.h>
 #include <netinet/in.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/address.h"
 #include "common/caller.h"
 #include "common/clock.h"
 #include "common/permissions.h"
+#include "server/library/join_link.h"
+#include "server/library/join_replace.h"
 #include "server/peers/socket.h"
 
-#define CONNECT_NS  (5 * NS_PER_S)
-#define ANSWER_NS   (15 * NS_PER_S) /* a change must be committed before it is answered */
 #define PATIENCE_NS (20 * NS_PER_S) /* while other changes are in the way */
-#define AGAIN_NS    (100 * NS_PER_MS)
 
 enum { WORDS_MAX = 8 };
-
-struct link {
-    struct caller *caller;
-    const char *name; /* whom it goes to */
-};
-
-/* ---- one command, one answer ---- */
-
-/* The answer is a text in `answer`, whatever its type. An error among them is one here:
- * ERROR_BUSY, when the same may do better soon, or ERROR_UNAVAILABLE. */
-static enum error_code ask(const struct link *link, const char *const *words, struct buffer *answer,
-                           struct error *error)
-{
-    struct answer *got;
-    u32 count = 0;
-    while (words[count] != NULL)
-        count++;
-    if (caller_ask(link->caller, count, words, &got, error) != ERROR_NONE) {
-        (void)error_add(error, "%s: %s (is that the client address?)", link->name, words[0]);
-        return ERROR_UNAVAILABLE;
-    }
-    enum error_code code = ERROR_NONE;
-    if (got->kind == VALUE_ERROR)
-        code =
-            error_set(error, strncmp(got->text, "BUSY ", 5) == 0 ? ERROR_BUSY : ERROR_UNAVAILABLE,
-                      "%s: %s", link->name, got->text);
-    buffer_clear(answer);
-    buffer_append(answer, got->text, got->size);
-    buffer_append(answer, "", 1);
-    answer_free(got);
-    return code;
-}
-
-/* ---- what INFO says ---- */
-
-/* What stands behind "key:" on a line of its own, up to the line's end; "" if there is none. */
-static const char *info_value(const char *info, const char *key, char *value, size_t value_size)
-{
-    size_t size = strlen(key);
-    value[0] = '\0';
-    for (const char *line = info; *line != '\0'; line += strspn(line, "\r\n")) {
-        size_t length = strcspn(line, "\r\n");
-        if (length > size && strncmp(line, key, size) == 0 && line[size] == ':')
-            (void)snprintf(value, value_size, "%.*s", (int)(length - size - 1), line + size + 1);
-        line += length;
-    }
-    return value;
-}
-
-/* What stands behind "name=" between the commas of a value. */
-static void field(const char *value, const char *name, char text[ADDRESS_SIZE])
-{
-    size_t size = strlen(name);
-    text[0] = '\0';
-    for (const char *at = value; at != NULL; at = strchr(at, ',')) {
-        at += *at == ',';
-        if (strncmp(at, name, size) == 0 && at[size] == '=')
-            (void)snprintf(text, ADDRESS_SIZE, "%.*s", (int)strcspn(at + size + 1, ","),
-                           at + size + 1);
-    }
-}
-
-/* A member that INFO names, as it stands in the log. */
-struct seen {
-    server_id id;
-    char peer[ADDRESS_SIZE];
-    char client[ADDRESS_SIZE];
-    bool has_run; /* the log names its directory */
-};
-
-/* The next one from `*at` on, which is the info at first. */
-static bool next_seen(const char **at, struct seen *seen)
-{
-    static const char key[] = "raft_member_";
-    char line[4 * ADDRESS_SIZE];
-    char directory[ADDRESS_SIZE];
-    *at = strstr(*at, key);
-    if (*at == NULL)
-        return false;
-    *at += sizeof(key) - 1;
-    (void)snprintf(line, sizeof(line), "%.*s", (int)strcspn(*at, "\r\n"), *at);
-    const char *value = strchr(line, ':');
-    value = value != NULL ? value + 1 : "";
-    seen->id = (server_id)strtoul(line, NULL, 10);
-    field(value, "peer", seen->peer);
-    field(value, "client", seen->client);
-    field(value, "directory", directory);
-    seen->has_run = strspn(directory, "0") != strlen(directory);
-    return true;
-}
 
 /* ---- joining ---- */
 
@@ -122,16 +29,15 @@ static enum error_code check_cluster(struct joining *joining, const char *name, 
                                      struct error *error)
 {
     char cluster_id[CLUSTER_ID_SIZE];
-    char leader[16];
-    if (info_value(info, "raft_cluster_id", cluster_id, sizeof(cluster_id))[0] == '\0')
+    if (join_info_value(info, "raft_cluster_id", cluster_id, sizeof(cluster_id))[0] == '\0')
         return error_set(error, ERROR_MISMATCH, "%s: not a mailraft server", name);
     if (joining->cluster_id[0] != '\0' && strcmp(joining->cluster_id, cluster_id) != 0)
         return error_set(error, ERROR_MISMATCH,
                          "%s: it belongs to cluster %s, but the configuration specifies %s", name,
                          cluster_id, joining->cluster_id);
-    if (strtoul(info_value(info, "raft_leader_id", leader, sizeof(leader)), NULL, 10) == 0)
+    if (join_info_number(info, "raft_leader_id") == 0)
         return error_set(
-            error, ERROR_UNAVAILABLE,
+            error, ERROR_BUSY,
             "%s: the cluster has no leader and cannot add a member: see raftctl status", name);
     memcpy(joining->cluster_id, cluster_id, sizeof(cluster_id));
     return ERROR_NONE;
@@ -147,19 +53,13 @@ static void make_address(const char *host, const char *like, char address[])
 }
 
 /* This machine's address on the way to the member, with that one's ports. */
-static enum error_code choose_addresses(const struct link *link, const char *info, char peer[],
+static enum error_code choose_addresses(const struct join_link *link, const char *info, char peer[],
                                         char client[], struct error *error)
 {
     struct sockaddr_storage own;
     socklen_t size = sizeof(own);
     char host[SOCKET_NAME_SIZE] = "";
-    char key[32];
-    char id[16];
-    char value[4 * ADDRESS_SIZE];
-    struct seen seen = {.id = SERVER_NONE};
-    (void)snprintf(key, sizeof(key), "raft_member_%s", info_value(info, "raft_id", id, sizeof(id)));
-    field(info_value(info, key, value, sizeof(value)), "peer", seen.peer);
-    field(value, "client", seen.client);
+    struct join_member seen = join_info_member(info, (server_id)join_info_number(info, "raft_id"));
     if (getsockname(caller_socket(link->caller), (struct sockaddr *)&own, &size) != 0 ||
         getnameinfo((struct sockaddr *)&own, size, host, sizeof(host), NULL, 0, NI_NUMERICHOST) !=
             0 ||
@@ -190,11 +90,17 @@ static enum error_code split_listen(const char *listen, char peer[], char client
 static enum error_code find_own(struct joining *joining, const char *info, const char *peer,
                                 bool *found, struct error *error)
 {
-    struct seen seen;
+    struct join_member seen;
     *found = false;
-    for (const char *at = info; next_seen(&at, &seen) && !*found;) {
+    for (const char *at = info; join_info_next_member(&at, &seen) && !*found;) {
         if (strcmp(seen.peer, peer) != 0)
             continue;
+        if (seen.id == joining->replaces)
+            return error_set(error, ERROR_EXISTS,
+                             "server %u is at %s, and its replacement needs another address. To "
+                             "keep the address, start raftd --id %u --auto-init there, and run "
+                             "raftctl member readmit %u",
+                             seen.id, peer, seen.id, seen.id);
         bool returns = joining->may_be_member && joining->id == seen.id;
         if ((seen.has_run && !returns) || (joining->id != SERVER_NONE && joining->id != seen.id))
             return error_set(error, ERROR_EXISTS,
@@ -209,25 +115,18 @@ static enum error_code find_own(struct joining *joining, const char *info, const
 
 static enum error_code take_members(struct joining *joining, const char *info, struct error *error)
 {
-    struct seen seen;
+    struct join_member seen;
     enum error_code code = ERROR_NONE;
     joining->configuration = (struct configuration){0};
-    for (const char *at = info; code == ERROR_NONE && next_seen(&at, &seen);)
+    for (const char *at = info; code == ERROR_NONE && join_info_next_member(&at, &seen);)
         code = configuration_add(&joining->configuration, seen.id, seen.peer, seen.client, error);
     return code;
 }
 
-static void rest(void)
-{
-    const struct timespec pause = {.tv_nsec = AGAIN_NS};
-    (void)nanosleep(&pause, NULL);
-}
-
 /* Asks for this server to be added, unless it is there, until the member that is asked shows it. */
-static enum error_code add(struct joining *joining, struct link *link, const char *peer,
+static enum error_code add(struct joining *joining, struct join_link *link, const char *peer,
                            const char *client, struct buffer *info, struct error *error)
 {
-    static const char *const inform[] = {"INFO", "raft", NULL};
     struct buffer answer;
     char id[16];
     u64 deadline_ns = clock_monotonic_ns() + PATIENCE_NS;
@@ -246,16 +145,16 @@ static enum error_code add(struct joining *joining, struct link *link, const cha
         if (joining->learner)
             words[count++] = "LEARNER";
         if (!asked)
-            code = ask(link, words, &answer, error);
+            code = join_link_ask(link, words, &answer, error);
         asked = asked || code == ERROR_NONE;
         if (code == ERROR_BUSY) /* a change, or the leader, has just begun */
             code = ERROR_NONE;
         if (code == ERROR_NONE)
-            code = ask(link, inform, info, error);
+            code = join_link_info(link, info, error);
         if (code == ERROR_NONE)
             code = find_own(joining, (const char *)info->data, peer, &found, error);
         if (code == ERROR_NONE && !found)
-            rest();
+            join_pause();
     }
     if (code == ERROR_NONE && !found)
         code = error_set(
@@ -266,14 +165,37 @@ static enum error_code add(struct joining *joining, struct link *link, const cha
     return code;
 }
 
-static enum error_code join_through(struct joining *joining, struct link *link, struct error *error)
+/* Leaves the leader's INFO in `info`. A repetition finds the change of an earlier attempt. */
+static enum error_code replace(struct joining *joining, struct join_link *link, const char *peer,
+                               const char *client, struct buffer *info, struct error *error)
 {
-    static const char *const inform[] = {"INFO", "raft", NULL};
+    struct join_link leader = {0};
+    bool found = false;
+    enum error_code code = join_link_open_leader(&leader, joining, link, info, error);
+    if (code == ERROR_NONE)
+        code = find_own(joining, (const char *)info->data, peer, &found, error);
+    if (code == ERROR_NONE && found)
+        code = join_replace_resume(joining, &leader, info, error);
+    else if (code == ERROR_NONE)
+        code = join_replace_begin(joining, &leader, peer, client, info, error);
+    if (code == ERROR_NONE)
+        code = find_own(joining, (const char *)info->data, peer, &found, error);
+    if (code == ERROR_NONE && !found)
+        code = error_set(error, ERROR_BUSY, "%s: this server is not listed yet", leader.name);
+    caller_end(leader.caller);
+    link->has_refused = leader.has_refused;
+    /* Any other failure to talk to the leader may be its crash. */
+    return code == ERROR_UNAVAILABLE && !leader.has_refused ? ERROR_BUSY : code;
+}
+
+static enum error_code join_through(struct joining *joining, struct join_link *link,
+                                    struct error *error)
+{
     char peer[ADDRESS_SIZE];
     char client[ADDRESS_SIZE];
     struct buffer info;
     buffer_init(&info);
-    enum error_code code = ask(link, inform, &info, error);
+    enum error_code code = join_link_info(link, &info, error);
     if (code == ERROR_NONE)
         code = check_cluster(joining, link->name, (const char *)info.data, error);
     if (code == ERROR_NONE)
@@ -281,45 +203,56 @@ static enum error_code join_through(struct joining *joining, struct link *link, 
                    ? split_listen(joining->listen, peer, client, error)
                    : choose_addresses(link, (const char *)info.data, peer, client, error);
     if (code == ERROR_NONE)
-        code = add(joining, link, peer, client, &info, error);
+        code = joining->replaces != SERVER_NONE ? replace(joining, link, peer, client, &info, error)
+                                                : add(joining, link, peer, client, &info, error);
     if (code == ERROR_NONE)
         code = take_members(joining, (const char *)info.data, error);
+    if (code == ERROR_NONE)
+        join_warn_of_dead_voters(joining, link, &info);
     buffer_deinit(&info);
     return code;
 }
 
+/* Tries each address once. `*may_retry`: one of the failures was due to a change of leader. */
+static enum error_code join_any(struct joining *joining, bool *may_retry, struct error *error)
+{
+    enum error_code code = error_set(error, ERROR_USAGE, "expected HOST:PORT[,HOST:PORT...]");
+    *may_retry = false;
+    for (const char *at = joining->through; *at != '\0'; at += strspn(at, ",")) {
+        struct join_link link = {0};
+        struct error failure = {0};
+        size_t size = strcspn(at, ",");
+        (void)snprintf(link.name, sizeof(link.name), "%.*s", (int)size, at);
+        at += size;
+        code = join_link_open(&link, joining, &failure);
+        if (code == ERROR_NONE)
+            code = join_through(joining, &link, &failure);
+        caller_end(link.caller);
+        bool is_final = link.has_refused ||
+                        (code != ERROR_UNAVAILABLE && code != ERROR_CONFIG && code != ERROR_BUSY);
+        if (is_final || !*may_retry)
+            *error = failure;
+        *may_retry = !is_final && (*may_retry || code == ERROR_BUSY);
+        if (is_final)
+            break;
+    }
+    if (*may_retry)
+        code = error->code = ERROR_UNAVAILABLE;
+    return code;
+}
+
+/* A replacement waits for an election, because the dead server may have been the leader. */
 enum error_code join_cluster(struct joining *joining, struct error *error)
 {
-    enum error_code code = error_set(
-        error, ERROR_USAGE, "--join %s: expected HOST:PORT[,HOST:PORT...]", joining->through);
-    for (const char *at = joining->through; *at != '\0'; at += strspn(at, ",")) {
-        char address[ADDRESS_SIZE];
-        size_t size = strcspn(at, ",");
-        (void)snprintf(address, sizeof(address), "%.*s", (int)size, at);
-        at += size;
-        struct link link = {.name = address};
-        struct credentials credentials;
-        if (credentials_find(&credentials, joining->password, error) != ERROR_NONE)
+    u64 deadline_ns = clock_monotonic_ns() + (joining->replaces != SERVER_NONE ? PATIENCE_NS : 0);
+    for (;; join_pause()) {
+        bool is_last = clock_monotonic_ns() >= deadline_ns;
+        bool may_retry;
+        if (join_any(joining, &may_retry, error) == ERROR_NONE)
+            return ERROR_NONE;
+        if (!may_retry || is_last)
             return error_add(error, "--join");
-        code = caller_begin(address, ANSWER_NS, &link.caller, error);
-        if (code == ERROR_NONE) {
-            if (joining->tls_at_once)
-                caller_secure(link.caller, joining->tls);
-            else
-                caller_secure_if_told(link.caller, joining->tls);
-            code = caller_connect(link.caller, CONNECT_NS, error);
-        }
-        if (code != ERROR_NONE) {
-            (void)error_add(error, "connect to %s", address);
-        } else {
-            caller_say_who(link.caller, &credentials);
-            code = join_through(joining, &link, error);
-        }
-        caller_end(link.caller);
-        if (code != ERROR_UNAVAILABLE && code != ERROR_CONFIG)
-            break; /* else another one may do better */
     }
-    return code == ERROR_NONE ? code : error_add(error, "--join");
 }
 
 static bool write_line(int file, const struct member *member)

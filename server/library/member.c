@@ -84,6 +84,18 @@ enum mailraft_result mailraft_join(const struct mailraft_options *options, const
     struct joining joining = {
         .through = through, .listen = listen, .learner = learner, .id = options->id};
     joining.may_be_member = options->founding == MAILRAFT_AUTO;
+    if (options->size >= offsetof(struct mailraft_options, replaces) + sizeof(options->replaces))
+        joining.replaces = options->replaces;
+    if (joining.replaces != SERVER_NONE && learner)
+        return error_say(
+            error, MAILRAFT_MISUSE,
+            "a replacement takes over the role of server %u, and cannot join as a learner",
+            joining.replaces);
+    if (joining.replaces != SERVER_NONE && joining.replaces == joining.id)
+        return error_say(error, MAILRAFT_MISUSE,
+                         "server %u cannot replace itself: choose an unused ID, or start it empty "
+                         "and run raftctl member readmit %u",
+                         joining.id, joining.id);
     if (options->config_file == NULL && !config_has_key(options->config, "server"))
         return error_say(error, MAILRAFT_MISUSE, "options.config_file is missing");
     bool is_there =
@@ -103,7 +115,8 @@ enum mailraft_result mailraft_join(const struct mailraft_options *options, const
     tls_destroy(joining.tls);
     if (code == ERROR_NONE) {
         *id = joining.id;
-        answer_say(told, "server %u is a member of cluster %s", joining.id, joining.cluster_id);
+        answer_say(told, "server %u is a member of cluster %s%s%s", joining.id, joining.cluster_id,
+                   joining.warning[0] != '\0' ? "\n" : "", joining.warning);
     }
     if (code == ERROR_NONE && !is_there)
         code = join_write_config(&joining, options->config_file, &failure);

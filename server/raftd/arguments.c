@@ -53,6 +53,7 @@ enum {
     OPTION_LISTEN,
     OPTION_LEARNER,
     OPTION_VOTER,
+    OPTION_REPLACE,
     OPTION_BOOTSTRAP,
     OPTION_RESTORE,
     OPTION_SUBTRACT_AGE,
@@ -104,6 +105,10 @@ static const struct argp_option argp_options[] = {
      0},
     {"learner", OPTION_LEARNER, NULL, 0, "join as a non-voting member", 0},
     {"voter", OPTION_VOTER, NULL, 0, "become a voter after catching up (default)", 0},
+    {"replace", OPTION_REPLACE, "N", 0,
+     "take the place of the dead server N, which is removed when this server has caught up. "
+     "Refused while N answers the leader; does nothing once this server has joined",
+     0},
     {NULL, 0, NULL, 0, "Recovery (raftd exits afterwards):", 4},
     {"restore", OPTION_RESTORE, "FILE", 0,
      "create a new cluster from a backup or snapshot, with the name and members in the "
@@ -191,6 +196,8 @@ static void check_ways(const struct arguments *arguments, const struct argp_stat
             : arguments->listen != NULL || arguments->learner || arguments->voter)
         argp_error(state, "--join requires --init or --auto-init; --listen, --learner and --voter "
                           "require --join");
+    if (arguments->replace != 0 && arguments->join == NULL)
+        argp_error(state, "--replace requires --join");
     if (arguments->learner && arguments->voter)
         argp_error(state, "--learner and --voter are mutually exclusive");
 }
@@ -257,6 +264,14 @@ static const char *redact(struct arguments *arguments, const char *word)
     return has_secret ? "(hidden; quote a value of several words)" : word;
 }
 
+static u32 parse_id(const char *option, const char *value, const struct argp_state *state)
+{
+    u64 id = 0;
+    if (!quantity_parse_u64(value, &id) || id == 0 || id > UINT32_MAX)
+        argp_error(state, "%s %s: expected a server ID, 1 or more", option, value);
+    return (u32)id;
+}
+
 static error_t parse_option(int key, char *value, struct argp_state *state)
 {
     struct arguments *arguments = state->input;
@@ -265,9 +280,10 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         arguments->config = value;
         return 0;
     case 'i':
-        if (!quantity_parse_u64(value, &arguments->id) || arguments->id == 0 ||
-            arguments->id > UINT32_MAX)
-            argp_error(state, "--id %s: expected a server ID, 1 or more", value);
+        arguments->id = parse_id("--id", value, state);
+        return 0;
+    case OPTION_REPLACE:
+        arguments->replace = parse_id("--replace", value, state);
         return 0;
     case 'd':
         if (value[0] == '\0' || strlen(value) >= DATA_PATH_SIZE)

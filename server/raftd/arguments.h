@@ -24,6 +24,7 @@ struct arguments {
     const char *log_format;
     const char *log_file;
     u64 id;
+    u32 replace;
     const char *design;
     struct buffer settings; /* lines that override the configuration file */
     bool auto_init;

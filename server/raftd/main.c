@@ -39,6 +39,7 @@ struct raftd {
     struct web *web;              /* NULL: nothing is answered by HTTP */
     struct mailraft_error error;  /* why it does not run */
     struct progress_bar progress; /* of a restore */
+    char join_warning[256];       /* "": none */
 };
 
 /* What a process that ends so gives to exit(). */
@@ -147,6 +148,7 @@ static void choose(struct raftd *raftd)
     options->design = arguments->design;
     options->trace = arguments->trace;
     options->allow_faults = arguments->allow_faults;
+    options->replaces = arguments->replace;
     options->consent = arguments->consent;
     options->say = mailraft_say_stderr;
     options->ended = tell_end;
@@ -189,6 +191,15 @@ static int make(struct raftd *raftd)
     return fail(raftd);
 }
 
+/* Copies the warning that may follow mailraft_join's summary, and frees `told`. */
+static void keep_join_warning(struct raftd *raftd, struct mailraft_answer *told)
+{
+    const char *end = strchr((const char *)told->data, '\n');
+    if (end != NULL)
+        (void)snprintf(raftd->join_warning, sizeof(raftd->join_warning), "%s", end + 1);
+    mailraft_answer_free(told);
+}
+
 /* Makes this server a member, and then its directory. */
 static int join(struct raftd *raftd)
 {
@@ -201,13 +212,20 @@ static int join(struct raftd *raftd)
     if (mailraft_join(options, arguments->join, arguments->listen, arguments->learner, &options->id,
                       &told, &raftd->error) != MAILRAFT_OK)
         return fail(raftd);
-    printf("%s, and %s when it runs: raftd%s%s --id %u", (const char *)told.data,
-           arguments->learner ? "remains a learner" : "becomes a voter, after catching up,",
-           arguments->config != NULL ? " --config " : "",
+    const char *summary = (const char *)told.data;
+    printf("%.*s, and ", (int)strcspn(summary, "\n"), summary);
+    if (arguments->replace != 0)
+        printf("replaces server %u, after catching up,", arguments->replace);
+    else
+        printf("%s",
+               arguments->learner ? "remains a learner" : "becomes a voter, after catching up,");
+    printf(" when it runs: raftd%s%s --id %u", arguments->config != NULL ? " --config " : "",
            arguments->config != NULL ? arguments->config : "", options->id);
-    mailraft_answer_free(&told);
+    keep_join_warning(raftd, &told);
     choose_data(raftd);
     printf(" --data %s\n", options->data);
+    if (raftd->join_warning[0] != '\0')
+        printf("warning: %s\n", raftd->join_warning);
     if (!has_config)
         printf("%s lists only the members: first copy any cluster-secret, requirepass, tls-*, "
                "client-tls and peer-tls settings from an existing server\n",
@@ -229,9 +247,13 @@ static bool create_if_empty(struct raftd *raftd)
     if (arguments->join == NULL)
         return !arguments->bootstrap || mailraft_make(&options, NULL, &raftd->error) == MAILRAFT_OK;
     options.data = NULL; /* mailraft_make checks it, and resumes after an interrupted attempt */
+    struct mailraft_answer told = MAILRAFT_ANSWER;
     if (mailraft_join(&options, arguments->join, arguments->listen, arguments->learner, &options.id,
-                      NULL, &raftd->error) != MAILRAFT_OK)
+                      &told, &raftd->error) != MAILRAFT_OK) {
+        mailraft_answer_free(&told);
         return false;
+    }
+    keep_join_warning(raftd, &told);
     options.data = raftd->options.data;
     options.founding = MAILRAFT_JOIN;
     return mailraft_make(&options, NULL, &raftd->error) == MAILRAFT_OK;
@@ -271,6 +293,8 @@ static void start(void *argument)
 {
     struct raftd *raftd = argument;
     struct error error;
+    if (raftd->join_warning[0] != '\0')
+        mailraft_say(raftd->server, MAILRAFT_SAY_WARN, raftd->join_warning);
     if (mailraft_start(raftd->server, &raftd->error) != MAILRAFT_OK)
         signals_ended(&raftd->signals);
     else if (supervisor_ready(&raftd->supervisor, raftd->server, &error) != ERROR_NONE)
