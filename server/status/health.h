@@ -92,6 +92,9 @@ enum {
 #define HEALTH_OVERSIZED                                        \
     "maxmemory of %" PRIu64 " bytes does not fit into %" PRIu64 \
     " bytes of memory: add memory, or lower it to %" PRIu64
+#define HEALTH_REMOVE_DEAD                                    \
+    "if its host is lost, run raftctl member remove %" PRIu32 \
+    ", because dead voters raise the quorum"
 
 struct health_check {
     enum health_verdict verdict;
@@ -131,6 +134,12 @@ static inline u64 health_quota_max(u64 memory_bytes)
 {
     u64 reserve = u64_min(256 * MIB, memory_bytes / 4);
     return memory_bytes != 0 ? (memory_bytes - reserve) * 2 / 3 : UINT64_MAX;
+}
+
+/* Whether the other voters can remove the dead ones, and then need a smaller quorum. */
+static inline bool health_removal_helps(u32 voters, u32 dead)
+{
+    return dead * 2 < voters && (voters - dead) / 2 < voters / 2;
 }
 
 const char *health_word(enum health_kind kind);

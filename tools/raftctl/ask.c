@@ -218,6 +218,10 @@ static bool is_asked(const struct raftctl *raftctl, const struct target *told_by
     info_value(told_by, "raft_cluster_id", theirs);
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
+        server_id expected = target->id != SERVER_NONE ? target->id : target->told_id;
+        if (expected != SERVER_NONE && expected <= info_number(told_by, "raft_highest_id") &&
+            !is_member(told_by, expected))
+            continue; /* a member may have taken over the address of this removed server */
         if (strcmp(target->address, address) == 0 || target->id == id)
             return true;
         if (target_is_valid(target) && target->answered_id == id &&

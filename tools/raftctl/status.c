@@ -9,6 +9,7 @@
 
 #include "common/clock.h"
 #include "server/status/status.h"
+#include "tools/lib/explain/absent.h"
 #include "tools/lib/explain/clusters.h"
 #include "tools/lib/explain/explain.h"
 #include "tools/lib/explain/json.h"
@@ -62,6 +63,8 @@ static void print_row(const struct raftctl *raftctl, const struct verdict *verdi
         if (target->leader != 0)
             (void)snprintf(leader, sizeof(leader), "%u", target->leader);
     }
+    if (absent_is_non_member(raftctl, verdict, target))
+        state = "non-member";
     u64 count;
     u64 ms;
     if (progress_of(verdict, target, &count, &ms)) {
@@ -202,7 +205,7 @@ static void print_absent(const struct raftctl *raftctl, const struct verdict *ve
                           : stalled_ms(target) != 0                  ? "has stalled"
                           : !is_recognised(raftctl, verdict, target) ? "has an identity mismatch"
                                                                      : NULL;
-        if (why == NULL)
+        if (why == NULL || absent_is_non_member(raftctl, verdict, target))
             continue;
         printf("%s server %u %s", comma, target_known_id(target), why);
         comma = ",";

@@ -33,6 +33,7 @@ struct observed {
     u64 files_at_ns; /* when the next two are checked again */
     bool log_deleted;
     bool snapshot_deleted;
+    member_set dead_voters; /* that have been logged in this configuration, by position */
     struct observed_progress peers[SERVERS_MAX]; /* by position in the leadership */
 };
 

@@ -10,6 +10,8 @@
 #include "server/status/health.h"
 #include "server/storage/deleted.h"
 
+#define DEAD_VOTER_NS (3 * NS_PER_S) /* longer than a usual restart */
+
 /* NULL: nothing has changed. */
 static const char *member_change(const struct observed *seen, const struct observed_member *now)
 {
@@ -63,6 +65,7 @@ static void log_configuration(struct server *server)
                "the feature level %s %" PRIu32 " event=feature_level index=%" PRIu64,
                seen->configuration == 0 ? "is" : "rose to", now->feature, now->index);
     log_members(server, now);
+    seen->dead_voters = 0;
     seen->level = now->feature;
     seen->configuration = now->index;
 }
@@ -119,6 +122,40 @@ static void log_files(struct server *server)
     seen->snapshot_deleted = snapshot;
 }
 
+/* The silent voters, if removing them would let the cluster tolerate another failure. */
+static member_set dead_voters(const struct raft *raft, const struct leadership *leadership,
+                              u64 now_ns)
+{
+    const struct configuration *configuration = &raft->configuration;
+    member_set dead = 0;
+    for (u32 p = 0; p < configuration->count && configuration->joint == 0; p++) {
+        const struct progress *peer = &leadership->peers[p];
+        if (peer->id != raft->self && configuration->members[p].plan.change == 0 &&
+            progress_is_silent(raft, peer, now_ns) && now_ns >= peer->contact_ns + DEAD_VOTER_NS)
+            dead |= configuration->voters & (member_set)1 << p;
+    }
+    return health_removal_helps((u32)__builtin_popcountll(configuration->voters),
+                                (u32)__builtin_popcountll(dead))
+               ? dead
+               : 0;
+}
+
+static void log_dead_voters(struct server *server, u64 now_ns)
+{
+    const struct raft *raft = &server->raft;
+    member_set dead =
+        server->lead != NULL ? dead_voters(raft, &server->lead->leadership, now_ns) : 0;
+    for (u32 p = 0; p < raft->configuration.count; p++) {
+        server_id id = raft->configuration.members[p].id;
+        if (((dead & ~server->observed.dead_voters) >> p & 1) != 0)
+            REPORT(server->world.report, REPORT_WARN, "server",
+                   "server %" PRIu32 " does not answer: start it, or " HEALTH_REMOVE_DEAD
+                   " event=dead_voter",
+                   id, id);
+    }
+    server->observed.dead_voters = dead;
+}
+
 void operator_log_look(struct server *server, u64 now_ns)
 {
     if (server->world.tell == NULL)
@@ -129,4 +166,5 @@ void operator_log_look(struct server *server, u64 now_ns)
         return;
     server->observed.files_at_ns = now_ns + NS_PER_S;
     log_files(server);
+    log_dead_voters(server, now_ns);
 }

@@ -1,6 +1,6 @@
 /* operator_log.h - logs what an operator asks about afterwards: the feature level, applied
- * membership changes, exceeded quotas and deleted files. Like news.h, it compares the server with
- * its previous look, so all designs log the same. Simulated servers log none of it.
+ * membership changes, dead voters, exceeded quotas and deleted files. Like news.h, it compares the
+ * server with its previous look, so all designs log the same. Simulated servers log none of it.
  *
  * Thread: the server's. */
 #ifndef MAILRAFT_REPLICA_OPERATOR_LOG_H

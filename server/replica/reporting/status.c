@@ -303,6 +303,7 @@ static const char *const end_words[] = {[CHANGE_NONE] = "none",
 static void take_members(const struct configuration *configuration, struct server_status *status)
 {
     status->raft_members = configuration->count;
+    status->raft_highest_id = configuration->highest_id;
     status->raft_change_joint = configuration->joint;
     status->raft_change_ended = configuration->ended.change;
     status->raft_change_end = end_words[configuration->ended.how];

@@ -72,14 +72,28 @@ const struct advice *advice_for_reason(const struct reason *reason)
     return NULL;
 }
 
+const char *advice_step(const struct reason *reason)
+{
+    const struct advice *advice = advice_for_reason(reason);
+    return reason->step[0] != '\0' || advice == NULL ? reason->step : advice->step;
+}
+
+static bool repeats_step(const struct reasons *reasons, u32 position)
+{
+    for (u32 i = 0; i < position; i++) {
+        if (strcmp(advice_step(&reasons->list[i]), advice_step(&reasons->list[position])) == 0)
+            return true;
+    }
+    return false;
+}
+
 void advice_print(const struct reasons *reasons)
 {
     for (size_t row = 0; row < ARRAY_LENGTH(rows); row++) {
         const struct advice *advice = &rows[row].advice;
-        bool applies = false;
-        for (u32 i = 0; i < reasons->count; i++)
-            applies |= advice_for_reason(&reasons->list[i]) == advice;
-        if (applies)
-            printf("next: %s (see %s)\n", advice->step, advice->runbook);
+        for (u32 i = 0; i < reasons->count; i++) {
+            if (advice_for_reason(&reasons->list[i]) == advice && !repeats_step(reasons, i))
+                printf("next: %s (see %s)\n", advice_step(&reasons->list[i]), advice->runbook);
+        }
     }
 }

@@ -12,6 +12,9 @@ struct advice {
 /* NULL if the reason calls for no action. */
 const struct advice *advice_for_reason(const struct reason *reason);
 
+/* The reason's own step, or else the general one; "" if it calls for no action. */
+const char *advice_step(const struct reason *reason);
+
 /* Prints one line for each distinct next step. */
 void advice_print(const struct reasons *reasons);
 

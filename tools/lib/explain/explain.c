@@ -8,6 +8,7 @@
 
 #include "common/quantity.h"
 #include "server/status/health.h"
+#include "tools/lib/explain/absent.h"
 #include "tools/lib/explain/links.h"
 #include "tools/lib/explain/refusals.h"
 #include "tools/lib/explain/slowness.h"
@@ -38,27 +39,31 @@ static u64 row_number(const char *row, const char *name)
     return number;
 }
 
-/* Whoever can say who the members are. */
-static const struct target *witness(const struct raftctl *raftctl, const struct verdict *verdict)
-{
-    for (u32 i = 0; verdict->leader == NULL && i < raftctl->target_count; i++) {
-        if (target_is_valid(&raftctl->targets[i]))
-            return &raftctl->targets[i];
-    }
-    return verdict->leader;
-}
-
-static bool is_learner(const struct raftctl *raftctl, const struct verdict *verdict, server_id id)
+static bool is_learner(const struct verdict *verdict, server_id id)
 {
     char row[WORD_SIZE];
-    const struct target *by = witness(raftctl, verdict);
+    const struct target *by = verdict->witness;
     return by != NULL && row_of(by, "raft_member_", id, row)[0] != '\0' &&
            row_number(row, "voter") == 0;
 }
 
 /* ---- one server ---- */
 
-static void explain_silence(const struct target *target, struct reasons *reasons)
+/* Only a warning, which advises correcting the file if the server is listed there. */
+static void explain_non_member(const struct target *target, struct reasons *reasons)
+{
+    struct reason *reason =
+        reasons_add(reasons, REASON_WARNING, target_known_id(target),
+                    target_known_id(target) != SERVER_NONE
+                        ? "not a member of the cluster, but listed at %s"
+                        : "%s is unreachable, but no member is listed at that address",
+                    target->address);
+    if (target->id != SERVER_NONE)
+        (void)snprintf(reason->check, sizeof(reason->check), "members");
+}
+
+static void explain_silence(const struct verdict *verdict, const struct target *target,
+                            struct reasons *reasons)
 {
     server_id id = target_known_id(target);
     if (target->info != NULL)
@@ -67,9 +72,10 @@ static void explain_silence(const struct target *target, struct reasons *reasons
         (void)reasons_add(reasons, REASON_REFUSES, id, "reachable, but it rejected the request: %s",
                           target->trouble);
     else
-        (void)reasons_add(reasons, REASON_SILENT, id, "unreachable%s%s: %s",
-                          target->address[0] != '\0' ? " at " : "", target->address,
-                          target->trouble);
+        absent_advise(verdict, target,
+                      reasons_add(reasons, REASON_SILENT, id, "unreachable%s%s: %s",
+                                  target->address[0] != '\0' ? " at " : "", target->address,
+                                  target->trouble));
 }
 
 void explain_server(const struct raftctl *raftctl, const struct verdict *verdict,
@@ -79,8 +85,12 @@ void explain_server(const struct raftctl *raftctl, const struct verdict *verdict
     char word[WORD_SIZE];
     char lasts[24];
     char age[24];
+    if (absent_is_non_member(raftctl, verdict, target)) {
+        explain_non_member(target, reasons);
+        return;
+    }
     if (!target_is_valid(target)) {
-        explain_silence(target, reasons);
+        explain_silence(verdict, target, reasons);
         return;
     }
     if (stalled_ms(target) != 0) {
@@ -161,6 +171,8 @@ static void explain_wholly(const struct raftctl *raftctl, const struct verdict *
 {
     server_id id = target_known_id(target);
     explain_server(raftctl, verdict, target, reasons);
+    if (absent_is_non_member(raftctl, verdict, target))
+        return;
     explain_checks(target, reasons);
     explain_faults(target, reasons);
     char row[WORD_SIZE] = "";
@@ -334,7 +346,7 @@ static void explain_not_asked(const struct raftctl *raftctl, const struct verdic
     (void)reasons_add(reasons, REASON_NOT_ASKED, id,
                       "it has not asked server %" PRIu32 " for its vote since that one started",
                       target_known_id(voter));
-    if (is_learner(raftctl, verdict, id))
+    if (is_learner(verdict, id))
         (void)reasons_add(reasons, REASON_LEARNER, id, "it is a learner, and never campaigns");
     else if (target_is_valid(candidate) && candidate->leader == id)
         (void)reasons_add(reasons, REASON_LEADS, id, "it was elected by other voters");
@@ -344,10 +356,9 @@ static void explain_not_asked(const struct raftctl *raftctl, const struct verdic
     explain_wholly(raftctl, verdict, candidate, reasons);
 }
 
-static void explain_no_member(const struct raftctl *raftctl, const struct verdict *verdict, u64 id,
-                              struct reasons *reasons)
+static void explain_no_member(const struct verdict *verdict, u64 id, struct reasons *reasons)
 {
-    const struct target *by = witness(raftctl, verdict);
+    const struct target *by = verdict->witness;
     if (by == NULL)
         (void)reasons_add(reasons, REASON_SILENT, SERVER_NONE,
                           "no reachable server can identify server %" PRIu64, id);
@@ -362,8 +373,7 @@ static void explain_vote(const struct raftctl *raftctl, const struct verdict *ve
     const struct target *voter = find(raftctl, (server_id)question->number);
     const struct target *candidate = find(raftctl, question->other);
     if (voter == NULL || candidate == NULL)
-        explain_no_member(raftctl, verdict, voter == NULL ? question->number : question->other,
-                          reasons);
+        explain_no_member(verdict, voter == NULL ? question->number : question->other, reasons);
     else if (voter == candidate)
         (void)reasons_add(reasons, REASON_VOTED, question->other, "a candidate votes for itself");
     else if (!target_is_valid(voter))
@@ -415,7 +425,7 @@ static void explain_lag(const struct raftctl *raftctl, const struct verdict *ver
 {
     const struct target *target = find(raftctl, (server_id)id);
     if (target == NULL) {
-        explain_no_member(raftctl, verdict, id, reasons);
+        explain_no_member(verdict, id, reasons);
         return;
     }
     if (verdict->leader == NULL)
@@ -428,7 +438,7 @@ static void explain_lag(const struct raftctl *raftctl, const struct verdict *ver
         explain_wholly(raftctl, verdict, target, reasons);
         explain_faults(verdict->leader, reasons);
     }
-    if (is_learner(raftctl, verdict, (server_id)id))
+    if (is_learner(verdict, (server_id)id))
         (void)reasons_add(reasons, REASON_WARNING, (server_id)id,
                           "it is a learner: no write waits for it");
 }
@@ -443,7 +453,8 @@ static u32 explain_holders(const struct raftctl *raftctl, const struct verdict *
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
         char row[WORD_SIZE];
-        if (target == verdict->leader || is_learner(raftctl, verdict, target_known_id(target)))
+        if (target == verdict->leader || absent_is_non_member(raftctl, verdict, target) ||
+            is_learner(verdict, target_known_id(target)))
             continue;
         (void)row_of(verdict->leader, "raft_peer_", target_known_id(target), row);
         if (row_number(row, "match") >= index && row_number(row, "recognised") != 0) {

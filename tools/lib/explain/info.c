@@ -80,6 +80,15 @@ server_id target_known_id(const struct target *target)
     return target->told_id != 0 ? target->told_id : target->answered_id;
 }
 
+bool target_would_vote(const struct target *voter, const struct target *candidate)
+{
+    u64 own_term = info_number(voter, "raft_last_term");
+    u64 term = info_number(candidate, "raft_last_term");
+    if (term != own_term)
+        return term > own_term;
+    return info_number(candidate, "raft_last_index") >= info_number(voter, "raft_last_index");
+}
+
 void targets_forget(struct raftctl *raftctl)
 {
     for (u32 i = 0; i < raftctl->target_count; i++) {

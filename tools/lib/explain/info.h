@@ -51,6 +51,8 @@ void target_take_info(struct target *target, const char *text);
 bool target_is_valid(const struct target *target);
 /* 0: neither configured nor told. */
 server_id target_known_id(const struct target *target);
+/* Whether the candidate's log is at least as up to date as the voter's. */
+bool target_would_vote(const struct target *voter, const struct target *candidate);
 
 /* The value of a key in the server's own lines; "" when there is none. Returns `value`. */
 const char *info_value(const struct target *target, const char *key, char value[WORD_SIZE]);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "server/status/health.h"
+#include "tools/lib/explain/absent.h"
 #include "tools/lib/explain/clusters.h"
 #include "tools/lib/explain/links.h"
 
@@ -195,14 +196,26 @@ static void count_healthy(const struct raftctl *raftctl, struct verdict *verdict
         verdict->tolerated = verdict->meshed - quorum;
 }
 
+static const struct target *newest_log(const struct raftctl *raftctl)
+{
+    const struct target *newest = NULL;
+    for (u32 i = 0; i < raftctl->target_count; i++) {
+        const struct target *target = &raftctl->targets[i];
+        if (target_is_valid(target) && (newest == NULL || !target_would_vote(target, newest)))
+            newest = target;
+    }
+    return newest;
+}
+
 struct verdict judge(const struct raftctl *raftctl)
 {
     struct verdict verdict = {.leader = ask_leader(raftctl), .clusters = clusters_count(raftctl)};
-    const struct target *members = verdict.leader;
+    const struct target *members = verdict.leader != NULL ? verdict.leader : newest_log(raftctl);
+    verdict.witness = members;
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
-        if (members == NULL && target_is_valid(target))
-            members = target;
+        if (absent_is_non_member(raftctl, &verdict, target))
+            continue;
         if (target->refuses && verdict.refuser == NULL)
             verdict.refuser = target;
         if (target_is_valid(target) && stalled_ms(target) != 0)

@@ -9,6 +9,8 @@
 #include "tools/lib/explain/info.h"
 
 struct verdict {
+    /* Whose member list counts: the leader, or else the server with the newest log; may be NULL. */
+    const struct target *witness;
     const struct target *leader;  /* the one leader, as far as the answers show it; NULL: none */
     u32 voters;                   /* by the leader's list of members, or else by somebody's; 0: not
                                      known */

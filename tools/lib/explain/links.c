@@ -84,22 +84,13 @@ void links_explain(const struct raftctl *raftctl, struct reasons *reasons)
     }
 }
 
-static bool would_vote(const struct target *voter, const struct target *candidate)
-{
-    u64 own_term = info_number(voter, "raft_last_term");
-    u64 term = info_number(candidate, "raft_last_term");
-    if (term != own_term)
-        return term > own_term;
-    return info_number(candidate, "raft_last_index") >= info_number(voter, "raft_last_index");
-}
-
 /* The votes that a candidate could get if all links were up, or over those that are. */
 static u32 count_votes(const struct verdict *verdict, const struct target *candidate, bool repaired)
 {
     u32 votes = 0;
     for (u32 i = 0; i < verdict->counted; i++) {
         const struct target *voter = verdict->counted_voters[i];
-        votes += would_vote(voter, candidate) && (repaired || link_is_up(voter, candidate));
+        votes += target_would_vote(voter, candidate) && (repaired || link_is_up(voter, candidate));
     }
     return votes;
 }
@@ -119,7 +110,7 @@ void links_explain_old_logs(const struct verdict *verdict, struct reasons *reaso
     }
     for (u32 i = 0; best != NULL && votes < quorum && i < verdict->counted; i++) {
         const struct target *voter = verdict->counted_voters[i];
-        if (!would_vote(voter, best) || link_is_up(voter, best))
+        if (!target_would_vote(voter, best) || link_is_up(voter, best))
             continue;
         votes++;
         (void)reasons_add(reasons, REASON_OLD_LOGS, SERVER_NONE,

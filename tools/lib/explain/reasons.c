@@ -30,11 +30,20 @@ struct reason *reasons_add(struct reasons *reasons, enum reason_kind kind, serve
     reason->kind = kind;
     reason->server = server;
     reason->check[0] = '\0';
+    reason->step[0] = '\0';
     reason->rule = kinds[kind].rule;
     va_start(arguments, format);
     (void)vsnprintf(reason->text, sizeof(reason->text), format, arguments);
     va_end(arguments);
     return reason;
+}
+
+void reason_set_step(struct reason *reason, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(reason->step, sizeof(reason->step), format, arguments);
+    va_end(arguments);
 }
 
 const char *reason_word(enum reason_kind kind)
@@ -85,7 +94,7 @@ json_t *reasons_json(const struct reasons *reasons)
                         {"wrong", json_boolean(kinds[reason->kind].wrong)},
                         {"server", json_u64(reason->server)}, {"text", json_text(reason->text)},
                         {"rule", json_text(reason->rule)}, {"check", json_text(reason->check)},
-                        {"next", json_text(advice != NULL ? advice->step : "")},
+                        {"next", json_text(advice_step(reason))},
                         {"runbook", json_text(advice != NULL ? advice->runbook : "")}));
     }
     return JSON_FIELDS({"wrong", json_boolean(reasons_complain(reasons))}, {"reasons", list},

@@ -92,6 +92,7 @@ struct reason {
     const char *rule;       /* a constant; "": none */
     char check[16];         /* the health check that reported it, or "" */
     char text[REASON_SIZE]; /* a clause; who it is about is not named in it */
+    char step[288];         /* replaces the general step of advice.h; "": none */
 };
 
 struct reasons {
@@ -102,6 +103,8 @@ struct reasons {
 /* Adds a reason, with the rule of its kind. Returns it, so that another rule can be named. */
 struct reason *reasons_add(struct reasons *reasons, enum reason_kind kind, server_id server,
                            const char *format, ...) PRINTF_LIKE(4, 5);
+
+void reason_set_step(struct reason *reason, const char *format, ...) PRINTF_LIKE(2, 3);
 
 const char *reason_word(enum reason_kind kind);
 
