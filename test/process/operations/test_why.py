@@ -159,7 +159,7 @@ class Why(Case):
                        "Figure 2")
 
     def test_a_learner_that_trails(self):
-        cluster = self.start()
+        cluster = self.start(CALM)  # an election would fail the membership change
         server = cluster.add_server()
         server.init()
         server.start("--allow-faults")
