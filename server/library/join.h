@@ -13,26 +13,7 @@
 #define MAILRAFT_LIBRARY_JOIN_H
 
 #include "common/error.h"
-#include "common/tls.h"
-#include "server/rules/membership/configuration.h"
-
-struct joining {
-    const char *through; /* "HOST:PORT[,HOST:PORT...]", the members' addresses for clients */
-    const char *listen;  /* "PEERS,CLIENTS", where this server is to be; NULL: at this machine's
-                            address on the way there, with the ports of the member that answers */
-    bool learner;        /* it is to stay one */
-    bool may_be_member;  /* succeed if `id` is a member at this address and has lost its data */
-    /* SERVER_NONE: the cluster gives one. */
-    server_id id;
-    server_id replaces; /* a dead member (join_replace.h); SERVER_NONE: none */
-    /* Where the environment names no others; NULL: there are none. */
-    char *password;
-    struct tls *tls;
-    bool tls_at_once;                 /* from the first byte; otherwise when a member demands it */
-    char cluster_id[CLUSTER_ID_SIZE]; /* "": whichever answers; then that one's */
-    struct configuration configuration; /* filled in: the members, this server among them */
-    char warning[256];                  /* filled in if a voter is dead */
-};
+#include "server/library/joining.h"
 
 /* Makes this server a member. Errors: ERROR_USAGE (the addresses), ERROR_UNAVAILABLE (nobody
  * answers, there is no leader, or the cluster refuses), ERROR_MISMATCH (another cluster answers, or

@@ -149,7 +149,7 @@ static u64 numeric_field(const char *value, const char *name, int base)
 u64 join_info_contact_ms(const char *info, server_id id)
 {
     char key[32];
-    char value[LINE_SIZE];
+    char value[LINE_SIZE] = "";
     (void)snprintf(key, sizeof(key), "raft_peer_%u", id);
     return numeric_field(join_info_value(info, key, value, sizeof(value)), "contact_ms", 10);
 }

@@ -5,7 +5,7 @@
 #define MAILRAFT_LIBRARY_JOIN_LINK_H
 
 #include "common/caller.h"
-#include "server/library/join.h"
+#include "server/library/joining.h"
 
 /* Close it with caller_end, also after a failure to open it. */
 struct join_link {
