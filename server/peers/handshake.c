@@ -155,7 +155,7 @@ static void introduce_kin(struct peer *peer, const struct hello *answer)
 }
 
 /* Either side may be the wrong one, so no refusal tells the operator which directory to replace. */
-#define SEE_RUNBOOK "; delete nothing, see \"Two clusters share a name\" in backup-recovery.md"
+#define SEE_RUNBOOK "; delete nothing, see \"Two clusters share a name\" in runbooks.md"
 
 /* The lowest ID bootstraps at its own feature level, and so waits for a server that lacks it. */
 static enum error_code refuse_blank(const struct hello *own, const struct hello *peer,

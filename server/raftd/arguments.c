@@ -24,7 +24,7 @@ static const char doc[] =
     "Run one server of a replicated, durable, linearizable key-value store.\v"
     "Without arguments and without a cluster.conf, raftd runs a single server on loopback. For a "
     "cluster, start every server with --auto-init. "
-    "Recovery procedures are in docs/backup-recovery.md, installed under share/doc/mailraft.\n\n"
+    "Recovery procedures are in docs/runbooks.md, installed under share/doc/mailraft.\n\n"
     "Examples:\n"
     "  $ raftd                               # run a single server\n"
     "  $ raftd --id 2 --auto-init            # run one server of cluster.conf\n"

@@ -133,7 +133,7 @@ static enum error_code refuse_superseded(const struct server *server, struct err
     return error_set(error, ERROR_MISMATCH,
                      "this server bootstrapped alone, but an existing cluster lists it as a member "
                      "with another data directory. The data in %s is intact: keep it, and see "
-                     "\"A single server refuses to start\" in backup-recovery.md",
+                     "\"A single server refuses to start\" in runbooks.md",
                      server->world.vfs->root);
 }
 

@@ -75,12 +75,10 @@ enum {
 #define HEALTH_DAMAGED        "the disk has lost entries; recovering them from the leader"
 #define HEALTH_UNRECOGNISED \
     "identity mismatch, its vote does not count: raftctl member readmit %" PRIu32 " restores it"
-#define HEALTH_DIVERGED "its state has diverged from the majority: run raftctl repair %" PRIu32
-#define HEALTH_LOST_COMMIT \
-    "a majority has lost data, see \"Volume snapshots\" in backup-recovery.md"
-#define HEALTH_CORRUPT \
-    "its snapshots fail verification, see \"Memory is corrupt\" in backup-recovery.md"
-#define HEALTH_DISPUTED "replicas have diverged: state digests differ and no majority agrees"
+#define HEALTH_DIVERGED    "its state has diverged from the majority: run raftctl repair %" PRIu32
+#define HEALTH_LOST_COMMIT "a majority has lost data, see \"Volume snapshots\" in runbooks.md"
+#define HEALTH_CORRUPT     "its snapshots fail verification, see \"Memory is corrupt\" in runbooks.md"
+#define HEALTH_DISPUTED    "replicas have diverged: state digests differ and no majority agrees"
 
 #define HEALTH_DELETED \
     "its log or metadata has been deleted: a restart would lose this server's data"

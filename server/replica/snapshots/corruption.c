@@ -28,7 +28,7 @@ void corruption_note_mismatch(struct server *server)
         server->snapshot.index,
         is_first ? "reloading it from disk. Check this host's memory"
                  : "still serving it. Before a restart, see \"Memory is corrupt\" in "
-                   "backup-recovery.md");
+                   "runbooks.md");
 }
 
 void corruption_clear(struct server *server)

@@ -50,7 +50,7 @@ class Founding(Case):
         for server in [stranger] + others:
             wait_until("server %d says that there are two clusters" % server.number,
                        lambda: re.search(r"two clusters share this name: [0-9a-f]{16} here, [0-9a-f]{16} there; "
-                                         r"delete nothing, see [^\n]*backup-recovery.md", server.log()))
+                                         r"delete nothing, see [^\n]*runbooks.md", server.log()))
 
     def assert_elects_without(self, cluster, absent):
         """The two others go on electing, each in turn; without anybody absent, all of them."""

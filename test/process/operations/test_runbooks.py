@@ -87,7 +87,7 @@ class Runbooks(machine.Case):
 
         self.assertEqual([self.redis(1, "set size large"), self.redis(1, "flushall")], ["OK", "OK"])
         self.wait_for(self.admin, f"raftctl writes {ARCHIVE} | grep flushall")
-        shell(self.admin, "".join(documented("backup-recovery", "Undo a mistaken FLUSHALL")))
+        shell(self.admin, "".join(documented("runbooks", "Undo a mistaken FLUSHALL")))
         self.assertEqual(self.redis(2, "get size"), "large")
 
         backup = Path(self.directory, "latest.snap")
@@ -105,7 +105,7 @@ class Runbooks(machine.Case):
     def test_lose_a_disk_a_host_and_a_majority(self):
         self.assert_voters(1, 2, 3)
         for fault in ("", "systemctl stop mailraft@3; rm -r /var/lib/mailraft; mkdir /var/lib/mailraft\n"):
-            shell(self.hosts[3], fault + documented("backup-recovery", "A data directory is lost or stale")[0])
+            shell(self.hosts[3], fault + documented("runbooks", "A data directory is lost or stale")[0])
             self.assert_voters(1, 2, 3)
 
         self.hosts[3].close()
@@ -114,7 +114,7 @@ class Runbooks(machine.Case):
 
         self.hosts[2].close()
         self.hosts[4].close()
-        shell(self.hosts[1], "".join(documented("backup-recovery", "A majority is lost")))
+        shell(self.hosts[1], "".join(documented("runbooks", "A majority is lost")))
         shell(self.join(5), with_id(documented("membership", "Add a server")[2], 5))
         self.assert_voters(1, 5)
 

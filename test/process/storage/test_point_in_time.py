@@ -127,7 +127,7 @@ class Undo(Archives):
         cluster[1].client().pipeline().flushall().execute()
         cluster[1].client().flushall()
         self.archived(cluster[1])
-        runbook = (pathlib.Path(__file__).parents[3] / "docs/backup-recovery.md").read_text()
+        runbook = (pathlib.Path(__file__).parents[3] / "docs/runbooks.md").read_text()
         script = "\n".join(re.findall(r"^(?:when=|index=.*flushall).*", runbook, re.M)) + "\necho $index"
         path = os.path.dirname(os.path.abspath(RAFTCTL)) + ":" + os.environ["PATH"]
         found = subprocess.check_output(["bash", "-ec", script], cwd=self.top, env={"PATH": path})

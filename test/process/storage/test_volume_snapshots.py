@@ -9,7 +9,7 @@ from cluster import CALM, RAFTCTL, RAFTD, Case, run, wait_until
 
 pytestmark = pytest.mark.extended
 
-RUNBOOK = '"Volume snapshots" in backup-recovery.md'
+RUNBOOK = '"Volume snapshots" in runbooks.md'
 
 
 class VolumeSnapshots(Case):

@@ -316,7 +316,7 @@ START_TEST(reasons_json__one_object)
         "{\"wrong\":true,\"reasons\":[{\"reason\":\"full\",\"wrong\":true,"
         "\"server\":2,\"text\":\"a \\\"b\\\"\",\"rule\":\"\",\"check\":\"\","
         "\"next\":\"free or add disk space, or raise the limit that is named\","
-        "\"runbook\":\"backup-recovery.md#a-disk-is-full\"}],\"healthy\":false}\n";
+        "\"runbook\":\"runbooks.md#a-disk-is-full\"}],\"healthy\":false}\n";
     memset(&reasons, 0, sizeof(reasons));
     reasons_add(&reasons, REASON_FULL, 2, "a \"%s\"", "b")->rule = "";
     buffer_clear(&said);

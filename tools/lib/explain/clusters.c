@@ -68,5 +68,5 @@ void clusters_print(const struct raftctl *raftctl)
     }
     printf(
         "Each may hold writes that the other lacks: delete nothing, and see \"Two clusters share a "
-        "name\" in backup-recovery.md.\n");
+        "name\" in runbooks.md.\n");
 }

@@ -286,7 +286,7 @@ enum error_code no_leader_error(const struct raftctl *raftctl, struct error *err
         return error_set(error, ERROR_UNAVAILABLE,
                          "there is no leader, and only %u of %u voters are running and eligible: "
                          "start the others. If they are permanently lost, see \"A majority is "
-                         "lost\" in backup-recovery.md (raftd --force-new-cluster)",
+                         "lost\" in runbooks.md (raftd --force-new-cluster)",
                          verdict.counted, verdict.voters);
     return error_set(error, ERROR_UNAVAILABLE, "there is no leader: run raftctl why");
 }

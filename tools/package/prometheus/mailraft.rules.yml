@@ -66,7 +66,7 @@ groups:
         for: 5s
         labels: {severity: critical}
         annotations:
-          runbook: "backup-recovery.md#a-disk-is-corrupt-or-failing"
+          runbook: "runbooks.md#a-disk-is-corrupt-or-failing"
           summary: "The disk of {{ $labels.instance }} is stalled"
           description: "The server cannot persist or acknowledge entries until the disk responds."
 
@@ -75,7 +75,7 @@ groups:
         for: 10s
         labels: {severity: critical}
         annotations:
-          runbook: "backup-recovery.md#a-disk-is-full"
+          runbook: "runbooks.md#a-disk-is-full"
           summary: "The disk of {{ $labels.instance }} is full"
           description: "Free disk space; the server resumes automatically. Writes fail while a majority is full."
 
@@ -93,7 +93,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook: "backup-recovery.md#a-disk-is-full"
+          runbook: "runbooks.md#a-disk-is-full"
           summary: "The data on {{ $labels.instance }} uses at least 80% of the disk quota"
           description: "Delete keys or add disk space. Above the quota, writes that add data fail with -NOSPACE."
 
@@ -111,7 +111,7 @@ groups:
         for: 10s
         labels: {severity: critical}
         annotations:
-          runbook: "backup-recovery.md#files-of-a-running-server-were-deleted"
+          runbook: "runbooks.md#files-of-a-running-server-were-deleted"
           summary: "Files are missing from the data directory of {{ $labels.instance }}"
           description: "Do not restart: memory may hold the only copy. Run raftctl status."
 
@@ -183,7 +183,7 @@ groups:
         for: 0m
         labels: {severity: critical}
         annotations:
-          runbook: "backup-recovery.md#a-replica-has-diverged"
+          runbook: "runbooks.md#a-replica-has-diverged"
           summary: "The state of {{ $labels.instance }} differs from that of other servers"
           description: "Run raftctl why. If a majority agrees, run raftctl repair for this server."
 
@@ -192,15 +192,15 @@ groups:
         for: 0m
         labels: {severity: critical}
         annotations:
-          runbook: "backup-recovery.md#memory-is-corrupt"
+          runbook: "runbooks.md#memory-is-corrupt"
           summary: "A snapshot of {{ $labels.instance }} failed verification"
-          description: "Check the host's memory. Before a restart, see Memory is corrupt in backup-recovery.md."
+          description: "Check the host's memory. Before a restart, see Memory is corrupt in runbooks.md."
 
       - alert: MailraftNotRecognised
         expr: mailraft_may_vote == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook: "backup-recovery.md#a-data-directory-is-lost-or-stale"
+          runbook: "runbooks.md#a-data-directory-is-lost-or-stale"
           summary: "{{ $labels.instance }} cannot vote because of an identity mismatch"
           description: "Put back the server's latest data directory, or run raftctl member readmit."

@@ -20,7 +20,7 @@ enum error_code backup_state_end(struct backup_state *state, struct error *error
     return error_set(
         error, ERROR_CORRUPT,
         "the snapshot's data does not match its digest, so it cannot be restored: back up from "
-        "another server, and see \"Memory is corrupt\" in backup-recovery.md");
+        "another server, and see \"Memory is corrupt\" in runbooks.md");
 }
 
 void backup_state_deinit(struct backup_state *state)

@@ -52,7 +52,7 @@ static bool is_repaired(struct cluster *cluster, server_id id)
            leader != SERVER_NONE && cluster_digest(cluster, id) == cluster_digest(cluster, leader);
 }
 
-/* One more copy of the data, as docs/backup-recovery.md requires. */
+/* One more copy of the data, as docs/runbooks.md requires. */
 static void add_space_for_repair(struct cluster *cluster, server_id id)
 {
     struct disk *disk = &cluster->servers[id].disk;
