@@ -356,20 +356,12 @@ struct reader {
     const struct config_table *table;
     void *values;
     u32 seen[CONFIG_KEYS_MAX]; /* by key: the line that gave it; 0: none so far */
+    struct buffer lines;       /* the distinct lines so far, as is_duplicate spells them */
 };
 
-static enum error_code take_words(struct reader *reader, const struct config_line *line,
-                                  struct error *error)
+static enum error_code take_value(struct reader *reader, const struct config_key *key,
+                                  const struct config_line *line, struct error *error)
 {
-    const struct config_table *table = reader->table;
-    const struct config_key *key = config_find(table, line->words[0]);
-    if (key == NULL)
-        return refuse_key(table, line->words[0], line->count > 1, error);
-    u32 *seen = &reader->seen[key - table->keys];
-    if (*seen != 0 && (key->flags & CONFIG_REPEATED) == 0)
-        return error_set(error, ERROR_CONFIG, "%s: already set on line %u; expected it once",
-                         key->name, *seen);
-    *seen = line->number;
     if (key->type == CONFIG_LINE) {
         if (key->syntax->parse((u8 *)reader->values + key->offset, line, error) == ERROR_NONE)
             return ERROR_NONE;
@@ -386,6 +378,60 @@ static enum error_code take_words(struct reader *reader, const struct config_lin
         return ERROR_CONFIG;
     }
     return set_value(key, reader->values, line->words[1], error);
+}
+
+/* Whether an earlier line had the same words. Remembers this line. */
+static bool is_duplicate(struct buffer *lines, const struct config_key *key,
+                         const struct config_line *line)
+{
+    size_t start = lines->size;
+    buffer_append(lines, "", 1);
+    buffer_append_string(lines, key->name);
+    for (size_t i = 1; i < line->count; i++)
+        buffer_append_format(lines, " %zu:%s", strlen(line->words[i]), line->words[i]);
+    buffer_append(lines, "", 1);
+    bool found = memmem(lines->data, start, lines->data + start, lines->size - start) != NULL;
+    if (found)
+        lines->size = start;
+    return found;
+}
+
+/* A second line with other words must still mean the same value, as "1s" and "1000ms" do. A value
+ * that cannot be shown has only one spelling. */
+static enum error_code take_again(struct reader *reader, const struct config_key *key,
+                                  const struct config_line *line, u32 first_line,
+                                  struct error *error)
+{
+    struct buffer both;
+    buffer_init(&both);
+    config_format(key, reader->values, &both);
+    size_t size = both.size;
+    enum error_code code = take_value(reader, key, line, error);
+    config_format(key, reader->values, &both);
+    bool is_same =
+        size > 0 && both.size == 2 * size && memcmp(both.data, both.data + size, size) == 0;
+    buffer_deinit(&both);
+    if (code != ERROR_NONE || is_same)
+        return code;
+    return error_set(error, ERROR_CONFIG,
+                     "%s: already set on line %u to another value; remove one of the two",
+                     key->name, first_line);
+}
+
+static enum error_code take_words(struct reader *reader, const struct config_line *line,
+                                  struct error *error)
+{
+    const struct config_table *table = reader->table;
+    const struct config_key *key = config_find(table, line->words[0]);
+    if (key == NULL)
+        return refuse_key(table, line->words[0], line->count > 1, error);
+    if (is_duplicate(&reader->lines, key, line))
+        return ERROR_NONE;
+    u32 *seen = &reader->seen[key - table->keys];
+    if (*seen != 0 && (key->flags & CONFIG_REPEATED) == 0)
+        return take_again(reader, key, line, *seen, error);
+    *seen = line->number;
+    return take_value(reader, key, line, error);
 }
 
 /* One line, without its newline. */
@@ -423,16 +469,16 @@ static enum error_code take_lines(struct reader *reader, const char *file, const
         error->code = ERROR_CONFIG;
         return ERROR_CONFIG;
     }
-    for (const char *at = text + text_file_bom_size(text, size); at < end;) {
+    enum error_code code = ERROR_NONE;
+    buffer_init(&reader->lines);
+    for (const char *at = text + text_file_bom_size(text, size); at < end && code == ERROR_NONE;) {
         const char *newline = memchr(at, '\n', (size_t)(end - at));
         const char *line_end = newline != NULL ? newline : end;
-        enum error_code code =
-            take_line(reader, file, ++number, at, (size_t)(line_end - at), error);
-        if (code != ERROR_NONE)
-            return code;
+        code = take_line(reader, file, ++number, at, (size_t)(line_end - at), error);
         at = newline != NULL ? newline + 1 : end;
     }
-    return ERROR_NONE;
+    buffer_deinit(&reader->lines);
+    return code;
 }
 
 enum error_code config_parse_more(const struct config_table *table, void *values, const char *file,

@@ -8,8 +8,8 @@
  * The file: one key a line, then its value. `#` at the beginning of a word starts a comment, except
  * for a password hash in a `user` line. Words are separated by blanks; "..." and '...' keep blanks,
  * and take the escapes \" \\ \n \r \t \a \b \xHH in double quotes, \' in single ones. A key that is
- * unknown or given twice is refused: a setting that silently has no effect is worse than a server
- * that does not start.
+ * unknown or given two different values is refused: a setting that silently has no effect is worse
+ * than a server that does not start. A line that repeats an earlier one is ignored.
  *
  * Every error is ERROR_CONFIG, and says "file:line: key: what is wrong; what was expected".
  * Thread: any, one at a time for the same values. */

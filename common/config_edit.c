@@ -146,6 +146,7 @@ static u64 next_number(const struct buffer *text, size_t *at, const char *key, b
 
 bool config_comment_out(struct buffer *text, const char *key, u64 number)
 {
+    bool found = false;
     for (size_t at = text_file_bom_size((const char *)text->data, text->size); at < text->size;) {
         size_t start = at;
         if (next_number(text, &at, key, false) != number)
@@ -155,9 +156,10 @@ bool config_comment_out(struct buffer *text, const char *key, u64 number)
         memmove(text->data + start + 2, text->data + start, rest);
         text->data[start] = '#';
         text->data[start + 1] = ' ';
-        return true;
+        at += 2;
+        found = true;
     }
-    return false;
+    return found;
 }
 
 u64 config_highest_number(const struct buffer *text, const char *key)
