@@ -52,6 +52,8 @@ struct tls {
     u64 expires_s;
     struct error refused; /* why changed files were not taken; "": they were */
     bool asked;           /* to look at once */
+    u64 looks_begun;
+    u64 looks_done;
     bool stopping;
     /* The thread's alone, and of the beginning. */
     struct stamp stamps[FILES];
@@ -379,11 +381,16 @@ static void keep(void *argument)
                condition_wait_until(&tls->wake, &tls->lock, until_ns))
             continue;
         tls->asked = false;
+        tls->looks_begun++;
         stopping = tls->stopping;
         mutex_unlock(&tls->lock);
         bool changed = have_changed(tls);
         if (!stopping && (changed || tls->refused.code != ERROR_NONE))
             load_again(tls, changed);
+        mutex_lock(&tls->lock);
+        tls->looks_done++;
+        condition_broadcast(&tls->wake);
+        mutex_unlock(&tls->lock);
     }
 }
 
@@ -393,8 +400,12 @@ void tls_set_role(struct tls *tls, enum tls_role role, bool active)
         return;
     u32 before = active ? atomic_fetch_or(&tls->roles, (u32)role)
                         : atomic_fetch_and(&tls->roles, ~(u32)role);
-    if (before != tls->roles)
-        tls_look(tls);
+    if (before == tls->roles)
+        return;
+    mutex_lock(&tls->lock);
+    tls->asked = true;
+    condition_broadcast(&tls->wake);
+    mutex_unlock(&tls->lock);
 }
 
 enum error_code tls_refresh(struct tls *tls, struct error *error)
@@ -417,14 +428,25 @@ enum error_code tls_refresh(struct tls *tls, struct error *error)
     return ERROR_NONE;
 }
 
-void tls_look(struct tls *tls)
+enum error_code tls_reload(struct tls *tls, struct error *error)
 {
     if (tls == NULL)
-        return;
+        return ERROR_NONE;
+    u64 until_ns = clock_monotonic_ns() + 2 * LOOK_NS;
     mutex_lock(&tls->lock);
+    u64 look = tls->looks_begun + 1; /* one that is in progress may have missed a change */
     tls->asked = true;
-    condition_signal(&tls->wake);
+    condition_broadcast(&tls->wake);
+    while (tls->looks_done < look && condition_wait_until(&tls->wake, &tls->lock, until_ns))
+        continue;
+    *error = tls->refused;
+    bool is_done = tls->looks_done >= look;
     mutex_unlock(&tls->lock);
+    if (!is_done) {
+        (void)error_set(error, ERROR_IO, "timed out reading the certificate files");
+        REPORT(tls->report, REPORT_ERROR, "tls", "%s", error->text);
+    }
+    return error->code;
 }
 
 u64 tls_expires_s(struct tls *tls)

@@ -64,8 +64,9 @@ void tls_destroy(struct tls *tls);
 /* Starts or stops checking certificates for a role. NULL is a no-op. Thread: any. */
 void tls_set_role(struct tls *tls, enum tls_role role, bool active);
 
-/* Looks now whether the files have changed. NULL is a no-op. Thread: any. */
-void tls_look(struct tls *tls);
+/* Takes changed files now. `tls` was created with a report; NULL is a no-op. Errors: the files were
+ * refused, and the old certificates stay in use. Thread: any. Blocks. */
+WARN_UNUSED enum error_code tls_reload(struct tls *tls, struct error *error);
 
 /* When the certificate is no longer valid, or one that it depends on, whichever is first: seconds
  * since 1970. 0: there is none. Thread: any. */

@@ -301,14 +301,17 @@ enum mailraft_result mailraft_reload(struct mailraft *server, struct mailraft_er
         return error_say(error, MAILRAFT_MISUSE, "a server callback must not make blocking calls");
     if (!mailraft_running(server))
         return error_say(error, MAILRAFT_STOPPED, "this server is not running: nothing changed");
+    struct error refused = {0};
     if (server_hold(server)) {
-        tls_look(server->tls);
+        (void)!tls_reload(server->tls, &refused);
         server_release(server);
     }
     const struct reread_set set = {set_again, server};
     struct error failure = {0};
     enum error_code code = reread(&server->settings, server->options.config_file,
                                   server->options.config, &set, &server->report, &failure);
+    if (code == ERROR_NONE)
+        return error_give(error, refused.code, &refused);
     return error_give(error, code, &failure);
 }
 

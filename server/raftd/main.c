@@ -306,9 +306,9 @@ static void start(void *argument)
 
 static void read_again(struct raftd *raftd)
 {
-    supervisor_reloading(&raftd->supervisor, true);
-    (void)mailraft_reload(raftd->server, NULL); /* what became of it is said */
-    supervisor_reloading(&raftd->supervisor, false);
+    supervisor_reloading(&raftd->supervisor);
+    enum mailraft_result result = mailraft_reload(raftd->server, NULL); /* logs the reason */
+    supervisor_reloaded(&raftd->supervisor, result == MAILRAFT_OK);
 }
 
 static void open_log_again(struct raftd *raftd)
@@ -374,7 +374,7 @@ static int serve(struct raftd *raftd)
     struct error error;
     choose_data(raftd);
     supervisor_begin(&raftd->supervisor);
-    raftd->is_supervised = raftd->supervisor.socket >= 0;
+    raftd->is_supervised = raftd->supervisor.manager.socket >= 0;
     if (!open_log(raftd))
         return fail(raftd);
     raftd->signals.has_log_file = raftd->arguments.log_file != NULL;

@@ -2,11 +2,10 @@
 #include "server/raftd/supervisor.h"
 
 #include <inttypes.h>
-#include <stddef.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/time.h>
 #include <unistd.h>
 
 #include "common/clock.h"
@@ -22,9 +21,7 @@ enum { SENTENCE_SIZE = 200 };
 /* Whether it was taken: who hears has a short queue, and may be busy itself. */
 static bool tell(const struct supervisor *supervisor, const char *text)
 {
-    return supervisor->socket >= 0 &&
-           sendto(supervisor->socket, text, strlen(text), MSG_NOSIGNAL,
-                  (const struct sockaddr *)&supervisor->address, supervisor->address_size) >= 0;
+    return notify_socket_send(&supervisor->manager, text);
 }
 
 static void describe_stall(const struct mailraft_status *status, char *sentence)
@@ -141,23 +138,27 @@ static u64 take_watchdog(void)
     return us * NS_PER_US;
 }
 
+static void write_reload_result(const struct supervisor *supervisor, const char *result)
+{
+    char path[PATH_MAX];
+    if (supervisor->runtime_directory == NULL)
+        return;
+    (void)snprintf(path, sizeof(path), "%s/reload-result", supervisor->runtime_directory);
+    FILE *file = fopen(path, "we");
+    if (file == NULL)
+        return;
+    (void)fprintf(file, "%s\n", result);
+    (void)fclose(file);
+}
+
 void supervisor_begin(struct supervisor *supervisor)
 {
-    *supervisor = (struct supervisor){.socket = -1, .address = {.sun_family = AF_UNIX}};
+    *supervisor = (struct supervisor){0};
     mutex_init(&supervisor->lock);
     condition_init(&supervisor->changed);
-    const char *path = getenv("NOTIFY_SOCKET");
-    size_t size = path != NULL ? strlen(path) : 0;
-    char *to = supervisor->address.sun_path;
-    /* '@' stands for the zero byte that an abstract address begins with. */
-    if (size > 1 && size < sizeof(supervisor->address.sun_path) && strchr("/@", path[0]) != NULL) {
-        memcpy(to, path, size);
-        if (to[0] == '@')
-            to[0] = '\0';
-        supervisor->address_size = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size);
-        supervisor->socket = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-        const struct timeval patience = {.tv_sec = 1};
-        (void)setsockopt(supervisor->socket, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+    notify_socket_open(&supervisor->manager);
+    if (supervisor->manager.socket >= 0) {
+        supervisor->runtime_directory = getenv("RUNTIME_DIRECTORY");
         supervisor->watchdog_ns = take_watchdog();
     }
     (void)unsetenv("NOTIFY_SOCKET");
@@ -169,8 +170,9 @@ enum error_code supervisor_ready(struct supervisor *supervisor, struct mailraft 
                                  struct error *error)
 {
     error_clear(error);
-    if (supervisor->socket < 0)
+    if (supervisor->manager.socket < 0)
         return ERROR_NONE;
+    write_reload_result(supervisor, "none");
     supervisor->server = server;
     supervisor->ready = true;
     uint64_t kinds = 1U << MAILRAFT_EVENT_STATE | 1U << MAILRAFT_EVENT_LEADER |
@@ -180,15 +182,18 @@ enum error_code supervisor_ready(struct supervisor *supervisor, struct mailraft 
     return thread_start(&supervisor->thread, "supervisor", follow, supervisor, error);
 }
 
-void supervisor_reloading(struct supervisor *supervisor, bool begins)
+void supervisor_reloading(struct supervisor *supervisor)
 {
     char text[64];
     (void)snprintf(text, sizeof(text), "RELOADING=1\nMONOTONIC_USEC=%" PRIu64,
                    clock_monotonic_ns() / NS_PER_US);
-    if (begins)
-        (void)tell(supervisor, text);
-    else
-        wake(supervisor, true);
+    (void)tell(supervisor, text);
+}
+
+void supervisor_reloaded(struct supervisor *supervisor, bool succeeded)
+{
+    write_reload_result(supervisor, succeeded ? "ok" : "refused");
+    wake(supervisor, true);
 }
 
 void supervisor_stopping(struct supervisor *supervisor)
@@ -208,9 +213,7 @@ void supervisor_end(struct supervisor *supervisor)
     condition_broadcast(&supervisor->changed);
     mutex_unlock(&supervisor->lock);
     thread_join(&supervisor->thread);
-    if (supervisor->socket >= 0)
-        (void)close(supervisor->socket);
+    notify_socket_close(&supervisor->manager);
     condition_deinit(&supervisor->changed);
     mutex_deinit(&supervisor->lock);
-    supervisor->socket = -1;
 }

@@ -12,18 +12,15 @@
 #ifndef MAILRAFT_RAFTD_SUPERVISOR_H
 #define MAILRAFT_RAFTD_SUPERVISOR_H
 
-#include <sys/socket.h>
-#include <sys/un.h>
-
 #include "common/error.h"
+#include "common/notify_socket.h"
 #include "common/sync.h"
 #include "server/include/mailraft.h"
 
 struct supervisor {
-    int socket; /* -1: nobody wants to know */
-    struct sockaddr_un address;
-    socklen_t address_size;
-    u64 watchdog_ns; /* it must be fed at least this often; 0: there is none */
+    struct notify_socket manager;
+    const char *runtime_directory; /* NULL: none */
+    u64 watchdog_ns;               /* it must be fed at least this often; 0: there is none */
 
     struct mailraft *server; /* borrowed */
     struct mailraft_listener *listener;
@@ -45,9 +42,13 @@ void supervisor_begin(struct supervisor *supervisor);
 WARN_UNUSED enum error_code supervisor_ready(struct supervisor *supervisor, struct mailraft *server,
                                              struct error *error);
 
-/* The configuration is about to be read again (`begins`), or has been. Blocks for a second at most,
- * as the next. */
-void supervisor_reloading(struct supervisor *supervisor, bool begins);
+/* The configuration is about to be reloaded. Blocks for a second at most. */
+void supervisor_reloading(struct supervisor *supervisor);
+
+/* The notify protocol cannot fail a reload, so the unit's ExecReload reads the outcome from
+ * $RUNTIME_DIRECTORY/reload-result. That file exists from READY=1 on, which tells ExecReload that
+ * this version reports one. */
+void supervisor_reloaded(struct supervisor *supervisor, bool succeeded);
 
 /* The server is about to stop. It is followed until supervisor_end. */
 void supervisor_stopping(struct supervisor *supervisor);

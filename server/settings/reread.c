@@ -124,6 +124,9 @@ enum error_code reread(struct settings *settings, const char *path, const char *
         memory_free(change->wanted);
     }
     REPORT(report, REPORT_INFO, "raftd", "SIGHUP: %s reloaded, changed %u settings", path, count);
+    if (count < changes.count)
+        return error_set(error, ERROR_CONFIG, "%s: %u of %u changes were rejected; see the log",
+                         path, changes.count - count, changes.count);
     error_clear(error);
     return ERROR_NONE;
 }

@@ -17,8 +17,9 @@ struct reread_set {
 };
 
 /* Reads the file again, and says what became of it. `given` are lines that go before the file's, or
- * NULL: their keys stay as they are. Errors as settings_compare: nothing has changed then. Thread:
- * one at a time. Blocks, for a while where the server does not answer. */
+ * NULL: their keys stay as they are. Errors as settings_compare: nothing has changed then.
+ * ERROR_CONFIG also if only some changes were rejected. Thread: one at a time. Blocks, for a while
+ * where the server does not answer. */
 WARN_UNUSED enum error_code reread(struct settings *settings, const char *path, const char *given,
                                    const struct reread_set *set, struct report *report,
                                    struct error *error);

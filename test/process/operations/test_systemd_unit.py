@@ -55,14 +55,43 @@ class Unit(machine.Case):
         unit, home = "mailraft-archiver.service", "/var/lib/mailraft-archiver/"
         self.host.copy(os.path.join(PACKAGE, unit), "/lib/systemd/system/" + unit)
         self.install()
-        self.host.put("/etc/mailraft/archiver.env", "EVERY=2h\n")
+        self.assertNotEqual(self.host.run("systemctl", "start", unit)[0], 0, "there is no cluster")
+        self.host.must("systemctl", "stop", unit)
         self.host.must("systemctl", "start", "mailraft@1")
         self.host.must("raftctl", "status", "-s", "127.0.0.1:6001", "--wait=60s")
+        for line in ("EVERY=often", "MAILRAFT_CACERT=/root/postinst", "MAILRAFT_PASSWORD_FILE=/missing"):
+            self.host.put("/etc/mailraft/archiver.env", line + "\n")
+            self.assertNotEqual(self.host.run("systemctl", "start", unit)[0], 0, line)
+            self.host.must("systemctl", "stop", unit)
+        self.host.put("/etc/mailraft/archiver.env", "EVERY=2h\n")
         self.host.must("systemctl", "enable", "--now", unit)
         other_user = "runuser", "-u", "nobody", "--"
         wait_until("its metrics", lambda: "} 7200" in self.host.run(*other_user, "cat", home + "archive.prom")[1])
         self.assertNotEqual(self.host.run(*other_user, "ls", home + "archive")[0], 0)
         self.assertIn("recoverable", self.host.must("raftctl", "backup", "--verify", home + "archive"))
+
+    def show(self, name: str) -> str:
+        return str(self.host.must("systemctl", "show", "--value", "--property=" + name, "mailraft@1")).strip()
+
+    def test_a_refused_reload_fails(self) -> None:
+        self.install()
+        self.host.must("systemctl", "start", "mailraft@1")
+        text, pid = self.host.must("cat", CONFIG), self.show("MainPID")
+        for lines, is_valid in (("hartbeat 20ms", False), ("heartbeat 20ms\nheartbeat 20ms", True),
+                                ("heartbeat 20ms\nheartbeat 30ms", False), ("", True)) * 3:
+            self.host.put(CONFIG, text + lines + "\n")
+            self.assertEqual(self.host.run("systemctl", "reload", "mailraft@1")[0] == 0, is_valid, lines)
+        self.assertEqual((self.show("ActiveState"), self.show("MainPID")), ("active", pid))
+        self.host.must("systemctl", "stop", "mailraft@1")
+        self.assertEqual(self.show("ActiveState"), "inactive")
+
+    def test_a_server_that_was_started_by_an_older_unit_reloads(self) -> None:
+        self.install("RuntimeDirectory=\n")
+        self.host.must("systemctl", "start", "mailraft@1")
+        self.host.must("rm", DROP_IN)
+        self.host.must("systemctl", "daemon-reload")
+        self.host.must("systemctl", "reload", "mailraft@1")
+        wait_until("the reload is logged", lambda: "reloaded, changed 0" in self.journal())
 
     def test_hidden_interfaces_are_an_error(self) -> None:
         self.install("RestrictAddressFamilies=\nRestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX\nRestart=no\n")

@@ -95,9 +95,9 @@ START_TEST(supervisor__says_that_it_is_ready_and_how_it_is)
     ck_assert(hear_next(heard, CLUSTER_PATIENCE_NS));
     ck_assert_str_eq(heard, "READY=1");
     await("STATUS=leader in term ");
-    supervisor_reloading(&supervisor, true);
+    supervisor_reloading(&supervisor);
     await("RELOADING=1\nMONOTONIC_USEC=");
-    supervisor_reloading(&supervisor, false);
+    supervisor_reloaded(&supervisor, true);
     await("READY=1");
     supervisor_stopping(&supervisor);
     await("STOPPING=1\nSTATUS=stopping");
@@ -164,7 +164,7 @@ START_TEST(supervisor__nobody_wants_to_know)
     ck_assert_int_eq(unsetenv("NOTIFY_SOCKET"), 0);
     supervisor_begin(&supervisor);
     ck_assert_int_eq(supervisor_ready(&supervisor, NULL, &error), ERROR_NONE);
-    supervisor_reloading(&supervisor, true);
+    supervisor_reloading(&supervisor);
     supervisor_stopping(&supervisor);
     supervisor_end(&supervisor);
 }

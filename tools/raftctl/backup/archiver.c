@@ -7,6 +7,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "common/notify_socket.h"
 #include "tools/lib/explain/judge.h"
 #include "tools/raftctl/backup/archive.h"
 #include "tools/raftctl/backup/archive_bases.h"
@@ -21,6 +22,7 @@
 #define MEMBERS_NS (5 * NS_PER_S)
 #define METRICS_NS NS_PER_S
 #define RECLAIM_NS NS_PER_S
+#define READY_NS   (10 * NS_PER_S) /* the longest wait for the first base backup */
 
 static const char lock_name[] = "archive.lock";
 
@@ -295,7 +297,15 @@ static void pause_for(u64 ns)
 
 static enum error_code follow(struct archiver *archiver, struct error *error)
 {
+    u64 ready_due_ns = clock_monotonic_ns() + READY_NS;
+    bool is_ready = false;
     while (maintain(archiver, error) == ERROR_NONE) {
+        /* A refused base backup fails the service's start, but a large one must not block it. */
+        if (!is_ready && archiver->started &&
+            (archiver->bases.metrics.backup_wall_ns != 0 || clock_monotonic_ns() >= ready_due_ns)) {
+            notify_ready();
+            is_ready = true;
+        }
         bool idle = false;
         if (copy_entries(archiver, &idle, error) != ERROR_NONE) {
             archiver->failed = archiver->feed.server.answered_id;

@@ -18,6 +18,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "common/notify_socket.h"
 #include "server/kv/kv.h"
 #include "server/kv/snapshot/kv_verify.h"
 #include "server/machine/adapter.h"
@@ -420,6 +421,8 @@ static enum error_code make_row(struct backup_job *job, struct error *error)
     u32 named = job->raftctl->target_count;
     u64 due_ns = clock_monotonic_ns();
     enum error_code code = series_make_next(job, directory, 0, &metrics, error);
+    if (code == ERROR_NONE)
+        notify_ready();
     while (code == ERROR_NONE && job->every_ns != 0) {
         due_ns = u64_max(due_ns + job->every_ns, clock_monotonic_ns());
         rest_until(job->raftctl, named, due_ns);
