@@ -62,7 +62,7 @@ class Verdict(Case):
             client.set("key", "x" * 20000)
             client.config_set("maxmemory", 10000)
             for command in "status", "why", "health":
-                self.assertNotIn("healthy", self.says(0, "-OOM.*sizing.md#memory", command))
+                self.assertNotIn("healthy", self.says(0, "-OOM.*runbooks.md#memory-is-full", command))
             self.says(0, "ok to stop", "ok-to-stop", 1)
             self.logs(leader, "level=warn.*-OOM.*event=quota_exceeded")
             status = json.loads(self.says(0, "", "status", "-w", "json"))

@@ -109,7 +109,7 @@ class Live(Sites, Case):
             client = cluster.wait_for_leader().client()
             client.config_set("maxmemory", 10000)
             wait_until("commands are shown", lambda: client.strlen("private") and shows("#commands", r"strlen\s+[1-9]")
-                       and shows("#slow", " ms") and shows("#says", "-OOM.*next: .*sizing.md"))
+                       and shows("#slow", " ms") and shows("#says", "-OOM.*next: .*runbooks.md"))
             self.assertNotIn("private", self.ask(url + "state")[1])
             self.assertTrue(shows("#peak", r"at most \d{1,3}$"))
             for width in 1200, 390:

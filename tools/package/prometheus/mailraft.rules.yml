@@ -84,7 +84,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          runbook: "sizing.md#memory"
+          runbook: "runbooks.md#memory-is-full"
           summary: "The data on {{ $labels.instance }} uses at least 80% of maxmemory"
           description: "Delete keys or raise maxmemory. Above the quota, writes that add data fail with -OOM."
 
