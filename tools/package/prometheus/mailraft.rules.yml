@@ -102,7 +102,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          runbook: "sizing.md#sizing"
+          runbook: "runbooks.md#runbooks"
           summary: "The data on {{ $labels.instance }} exceeds a quota"
           description: "Writes that add data fail. Delete keys, or add what raftctl status names."
 
