@@ -1,4 +1,5 @@
 # mailraft. `make help` lists the targets; everything is built under build/<variant>/.
+##@ Build and install
 
 VARIANT ?= release
 B       := build/$(VARIANT)
@@ -112,7 +113,8 @@ HELPERS := $(addprefix $(B)/,proxy switch disk.so machine count.so slow.so \
 all: $(BINARIES) $(HELPERS) ## build raftd and the tools (VARIANT=release|asan|tsan|coverage)
 
 help: ## this list
-	@LC_ALL=C awk -F ':.*## ' '/^[a-z][a-z-]*:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@LC_ALL=C awk -F ':.*## ' '/^##@ /{print gap substr($$0, 5) ":"; gap = "\n"} \
+	    /^[a-z][a-z-]*:.*## /{printf "  make %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # ---- building ----
 # Rewritten only when the compiler, a flag or a library changes, which then rebuilds everything.
@@ -311,7 +313,7 @@ install-manual:
 
 # Where a program finds what it needs to have a server inside.
 .PHONY: install-library
-install-library: library
+install-library: library ## install only libmailraft, its headers and pkg-config files (PREFIX, LIBDIR, DESTDIR)
 	install -d $(DESTDIR)$(PREFIX)/include $(DESTDIR)$(LIBDIR)/pkgconfig
 	install -m 644 $(LIBRARY_HEADERS) $(DESTDIR)$(PREFIX)/include
 	for library in $(LIBRARIES); do \

@@ -39,8 +39,12 @@ def broken_links(page: Path) -> Iterator[str]:
             yield f"{page}: {link}: no such heading"
 
 
+def all_pages() -> list[Path]:
+    return [Path("README.md"), *(page for folder in FOLDERS for page in sorted(Path(folder).rglob("*.md")))]
+
+
 def main() -> int:
-    pages = [Path("README.md"), *(page for folder in FOLDERS for page in sorted(Path(folder).rglob("*.md")))]
+    pages = all_pages()
     problems = [problem for page in pages for problem in broken_links(page)]
     problems += [f"{page}: not linked from README.md" for page in sorted(Path("docs").glob("*.md"))
                  if f"]({page}" not in prose(pages[0])]

@@ -1,4 +1,5 @@
 # Benchmarks. The top Makefile includes this file.
+##@ Benchmark
 
 .PHONY: bound
 bound: $(B)/bound $(B)/load $(B)/machine $(B)/count.so $(B)/slow.so ## build raftbench's load generator and no-consensus baseline

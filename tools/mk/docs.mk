@@ -1,4 +1,5 @@
 # The generated parts of the manual, the comparison of the designs, and the book. The top Makefile includes this file.
+##@ Documentation
 
 .PHONY: compare
 compare: all ## the designs side by side: build/compare/report.md and report.html
@@ -9,7 +10,7 @@ mistakes: all ## plant the same mistakes in each design, and regenerate their ta
 	@PYTHONPATH=tools python3 -B -m mailraft.compare.mistakes $(B)
 
 .PHONY: restart-table
-restart-table: all ## measure what client libraries see in restarts and crashes, for docs/failures.md (15 minutes; root)
+restart-table: all ## measure what client libraries see in restarts and crashes, for the manual (15 minutes; root; tools/setup extended, tools/setup libraries)
 	rm -rf build/restarts && mkdir build/restarts
 	-RESTART_RESULTS=build/restarts test/run-process -j1 $(B) test_restarts.Long
 	tools/docs/restart_table.py --results build/restarts
@@ -25,12 +26,13 @@ docs: $(B)/raftd $(B)/raftctl ## regenerate the command, setting, limit, metric,
 	@tools/docs/readme_excerpt.py
 	@tools/docs/restart_table.py
 	@tools/mailraft/bench/publish.py
-check-docs: $(B)/raftd $(B)/raftctl ## fail if a reference or quoted message is stale, or a link or installed example is broken
+check-docs: $(B)/raftd $(B)/raftctl ## fail if a reference or quoted message is stale, or a link, target, setting or installed example is wrong
 	@tools/docs/generate.py --check $(B)
 	@tools/docs/readme_excerpt.py --check
 	@tools/docs/restart_table.py --check
 	@tools/mailraft/bench/publish.py --check
 	@tools/docs/check_links.py
+	@tools/docs/check_names.py
 	@tools/docs/check_messages.py docs/log-messages.md
 	@scratch=$$(realpath "$$(mktemp -d)") && trap 'rm -rf "$$scratch"' EXIT && \
 	    $(MAKE) -s install-manual DESTDIR= PREFIX="$$scratch" && python3 -B tools/docs/check_installed.py "$$scratch"

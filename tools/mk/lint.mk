@@ -1,4 +1,5 @@
 # Linters and static analysis. The top Makefile includes this file.
+##@ Lint
 
 C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,server/raftd/web.c tools/page/site.c),$(shell find common server test tools -name '*.[ch]' 2>/dev/null))
 C_SOURCES := $(filter %.c,$(C_FILES))
@@ -21,7 +22,7 @@ CHANGED = $(wildcard $(shell git status --porcelain --untracked-files=all --no-r
 lint-quick: lint-structure
 	$(if $(filter %.c %.h,$(CHANGED)),clang-format --dry-run -Werror $(filter %.c %.h,$(CHANGED)))
 	$(if $(or $(CHANGED),$(if $(wildcard .git),,all)),test/lint-new $(CHANGED))
-lint-structure: all lint-playground
+lint-structure: all lint-playground ## only the checks of the source's structure
 	@pyflakes3 $(PYTHON_FILES)
 	@! grep -rnE --include='*.py' '^ *(from|import) test_' test/process || \
 	    { echo "lint: these lines import a test file; move what they need to test/process/support" >&2; exit 1; }

@@ -1,4 +1,5 @@
 # Packages and their tests. The top Makefile includes this file.
+##@ Package
 
 .PHONY: check-lua
 check-lua: $(B)/raftd ## fail if this build of Lua differs from the one pinned for the platform

@@ -1,4 +1,5 @@
 # The primer, which shares no code with the server and is not installed. The top Makefile includes this file.
+##@ Primer
 
 PRIMER_OBJECTS := $(call object,$(wildcard tools/primer/*.c)) $(B)/proto/primer.pb.o
 .PHONY: primer

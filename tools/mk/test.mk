@@ -1,4 +1,5 @@
 # Tests. The top Makefile includes this file.
+##@ Test
 
 # A simulated server has no thread of its own: there is nothing in it for the thread sanitizer. The
 # suites without threads that use the real world are found by their symbols, below.

@@ -27,6 +27,7 @@ function option(line,    at) {
     if (!in_options)
         section("OPTIONS")
     print ".TP\n.B " escape(at ? substr(line, 1, at - 1) : line)
+    awaits_text = !at
     if (at)
         print escape(substr(line, at + RLENGTH))
 }
@@ -50,6 +51,9 @@ function option(line,    at) {
     section("DESCRIPTION")
 }
 /^Mandatory or optional arguments to long options/ { next }
+# After long names, the description is on the next line.
+awaits_text && /^        / { awaits_text = 0; sub(/^ +/, ""); print escape($0); next }
+{ awaits_text = 0 }
 /^ +-/ { verbatim(0); option($0); after_options = 1; next }
 /^ [A-Z].*:$/ { verbatim(0); if (!in_options) section("OPTIONS"); print ".SS " escape(substr($0, 2)); next }
 $0 == "" { if (is_verbatim) print ""; else blank = 1; next }

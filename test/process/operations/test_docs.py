@@ -172,6 +172,30 @@ class Contents(Case):
                           "build/release/raftd: needs a checkout, but its section does not say so",
                           "share/mailraft/scenarios/gone.scn: not installed"])
 
+    def test_unknown_targets_settings_and_lost_runbooks_are_detected(self):
+        files = {"Makefile": "all: ## build (tools/setup old)\nhidden:\n", "tools/setup": "run)\n",
+                 "README.md": 'Run `tools/setup run && make all hidden UNIT="a b c"`.\n\n```bash\nmake gone\n```\n',
+                 "server/settings/settings_table.c": '    TIME("stop-grace"),\n    TIME("leader-wait"),\n',
+                 "cluster.conf": "#stop-grace 1s\n", "test/compat/runbooks.txt": "a.md#kept\na.md#moved\na.md#lost\n",
+                 "docs/a.md": '# Kept\n`stop-grace`, `stop-wait 1s`, `redis-cli`\n<a id="moved"></a>[Moved](b.md)\n'}
+        for name, text in files.items():
+            Path(self.directory, name).parent.mkdir(parents=True, exist_ok=True)
+            Path(self.directory, name).write_text(text)
+        status, output = run(os.path.join(TOP, "tools/docs/check_names.py"), cwd=self.directory)
+        self.assertEqual(status, 1)
+        self.assertEqual(output.splitlines()[:-1],
+                         ["README.md: make help does not list the target gone",
+                          "README.md: make help does not list the target hidden",
+                          "cluster.conf: the setting leader-wait is not described",
+                          "docs/a.md: #lost is gone, but a release names it; see test/compat/runbooks.txt",
+                          "docs/a.md: the setting stop-wait does not exist", "make help: tools/setup has no mode old"])
+
+    def test_an_option_with_two_long_names_keeps_its_description(self):
+        self.assertRegex(Path(TOP, "docs/raftctl.md").read_text(), r"--key=PATTERN, --match=PATTERN +list only")
+        text = Path(self.directory, "help")
+        text.write_text(run(os.path.join(BUILD, "raftctl"), "writes", "--help")[1])
+        self.assertIn("match=PATTERN\nlist only", run("awk", "-f", f"{TOP}/tools/package/help.awk", str(text))[1])
+
     def test_broken_links_are_detected(self):
         Path(self.directory, "README.md").write_text("# A title\n[ok](#a-title) [bad](#other) [bad](gone.md)\n")
         status, output = run(os.path.join(TOP, "tools/docs/check_links.py"), cwd=self.directory)

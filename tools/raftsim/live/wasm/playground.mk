@@ -1,4 +1,5 @@
 # The playground: the live page with the simulator compiled to WebAssembly. ../live.mk includes this file.
+##@ Playground
 W := build/wasm
 EMSCRIPTEN := /usr/share/emscripten
 WASM_CC ?= emcc
