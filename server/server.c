@@ -10,6 +10,7 @@
 #include "server/replica/commands/answers.h"
 #include "server/replica/commands/barrier.h"
 #include "server/replica/commands/follow.h"
+#include "server/replica/commands/local_reads.h"
 #include "server/replica/elections.h"
 #include "server/replica/identity.h"
 #include "server/replica/load.h"
@@ -92,6 +93,7 @@ static void end_parked(struct server *server)
     while ((command = command_list_take(&server->parked)) != NULL)
         server_fail(server, command, COMMAND_STOPPING);
     barrier_end(server);
+    local_reads_end(server);
 }
 
 void server_fail_waiting(struct server *server)

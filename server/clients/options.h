@@ -30,6 +30,9 @@ enum redis_mode { REDIS_MODE_ALL, REDIS_MODE_STANDALONE, REDIS_MODE_CLUSTER };
 /* How a PUBLISH outside transactions and scripts reaches the other servers. */
 enum publish_path { PUBLISH_DIRECT, PUBLISH_LOG };
 
+/* How the reads of a READONLY connection are served. */
+enum readonly_reads { READONLY_LINEARIZABLE, READONLY_LOCAL };
+
 /* The version of Redis that INFO and HELLO report. */
 enum redis_version { REDIS_VERSION_7_0, REDIS_VERSION_7_4 };
 
@@ -134,6 +137,7 @@ struct clients_options {
     struct kv_quota_view *quota; /* borrowed; NULL: none */
     struct kv_view *store;       /* borrowed; NULL: none */
     enum publish_path publish_path;
+    enum readonly_reads readonly_reads;
     struct slow_log_bounds slow_log;
     struct secure_options secure;
     struct liveness *liveness; /* of the server's thread; borrowed until clients_stop. NULL: it

@@ -39,18 +39,20 @@ struct command {
     struct command *next; /* list link of whoever holds the command */
     struct command_block *block;
     enum command_class class;
-    bool after_write;  /* READ: the same client has a write under way, which it must see */
-    bool may_redirect; /* the client asked for redirects instead of forwarding */
-    bool logged_read;  /* WRITE: it changes nothing, and is logged only to keep its order */
-    bool is_probe;     /* READ: a count above zero may be stale (replica/commands/probe.h) */
-    bool record_room;  /* WRITE: the body comes with room for a record's header (entry.h) */
-    bool by_own_log;   /* WRITE: it is answered when this server has applied it, not sooner */
-    bool is_applied;   /* with the reply: this server has applied through `wait_index` for it */
-    bool is_windowed;  /* flow control has admitted it, so the mailbox does not refuse it */
-    bool has_result;   /* with the reply: the leader has marked it as the command's own */
-    u8 reply_kind;     /* the sink's */
-    struct span body;  /* the machine's encoding of the command; one reference is the command's */
-    u64 arrived_ns;    /* monotonic time of arrival at this server */
+    bool after_write;   /* READ: the same client has a write under way, which it must see */
+    bool may_redirect;  /* the client asked for redirects instead of forwarding */
+    bool logged_read;   /* WRITE: it changes nothing, and is logged only to keep its order */
+    bool is_probe;      /* READ: a count above zero may be stale (replica/commands/probe.h) */
+    bool record_room;   /* WRITE: the body comes with room for a record's header (entry.h) */
+    bool by_own_log;    /* WRITE: it is answered when this server has applied it, not sooner */
+    bool is_applied;    /* with the reply: this server has applied through `wait_index` for it */
+    bool is_windowed;   /* flow control has admitted it, so the mailbox does not refuse it */
+    bool has_result;    /* with the reply: the leader has marked it as the command's own */
+    bool is_local_read; /* READ: it may be stale; an empty reply declines it (local_reads.h) */
+    bool is_relayed;    /* with the reply: it came from the leader, by the time `wait_round` */
+    u8 reply_kind;      /* the sink's */
+    struct span body;   /* the machine's encoding of the command; one reference is the command's */
+    u64 arrived_ns;     /* monotonic time of arrival at this server */
     struct command_sink *sink;
     void *owner;     /* the sink's: which client */
     u64 slot;        /* the sink's: which of the client's answers */
@@ -68,6 +70,14 @@ struct command {
     u32 answer_size; /* bytes, for answer_all; until then, what the sink expects */
     u32 arrival;     /* order in which the server took its commands; wraps around */
 };
+
+/* A local read sees every write that completed this long before it was sent. */
+#define LOCAL_READ_STALENESS_NS NS_PER_S
+
+static inline bool local_read_is_fresh(u64 confirmed_ns, u64 now_ns)
+{
+    return confirmed_ns != 0 && now_ns < confirmed_ns + LOCAL_READ_STALENESS_NS;
+}
 
 struct command_sink_ops {
     /* Takes the answer. Consumes the command (command_destroy). Never blocks. */

@@ -5,6 +5,7 @@
 #include "server/replica/batch.h"
 #include "server/replica/commands/answers.h"
 #include "server/replica/commands/barrier.h"
+#include "server/replica/commands/local_reads.h"
 #include "server/replica/commands/logged_reads.h"
 #include "server/replica/commands/own_writes.h"
 #include "server/replica/commands/pending.h"
@@ -467,6 +468,8 @@ static u64 execute_read(struct server *server, struct command *read,
 {
     bool forwarded = read->forwarded;
     server_id taker = read->taker;
+    if (!forwarded && !read->is_local_read)
+        local_reads_confirm(server, read);
     buffer_clear(&server->answer);
     if (barrier_is(read))
         barrier_reply(&server->raft, read, context, &server->answer);
@@ -516,6 +519,14 @@ u64 server_begin_reads(struct server *server, const struct machine_context *cont
     return ANSWERED_READ_BYTES_MAX - u64_min(batch.work, ANSWERED_READ_BYTES_MAX / 2);
 }
 
+/* Remembers the clocks, so that a later local read does not show a longer TTL. */
+static struct machine_context begin_reads_at(struct server *server, u64 time_ns, u64 date_ms)
+{
+    server->local_reads.time_ns = time_ns;
+    server->local_reads.date_ms = date_ms;
+    return context_of_reads(server, time_ns, date_ms);
+}
+
 static void answer_as_leader(struct server *server, struct leader_pending *lead)
 {
     const struct ways_back *ways = &server->ways_back;
@@ -526,8 +537,8 @@ static void answer_as_leader(struct server *server, struct leader_pending *lead)
         return; /* they go to the next leader */
     u64 confirmed = reads_confirmed_round(&server->raft, &lead->leadership);
     struct machine_context context =
-        context_of_reads(server, leadership_time_ns(&lead->leadership),
-                         dates_majority_ms(&server->raft, &lead->leadership));
+        begin_reads_at(server, leadership_time_ns(&lead->leadership),
+                       dates_majority_ms(&server->raft, &lead->leadership));
     struct work_batch batch;
     struct command *read;
     u32 expected = 0;
@@ -554,7 +565,7 @@ static void answer_as_follower(struct server *server)
         server->raft.last_applied < index->applied.index)
         return;
     struct machine_context context =
-        context_of_reads(server, read_index_time_ns(&server->raft, index), index->date_ms);
+        begin_reads_at(server, read_index_time_ns(&server->raft, index), index->date_ms);
     struct work_batch batch;
     struct command *read;
     long_work_begin(server, NULL);
@@ -564,8 +575,32 @@ static void answer_as_follower(struct server *server)
             expected = expect_reads(server, forwarding_peek_local(forwarding));
         if ((read = forwarding_take_local(forwarding)) == NULL)
             break;
-        server->follower_reads++;
+        server->follower_reads += !barrier_is(read);
         work_batch_add(&batch, execute_read(server, read, &context));
+    }
+    long_work_end(server);
+}
+
+static void answer_local_reads(struct server *server, struct leader_pending *lead)
+{
+    const struct raft *raft = &server->raft;
+    struct local_reads *reads = &server->local_reads;
+    if (reads->waiting.first == NULL || raft->metadata_unsaved ||
+        !local_reads_admit(server, lead != NULL))
+        return;
+    server_flush_answers(server); /* the port must notice replies that have overtaken these reads */
+    u64 time_ns = u64_max(reads->time_ns, log_time_at(&raft->log, raft->last_applied));
+    u64 date_ms = reads->date_ms != 0 ? reads->date_ms + (time_ns - reads->time_ns) / NS_PER_MS : 0;
+    struct machine_context context = context_of_reads(server, time_ns, date_ms);
+    struct work_batch batch;
+    long_work_begin(server, lead);
+    work_batch_begin(&batch, ANSWERED_READ_BYTES_MAX);
+    for (u32 expected = 0; reads->waiting.first != NULL && !work_batch_is_over(&batch);
+         expected--) {
+        if (expected == 0)
+            expected = expect_reads(server, reads->waiting.first);
+        reads->count++;
+        work_batch_add(&batch, execute_read(server, command_list_take(&reads->waiting), &context));
     }
     long_work_end(server);
 }
@@ -586,6 +621,7 @@ static bool has_backlog(const struct server *server, const struct leader_pending
 
 void server_answer_reads(struct server *server, struct leader_pending *lead)
 {
+    answer_local_reads(server, lead);
     if (!stored_state_is_current(server))
         return;
     if (lead != NULL)

@@ -54,7 +54,8 @@ void server_apply_committed(struct server *server, struct leader_pending *lead);
 
 /* Answers the reads whose round is confirmed and whose index is applied, up to a bound of bytes:
  * what is left (reads_left) waits for the next flush, so that no crowd of large reads keeps the
- * leader from its heartbeats. If `lead` is NULL, answers a follower's local reads (forward.h). */
+ * leader from its heartbeats. If `lead` is NULL, answers a follower's local batches (forward.h).
+ * Local reads (local_reads.h) come first, in every state. */
 void server_answer_reads(struct server *server, struct leader_pending *lead);
 
 /* Whether the machine's digest can be compared with those of other servers at last_applied. */

@@ -201,6 +201,14 @@ struct long_work {
     u64 backlog_ns; /* since when every batch has left work over; 0: the last did not */
 };
 
+/* See local_reads.h. */
+struct local_reads {
+    struct command_list waiting;
+    u64 time_ns; /* the log time of this server's latest reads, */
+    u64 date_ms; /* and their date */
+    u64 count;   /* executed since the start */
+};
+
 /* See disk_space.h. */
 struct server_disk_space {
     struct disk_budget budget;
@@ -333,6 +341,8 @@ struct server {
     struct mail_slot *slot;       /* where jobs post their results */
     struct taker taker;           /* of what it forwards */
     struct forwarding forwarding; /* follower: commands under way to the leader */
+    struct local_reads local_reads;
+    u64 relayed_ns;        /* when it took the latest reply to forwarded commands */
     u64 write_serial;      /* of the newest write that it has taken from a client (streams.h) */
     u64 skipped_serial;    /* through this one a snapshot may have taken answers away */
     u64 answers_lost;      /* so often it did */

@@ -20,7 +20,8 @@ void server_end_round(struct server *server);
 /* Whether entries wait to be applied, or memory to be freed. The next round then starts at once. */
 static inline bool server_has_work_left(const struct server *server)
 {
-    return server->raft.last_applied < server->raft.commit_index || server->snapshot.tidy_left;
+    return server->raft.last_applied < server->raft.commit_index || server->snapshot.tidy_left ||
+           server->local_reads.waiting.first != NULL;
 }
 
 /* Takes in a round's mail, waiting for some until `deadline_ns`. The only place where a loop waits

@@ -16,6 +16,7 @@ static const char *const tls_words[] = {"off", "offer", "require", NULL};       
 static const char *const version_words[] = {"7.0", "7.4", NULL};                /* redis_version */
 static const char *const path_words[] = {"direct", "log", NULL};                /* publish_path */
 static const char *const mode_words[] = {"all", "standalone", "cluster", NULL}; /* redis_mode */
+static const char *const read_words[] = {"linearizable", "local", NULL};        /* readonly_reads */
 static const char *const format_words[] = {"logfmt", "json", NULL};
 
 /* A row is TYPE(name, flags, field of struct settings_values, default, minimum, maximum). */
@@ -58,6 +59,7 @@ static const struct config_key keys[] = {
           60 * NS_PER_S),
     DURATION("heartbeat", RUNTIME, server.heartbeat_ns, "50ms", NS_PER_MS, 30 * NS_PER_S),
     DURATION("read-lease", RUNTIME, server.read_lease_ns, "0ms", 0, READ_LEASE_NS_MAX),
+    WORD("readonly-reads", RUNTIME, clients.readonly_reads, "linearizable", read_words),
     YES_NO("hold-feature-level", RUNTIME, server.holds_feature_level, "no"),
     YES_NO("ttl-counts-outages", RUNTIME, server.ttl_counts_outages, "no"),
     DURATION("leader-wait", RUNTIME, server.leader_wait_ns, "2s", 0, 60 * NS_PER_S),

@@ -96,12 +96,13 @@ void client_write_line(struct clients *clients, struct connection *connection, s
     const struct replies_measures measures = replies_measure(&connection->replies);
     u64 output = measures.output_bytes;
     const struct tracked_client *tracked = connection->tracked;
-    char flags[8] = "";
-    (void)snprintf(
-        flags, sizeof(flags), "%s%s%s%s%s%s%s", connection->is_monitor ? "O" : "",
-        connection_listens(connection) ? "P" : "", blocked_is_waiting(connection) ? "b" : "",
-        tracked != NULL ? "t" : "", tracked != NULL && tracked->is_target_lost ? "R" : "",
-        tracking_is_broadcast(connection) ? "B" : "", connection->modes.no_evict ? "e" : "");
+    char flags[9] = "";
+    (void)snprintf(flags, sizeof(flags), "%s%s%s%s%s%s%s%s", connection->is_monitor ? "O" : "",
+                   connection_listens(connection) ? "P" : "",
+                   blocked_is_waiting(connection) ? "b" : "", tracked != NULL ? "t" : "",
+                   tracked != NULL && tracked->is_target_lost ? "R" : "",
+                   tracking_is_broadcast(connection) ? "B" : "",
+                   connection->modes.readonly ? "r" : "", connection->modes.no_evict ? "e" : "");
     buffer_append_format(
         to,
         "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%u psub=%u "

@@ -119,6 +119,8 @@ void command_run_waitaof(struct call *call);
 void command_run_monitor(struct call *call);
 void command_run_ok(struct call *call);
 void command_run_config(struct call *call);
+void command_run_readonly(struct call *call);
+void command_run_readwrite(struct call *call);
 void command_run_redirect(struct call *call);
 void command_run_status(struct call *call);
 void command_run_health(struct call *call);

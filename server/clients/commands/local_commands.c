@@ -217,6 +217,7 @@ void command_run_reset(struct call *call)
     transaction_destroy(connection->transaction);
     connection->transaction = NULL;
     connection->modes.quiet = false;
+    connection->modes.readonly = false;
     connection->modes.no_evict = false;
     connection->modes.no_touch = false;
     connection->database = 0;
@@ -229,6 +230,18 @@ void command_run_monitor(struct call *call)
 {
     monitors_add(&call->clients->feeds.monitors, call->connection);
     reply_simple(&call->reply, "OK");
+}
+
+void command_run_readonly(struct call *call)
+{
+    call->connection->modes.readonly = true;
+    command_run_ok(call);
+}
+
+void command_run_readwrite(struct call *call)
+{
+    call->connection->modes.readonly = false;
+    command_run_ok(call);
 }
 
 void command_run_redirect(struct call *call)

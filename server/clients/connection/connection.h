@@ -131,6 +131,7 @@ struct suspension {
 /* What the client has chosen. */
 struct connection_modes {
     bool redirect;   /* reply -MOVED instead of forwarding */
+    bool readonly;   /* READONLY: reads may be local */
     bool quiet;      /* CLIENT REPLY OFF */
     bool quiet_next; /* CLIENT REPLY SKIP: for the next command, */
     bool quiet_this; /* and for the current one */

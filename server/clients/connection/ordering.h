@@ -8,6 +8,11 @@
  * is always correct, and is used whenever the server does not allow logged reads. The simulator's
  * connections use the same functions.
  *
+ * A local read sees this server's applied state, which never goes back. Only a reply that was
+ * relayed from the leader can show a later state. After one, the connection's reads are
+ * linearizable until this server's state is confirmed as of a later time. Local reads in flight
+ * always precede the other reads in flight, whose replies are deferred if they come first.
+ *
  * Thread: any; the caller serialises access. */
 #ifndef MAILRAFT_CLIENTS_ORDERING_H
 #define MAILRAFT_CLIENTS_ORDERING_H
@@ -16,11 +21,13 @@
 
 /* Commands submitted to the server and not yet answered. */
 struct ordering {
-    u32 reads; /* unlogged ones */
+    u32 reads;       /* unlogged ones */
+    u32 local_reads; /* of those */
     u32 logged_reads;
     u32 writes;
     bool after_write; /* of the newest unlogged read */
     bool in_doubt;    /* a write has timed out, and no unlogged read has succeeded since */
+    u64 relayed_ns;   /* when the latest reply came from the leader; 0: none has */
 };
 
 static inline bool ordering_may_write(const struct ordering *ordering)
@@ -34,6 +41,19 @@ static inline bool ordering_logs_read(const struct ordering *ordering)
     return ordering->writes > 0 && ordering_may_write(ordering);
 }
 
+enum read_path { READ_LINEARIZABLE, READ_LOCAL, READ_LATER };
+
+/* For a read that may be local. It waits for linearizable reads in flight: if it joined them,
+ * overlapping reads would never become local again. */
+static inline enum read_path ordering_read_path(const struct ordering *ordering, u64 confirmed_ns)
+{
+    if (ordering->writes > 0 || ordering->logged_reads > 0 || ordering->in_doubt)
+        return READ_LINEARIZABLE;
+    if (ordering->reads > ordering->local_reads)
+        return READ_LATER;
+    return ordering->relayed_ns < confirmed_ns ? READ_LOCAL : READ_LINEARIZABLE;
+}
+
 /* Counts the command as in flight and sets its `after_write`. */
 static inline void ordering_submit(struct ordering *ordering, struct command *command)
 {
@@ -45,6 +65,7 @@ static inline void ordering_submit(struct ordering *ordering, struct command *co
         command->after_write = ordering->after_write;
     }
     ordering->reads += command->class == COMMAND_READ;
+    ordering->local_reads += command->is_local_read;
     ordering->logged_reads += command->logged_read;
     ordering->writes += command->class == COMMAND_WRITE && !command->logged_read;
 }

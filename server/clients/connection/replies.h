@@ -24,6 +24,7 @@
  * not fit, it is dropped, and so are those of the reads that follow it. The port submits them again
  * in order, once all have returned and the client has made room. They count as in flight until
  * then, so no write overtakes them. A logged command cannot be repeated, and its reply is kept.
+ * A local read that the server declines is deferred too. A repeated read is always linearizable.
  *
  * Waiting. When a command may not be taken yet, `wait` says why, and the port stops parsing. The
  * call that removes the reason returns NOTICE_PORT under the same lock, so no wake-up is lost.
@@ -70,6 +71,7 @@ struct slot {
     u8 class;                        /* enum command_class; COMMAND_READ for a logged read */
     u8 reply_kind;                   /* enum reply_kind */
     bool logged_read : 1;
+    bool local_read : 1;  /* while it is in flight for the first time */
     bool after_write : 1; /* of a deferred read */
     bool muted : 1;       /* by CLIENT REPLY */
     bool given_up : 1;    /* the server has stalled, and its reply will be dropped */
@@ -270,6 +272,9 @@ struct allowance {
  * `reply_bytes_max` is that of the largest among them (reply_kind.h). */
 struct allowance replies_may_take(struct replies *replies, enum connection_take take,
                                   u32 reply_bytes_max);
+/* As ordering_read_path, except that no read is local while keys are watched. READ_LATER begins
+ * WAIT_READS. All earlier commands must have their slots. */
+enum read_path replies_choose_read_path(struct replies *replies, u64 confirmed_ns);
 /* Begins WAIT_BLOCKED or WAIT_TURN, or replaces it by a wait that can end. */
 void replies_set_wait(struct replies *replies, enum connection_wait wait);
 /* Whether a wait has just ended. */

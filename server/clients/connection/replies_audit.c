@@ -30,6 +30,7 @@ static void count_slot(struct tally *tally, const struct slot *slot)
     ASSERT(slot->size == 0 && slot->command_bytes > 0 && !slot->given_up);
     tally->flying_bytes += slot->command_bytes;
     tally->awaited[slot_lane(slot)] += slot->reply_kind != REPLY_SHORT;
+    tally->ordering.local_reads += slot->local_read;
     tally->ordering.logged_reads += slot->logged_read;
     tally->ordering.writes += slot->class == COMMAND_WRITE;
 }
@@ -55,6 +56,7 @@ void replies_audit_locked(const struct replies *replies)
     ASSERT(tally.stored_bytes == replies->stored_bytes);
     ASSERT(tally.flying_bytes == replies->flying_bytes);
     ASSERT(tally.ordering.reads == replies->ordering.reads);
+    ASSERT(tally.ordering.local_reads == replies->ordering.local_reads);
     ASSERT(tally.ordering.logged_reads == replies->ordering.logged_reads);
     ASSERT(tally.ordering.writes == replies->ordering.writes);
     for (u32 i = 0; i < LANE_COUNT; i++)

@@ -41,6 +41,8 @@ static void land_locked(struct replies *replies, struct slot *slot, size_t size,
     ASSERT(slot->state == SLOT_IN_FLIGHT);
     slot->state = SLOT_TAKEN;
     ordering_complete(&replies->ordering, slot->class, slot->logged_read);
+    replies->ordering.local_reads -= slot->local_read;
+    slot->local_read = false;
     replies->flying_bytes -= slot->command_bytes;
     if (slot->class != COMMAND_READ && slot->class != COMMAND_WRITE)
         return;
@@ -124,6 +126,13 @@ static bool must_defer_locked(const struct replies *replies, u64 number, size_t 
     if (number == replies->first)
         ahead -= replies->stored_bytes;
     return ahead > max / 2 && ahead + size > max * OUTPUT_OVERSHOOT;
+}
+
+/* Whether the server has declined a local read, or a linearizable read has overtaken one. */
+static bool must_repeat_locked(const struct replies *replies, const struct command *read,
+                               size_t size)
+{
+    return read->is_local_read ? size == 0 : replies->ordering.local_reads > 0;
 }
 
 static void defer_locked(struct replies *replies, struct slot *slot, const struct command *read,
@@ -224,12 +233,15 @@ static u32 take_locked(struct replies *replies, const struct command *command,
     if (slot == NULL)
         return NOTICE_NONE;
     if (slot_is_unlogged_read(slot)) {
-        if (must_defer_locked(replies, number, reply->size)) {
+        if (must_repeat_locked(replies, command, reply->size) ||
+            must_defer_locked(replies, number, reply->size)) {
             defer_locked(replies, slot, command, reply->size);
             return replies_ask_for_port_locked(replies);
         }
         replies->deferrals.kept_end = u64_max(replies->deferrals.kept_end, number + 1);
     }
+    if (command->is_relayed)
+        replies->ordering.relayed_ns = u64_max(replies->ordering.relayed_ns, command->wait_round);
     if (reply->outcome.failed)
         ordering_note_failure(&replies->ordering, slot->class, reply->outcome.why);
     else if (reply->size > 0 && reply->value[0] != '-')

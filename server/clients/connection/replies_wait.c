@@ -65,6 +65,18 @@ struct allowance replies_may_take(struct replies *replies, enum connection_take 
     return allowance;
 }
 
+enum read_path replies_choose_read_path(struct replies *replies, u64 confirmed_ns)
+{
+    mutex_lock(&replies->lock);
+    enum read_path path = replies->watched.keys.size > 0
+                              ? READ_LINEARIZABLE
+                              : ordering_read_path(&replies->ordering, confirmed_ns);
+    if (path == READ_LATER)
+        replies->wait = WAIT_READS;
+    mutex_unlock(&replies->lock);
+    return path;
+}
+
 /* A good part of a limit must be free again, so that the port is not woken for each reply. */
 bool replies_wait_is_over_locked(const struct replies *replies)
 {

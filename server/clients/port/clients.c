@@ -63,6 +63,7 @@ static void store_tunables(struct clients *clients, const struct clients_options
     clients->tunables.leader_wait_ns = options->leader_wait_ns;
     clients->tunables.election_ns = options->election_ns;
     clients->tunables.sheds_clients = options->sheds_clients;
+    clients->tunables.reads_locally = options->readonly_reads == READONLY_LOCAL;
     clients->flow.period_ns = options->window_period_ns;
 }
 

@@ -6,6 +6,7 @@
 #include "server/clients/port/pushes.h"
 #include "server/clients/port/shedding.h"
 #include "server/clients/requests/publishing.h"
+#include "server/clients/requests/readonly.h"
 
 /* ---- the chores that have no module of their own ---- */
 
@@ -115,6 +116,7 @@ static const struct chore chores[] = {
 
     /* The round's commands go to the server in one mail. Later chores submit none. */
     {users_seed, users_timeout_ms},
+    {readonly_renew, readonly_timeout_ms},
     {dispatch_post, NULL},
 
     {stall_work, stall_timeout_ms},

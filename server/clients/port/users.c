@@ -115,24 +115,6 @@ void users_take(struct clients *clients)
 
 /* ---- requirepass becomes the cluster's ---- */
 
-static void seed_answered(struct command_sink *sink, struct command *command, const u8 *value,
-                          size_t size)
-{
-    (void)sink;
-    (void)value;
-    (void)size;
-    command_destroy(command); /* the result shows in the table of users */
-}
-
-static void seed_flush(struct command_sink *sink)
-{
-    (void)sink;
-}
-
-static const struct command_sink_ops seed_ops = {.answer = seed_answered, .flush = seed_flush};
-/* Shared by all servers of the process, and never written. */
-static struct command_sink seed_sink = {.ops = &seed_ops};
-
 int users_timeout_ms(struct clients *clients)
 {
     bool seeds = clients->options.logins.password.is_set && !clients->access.is_of_log &&
@@ -158,9 +140,6 @@ void users_seed(struct clients *clients)
         kv_password_format(&user->passwords[i], texts[i] + 1);
         words[count++] = (struct kv_argument){(const u8 *)texts[i], 1 + KV_PASSWORD_TEXT_SIZE};
     }
-    struct command *command =
-        command_create(COMMAND_WRITE, users_encode(clients, words, count), &seed_sink);
-    command->record_room = true;
-    command->arrived_ns = clients->now_ns;
-    command_list_put(&clients->batch.commands, command);
+    /* The result shows in the table of users. */
+    submit_without_reply(clients, COMMAND_WRITE, users_encode(clients, words, count));
 }

@@ -1,6 +1,8 @@
 /* checks.c - see checks.h. */
 #include "server/clients/requests/checks.h"
 
+#include "server/clients/requests/readonly.h"
+
 static struct allowance begin_row(struct clients *clients, struct connection *connection,
                                   enum connection_take take, u32 reply_bytes_max)
 {
@@ -115,6 +117,10 @@ bool checks_may_submit(struct clients *clients, struct connection *connection, b
                    : checks_may_take(clients, connection, TAKE_READ);
     if (submission->logged_read)
         submission->class = COMMAND_WRITE;
-    return may &&
-           checks_has_turn(clients, connection, lane_of(submission->class), submission->reply_kind);
+    if (!may ||
+        !checks_has_turn(clients, connection, lane_of(submission->class), submission->reply_kind))
+        return false;
+    bool may_be_local = connection->modes.readonly && submission->class == COMMAND_READ &&
+                        !blocks && submission->then == NULL;
+    return !may_be_local || readonly_choose_path(clients, connection, submission);
 }

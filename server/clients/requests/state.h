@@ -157,6 +157,7 @@ struct clients_tunables {
     _Atomic u64 leader_wait_ns;
     _Atomic u64 election_ns;
     _Atomic bool sheds_clients;
+    _Atomic bool reads_locally;
 };
 
 struct clients {
@@ -192,6 +193,7 @@ struct clients {
     struct connection *connections;
     u32 connection_count;
     struct buffer reply; /* scratch */
+    u64 renewed_ns;      /* of the latest barrier of readonly.c */
     struct batch batch;
     struct flow flow;
     struct drain_state drain;

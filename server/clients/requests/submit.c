@@ -166,6 +166,7 @@ void submit(struct clients *clients, struct connection *connection,
     command->record_room = class == COMMAND_WRITE;
     command->logged_read = submission->logged_read;
     command->is_probe = submission->is_probe;
+    command->is_local_read = submission->is_local_read;
     command->by_own_log = submission->by_own_log;
     command->number = submission->number;
     command->arrived_ns = clients->now_ns;
@@ -194,6 +195,34 @@ void submit(struct clients *clients, struct connection *connection,
     command_list_put(&clients->batch.commands, command);
     if (clients->batch.commands.bytes > POST_BYTES || clients->batch.commands.count >= POST_COUNT)
         dispatch_post(clients);
+}
+
+static void discard_reply(struct command_sink *sink, struct command *command, const u8 *value,
+                          size_t size)
+{
+    (void)sink;
+    (void)value;
+    (void)size;
+    command_destroy(command);
+}
+
+static void discard_flush(struct command_sink *sink)
+{
+    (void)sink;
+}
+
+static const struct command_sink_ops discard_ops = {.answer = discard_reply,
+                                                    .flush = discard_flush};
+/* Shared by all servers of the process, and never written. */
+static struct command_sink discard_sink = {.ops = &discard_ops};
+
+void submit_without_reply(struct clients *clients, enum command_class class, struct span body)
+{
+    struct command *command = command_create(class, body, &discard_sink);
+    command->record_room = class == COMMAND_WRITE;
+    command->arrived_ns = clients->now_ns;
+    dispatch_row_ends(clients);
+    command_list_put(&clients->batch.commands, command);
 }
 
 struct submission submission_of(struct clients *clients, struct connection *connection, u8 database,

@@ -38,6 +38,7 @@ struct submission {
     enum reply_kind reply_kind;      /* of a write */
     bool logged_read;                /* a read with the class of a write (ordering.h) */
     bool is_probe;                   /* as in struct command */
+    bool is_local_read;              /* likewise */
     bool by_own_log;                 /* a write that completes when this server has applied it */
     bool to_config_writer;           /* goes to options.config.rewrite, not to the server thread */
 };
@@ -46,6 +47,8 @@ struct submission {
  * write without a continuation must belong to the current row. */
 void submit(struct clients *clients, struct connection *connection,
             const struct submission *submission);
+/* Adds a command that belongs to no connection. Consumes the body. */
+void submit_without_reply(struct clients *clients, enum command_class class, struct span body);
 /* Encodes a store command of the port's own. It must be submitted next, with a continuation. */
 struct submission submission_of(struct clients *clients, struct connection *connection, u8 database,
                                 enum kv_command kind, const struct kv_argument *arguments,

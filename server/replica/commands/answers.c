@@ -32,10 +32,15 @@ static void gather(struct server *server, struct command *command, const u8 *ans
 struct command *server_next_command(struct server *server, struct command_list *commands)
 {
     struct command *command;
-    while ((command = command_list_take(commands)) != NULL &&
-           divergence_is_quarantined(&server->raft.divergence) &&
-           (command->class == COMMAND_READ || command->class == COMMAND_WRITE))
-        server_fail(server, command, COMMAND_DIVERGED);
+    while ((command = command_list_take(commands)) != NULL) {
+        if (command->is_local_read)
+            command_list_put(&server->local_reads.waiting, command);
+        else if (divergence_is_quarantined(&server->raft.divergence) &&
+                 (command->class == COMMAND_READ || command->class == COMMAND_WRITE))
+            server_fail(server, command, COMMAND_DIVERGED);
+        else
+            break;
+    }
     return command;
 }
 
@@ -78,6 +83,12 @@ void server_answer_applied(struct server *server, struct command *command, u64 i
     command->is_applied = true;
     command->wait_index = index;
     command_answer(command, answer, size);
+}
+
+void server_decline(struct server *server, struct command *local_read)
+{
+    note_sink(server, local_read);
+    command_answer(local_read, (const u8 *)"", 0);
 }
 
 void server_fail(struct server *server, struct command *command, enum command_failure failure)

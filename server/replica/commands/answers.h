@@ -24,8 +24,11 @@ void server_tell_status(struct server *server, struct command *command,
 void server_redirect(struct server *server, struct command *command);
 
 /* Takes the next of a client's commands off the list; NULL: there is none. Reads and writes are
- * failed instead while this server's state has diverged. */
+ * failed instead while this server's state has diverged.
+ * Local reads are queued (local_reads.h). */
 struct command *server_next_command(struct server *server, struct command_list *commands);
+/* Returns a local read to the client port unexecuted. */
+void server_decline(struct server *server, struct command *local_read);
 
 /* Sends out the answers gathered so far; part of every flush, and the last thing at the end. */
 void server_flush_answers(struct server *server);

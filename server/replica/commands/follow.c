@@ -1,6 +1,7 @@
 /* follow.c - see follow.h. */
 #include "server/replica/commands/follow.h"
 
+#include "common/clock.h"
 #include "server/replica/commands/answers.h"
 #include "server/replica/commands/barrier.h"
 #include "server/replica/commands/hold.h"
@@ -12,6 +13,9 @@
 
 static void outcome_answer(void *context, struct command *command, const u8 *answer, size_t size)
 {
+    const struct server *server = context;
+    command->is_relayed = true;
+    command->wait_round = server->relayed_ns;
     if (server_relay_failure(context, command, answer, size))
         return;
     if (barrier_is(command))
@@ -52,6 +56,7 @@ void follow_take_commands(struct server *server, struct command_list *commands)
 static void take_whole_reply(struct server *server, const struct message *reply)
 {
     struct forwarding_outcome outcome = outcome_of(server);
+    server->relayed_ns = clock_monotonic_ns();
     if (forwarding_replied(&server->forwarding, reply, &outcome))
         serve_take_refusal(&server->raft, reply);
 }

@@ -40,6 +40,7 @@ static void take_server(const struct server *server, struct server_status *statu
     status->raft_start_count = server->metadata.start_count;
     status->raft_parked_commands = server->parked.count;
     status->raft_follower_reads = server->follower_reads;
+    status->raft_local_reads = server->local_reads.count;
     status->raft_answers_lost = server->answers_lost;
     status->raft_machine_digest = server_has_digest(server) ? machine->digest(server->machine) : 0;
     status->raft_digest_paused = raft->version.state.paused;
