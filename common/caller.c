@@ -27,7 +27,10 @@ struct caller {
     const struct addrinfo *tried; /* one of these */
     const struct addrinfo *next;  /* to be tried when that one fails */
     bool connected;
-    bool skips_verification;
+    bool accepts_any_name;
+    bool may_fall_back; /* from TLS to plaintext */
+    bool has_tls_input;
+    bool is_tool; /* errors name the options of caller_secure_tool */
     u64 timeout_ns;
     struct tls_stream *tls; /* NULL: plain */
     struct tls *spare;      /* for a server that wants it; NULL: what it wants is known */
@@ -152,12 +155,28 @@ void caller_secure(struct caller *caller, struct tls *tls)
 void caller_skip_verification(struct caller *caller)
 {
     tls_skip_verification(caller->tls);
-    caller->skips_verification = true;
+    caller->accepts_any_name = true;
 }
 
 void caller_secure_if_told(struct caller *caller, struct tls *tls)
 {
     caller->spare = tls;
+}
+
+void caller_secure_tool(struct caller *caller, const struct tool_tls *choice)
+{
+    const char *name = choice->server_name;
+    caller->accepts_any_name = name != NULL && name[0] == '\0';
+    if (name != NULL && !caller->accepts_any_name) {
+        memory_free(caller->host);
+        caller->host = memory_copy_string(name);
+    }
+    caller->is_tool = true;
+    caller->may_fall_back = choice->may_fall_back;
+    if (choice->at_once)
+        caller_secure(caller, choice->tls);
+    else
+        caller_secure_if_told(caller, choice->tls);
 }
 
 int caller_socket(const struct caller *caller)
@@ -297,10 +316,12 @@ static enum error_code go_on_greeting(struct caller *caller, struct error *error
     enum error_code code = tls_shake_hands(caller->tls, &shaken, error);
     if (code != ERROR_NONE || !shaken)
         return code;
-    if (!caller->skips_verification && !tls_is_for(caller->tls, caller->host)) {
+    if (!caller->accepts_any_name && !tls_is_for(caller->tls, caller->host)) {
         char names[TLS_NAMES_SIZE];
-        return error_set(error, ERROR_MISMATCH, "its certificate is for %s, not for %s",
-                         tls_names(caller->tls, names), caller->host);
+        return error_set(error, ERROR_MISMATCH, "its certificate is for %.80s, not for %.80s%s",
+                         tls_name(caller->tls, 0, names) ? tls_names(caller->tls, names)
+                                                         : "no host",
+                         caller->host, caller->is_tool ? "; " CALLER_ADVICE_NAME : "");
     }
     memory_free(caller->host);
     caller->host = NULL;
@@ -313,6 +334,11 @@ static enum error_code receive_tls(struct caller *caller, bool *ended, struct er
     ssize_t got;
     do {
         got = recv(caller->socket, bytes, sizeof(bytes), MSG_DONTWAIT);
+        if (got > 0 && !caller->has_tls_input && bytes[0] == '-') { /* no TLS record begins so */
+            buffer_append(&caller->in, bytes, (size_t)got);
+            return ERROR_NONE;
+        }
+        caller->has_tls_input |= got > 0;
         if (got > 0)
             tls_feed(caller->tls, bytes, (size_t)got);
     } while (got == READ_SIZE);
@@ -334,11 +360,43 @@ static enum error_code read_tls(struct caller *caller, struct error *error)
     return code;
 }
 
+static enum error_code reconnect(struct caller *caller, struct error *error)
+{
+    buffer_clear(&caller->in);
+    caller->sent = 0;
+    caller->connected = false;
+    caller->next = caller->tried;
+    return try_next(caller, EADDRNOTAVAIL, error);
+}
+
+/* The server replied to the handshake with a RESP error, so no command has been sent. */
+static enum error_code take_plain_reply(struct caller *caller, struct error *error)
+{
+    if (caller->may_fall_back) {
+        tls_stream_destroy(caller->tls);
+        caller->tls = NULL;
+        return reconnect(caller, error);
+    }
+    buffer_append(&caller->in, "", 1);
+    const char *text = (const char *)caller->in.data + 1;
+    /* A server that has TLS also sends these, before it reads anything. */
+    if (strstr(text, "ERR max number") == text || strstr(text, "DENIED") == text)
+        (void)error_set(error, ERROR_MISMATCH, "%.*s", (int)strcspn(text, "\r\n"), text);
+    else
+        (void)error_set(error, ERROR_MISMATCH, "it does not offer TLS%s",
+                        caller->is_tool ? "; " CALLER_ADVICE_NO_TLS : "");
+    buffer_clear(&caller->in);
+    hang_up(caller);
+    return ERROR_MISMATCH;
+}
+
 /* Hands are shaken first; then commands go out as soon as there are any. */
 static enum error_code serve_tls(struct caller *caller, struct error *error)
 {
     bool ended = false;
     enum error_code code = receive_tls(caller, &ended, error);
+    if (!caller->has_tls_input && caller->in.size > 0)
+        return take_plain_reply(caller, error);
     if (code == ERROR_NONE && caller->host != NULL)
         code = go_on_greeting(caller, error);
     if (code == ERROR_NONE && caller->host == NULL)
@@ -365,12 +423,8 @@ static enum error_code hear_first(struct caller *caller, struct error *error)
     if (caller->in.size < sizeof(refusal) - 1 ||
         memcmp(caller->in.data, refusal, sizeof(refusal) - 1) != 0)
         return ERROR_NONE;
-    buffer_clear(&caller->in);
-    caller->sent = 0;
-    caller->connected = false;
-    caller->next = caller->tried;
     caller_secure(caller, spare);
-    return try_next(caller, EADDRNOTAVAIL, error);
+    return reconnect(caller, error);
 }
 
 enum error_code caller_serve(struct caller *caller, struct error *error)

@@ -54,6 +54,15 @@ void caller_skip_verification(struct caller *caller);
  * live until the first answer. NULL: never. */
 void caller_secure_if_told(struct caller *caller, struct tls *tls);
 
+/* Applies a tool's choice, before any command is queued. A rejected certificate never causes a
+ * fallback to plaintext. */
+void caller_secure_tool(struct caller *caller, const struct tool_tls *choice);
+
+/* What the errors of such a connection advise. */
+#define CALLER_ADVICE_NO_TLS \
+    "to connect and log in unencrypted, set MAILRAFT_CLIENT_TLS=off and give no TLS option"
+#define CALLER_ADVICE_NAME "use --tls-name with a name that all servers share, or --no-verify-name"
+
 /* Closes the connection. NULL is a no-op. */
 void caller_end(struct caller *caller);
 

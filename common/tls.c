@@ -482,6 +482,12 @@ void tls_files_find(struct tls_files *files)
         files->certificate = getenv("MAILRAFT_CERT");
     if (files->key == NULL)
         files->key = getenv("MAILRAFT_KEY");
+    const char *name = getenv("MAILRAFT_TLS_NAME");
+    const char *any_name = getenv("MAILRAFT_NO_VERIFY_NAME");
+    if (files->server_name == NULL && name != NULL && name[0] != '\0')
+        files->server_name = name;
+    if (files->server_name == NULL && any_name != NULL && strcmp(any_name, "yes") == 0)
+        files->server_name = "";
 }
 
 enum error_code tls_create(const struct tls_files *files, struct report *report,

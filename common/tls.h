@@ -47,11 +47,22 @@ struct tls_files {
     const char *client_address;
     const char *peer_address;
     u32 roles;
+    /* For a tool: the name that servers' certificates must have. NULL: the host that it connects
+     * to; "": any name. */
+    const char *server_name;
+};
+
+/* How a tool connects to client ports. */
+struct tool_tls {
+    struct tls *tls;         /* the caller's; NULL: it cannot use TLS */
+    bool at_once;            /* from the first byte; otherwise when a server demands it */
+    bool may_fall_back;      /* to plaintext, if a server does not offer TLS */
+    const char *server_name; /* as in tls_files; borrowed */
 };
 
 /* What a tool shows and whom it trusts, named once for all of them: fills in those files that are
- * NULL, if the environment names them. MAILRAFT_CACERT: authorities; MAILRAFT_CERT, MAILRAFT_KEY.
- */
+ * NULL, if the environment names them. MAILRAFT_CACERT: authorities; MAILRAFT_CERT, MAILRAFT_KEY;
+ * MAILRAFT_TLS_NAME or MAILRAFT_NO_VERIFY_NAME=yes: server_name. */
 void tls_files_find(struct tls_files *files);
 
 /* Reads the files. `report`: says when they have changed, or expire; NULL: they are read this once.

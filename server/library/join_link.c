@@ -20,12 +20,13 @@ static enum error_code open_link(struct join_link *link, const struct joining *j
         return error->code;
     enum error_code code = caller_begin(link->name, reply_ns, &link->caller, error);
     if (code == ERROR_NONE) {
-        if (joining->tls_at_once)
-            caller_secure(link->caller, joining->tls);
-        else
-            caller_secure_if_told(link->caller, joining->tls);
+        caller_secure_tool(link->caller, &joining->secure);
         code = caller_connect(link->caller, CONNECT_NS, error);
     }
+    char *advice = code == ERROR_MISMATCH ? strstr(error->text, CALLER_ADVICE_NAME) : NULL;
+    if (advice != NULL) /* raftd lacks raftctl's flags */
+        (void)snprintf(advice, sizeof(CALLER_ADVICE_NAME),
+                       "set MAILRAFT_TLS_NAME, or MAILRAFT_NO_VERIFY_NAME=yes");
     if (code != ERROR_NONE)
         return error_add(error, "connect to %s", link->name);
     caller_say_who(link->caller, &link->credentials);

@@ -16,9 +16,8 @@ struct joining {
     server_id replaces; /* a dead member (join_replace.h); SERVER_NONE: none */
     /* Where the environment names no others; NULL: there are none. */
     char *password;
-    struct tls *tls;
-    bool tls_at_once;                 /* from the first byte; otherwise when a member demands it */
-    char cluster_id[CLUSTER_ID_SIZE]; /* "": whichever answers; then that one's */
+    struct tool_tls secure;
+    char cluster_id[CLUSTER_ID_SIZE];   /* "": whichever answers; then that one's */
     struct configuration configuration; /* filled in: the members, this server among them */
     char warning[256];                  /* filled in if a voter is dead */
 };

@@ -16,13 +16,10 @@ static enum error_code take_access(const struct settings_values *values, struct 
                                    struct error *error)
 {
     struct credentials credentials;
-    struct tool_tls chosen = {0};
     enum error_code code = credentials_find(&credentials, values->requirepass, error);
     if (code == ERROR_NONE)
         code = settings_tool_tls(values, (struct tls_files){0}, joining->id, credentials.are_given,
-                                 &chosen, error);
-    joining->tls = chosen.tls;
-    joining->tls_at_once = chosen.at_once;
+                                 &joining->secure, error);
     joining->password = memory_copy_string(values->requirepass);
     return code;
 }
@@ -112,7 +109,7 @@ enum mailraft_result mailraft_join(const struct mailraft_options *options, const
     if (code == ERROR_NONE)
         code = join_cluster(&joining, &failure);
     memory_free(joining.password);
-    tls_destroy(joining.tls);
+    tls_destroy(joining.secure.tls);
     if (code == ERROR_NONE) {
         *id = joining.id;
         answer_say(told, "server %u is a member of cluster %s%s%s", joining.id, joining.cluster_id,

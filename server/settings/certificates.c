@@ -69,14 +69,14 @@ enum error_code settings_tool_tls(const struct settings_values *values, struct t
     tls_files_find(&files);
     bool offered = values->clients.secure.mode == TLS_OFFER;
     bool required = files.authorities != NULL || values->clients.secure.mode == TLS_REQUIRE ||
-                    (offered && has_password);
+                    (offered ? has_password : files.server_name != NULL);
     if (files.authorities == NULL)
         files.authorities = own.authorities;
     if (files.certificate == NULL && id != SERVER_NONE && access(own.key, R_OK) == 0) {
         files.certificate = own.certificate;
         files.key = own.key;
     }
-    *result = (struct tool_tls){0};
+    *result = (struct tool_tls){.may_fall_back = !required, .server_name = files.server_name};
     enum error_code code = ERROR_NONE;
     struct error ignored;
     if (required)

@@ -177,15 +177,9 @@ void settings_warn_of_secrets(const struct settings_values *values, const char *
 /* Replaces "{id}", with which one file serves all servers. The result is borrowed from `path`. */
 const char *settings_expand_id(struct buffer *path, const char *pattern, server_id id);
 
-/* How a tool connects to client ports. */
-struct tool_tls {
-    struct tls *tls; /* the caller's; NULL: it cannot use TLS */
-    bool at_once;    /* from the first byte; otherwise when a server demands it */
-};
-
 /* Chooses by `files` (the command line), the environment and the settings, in that order. Under
- * `client-tls offer` a tool stays plain only if it lacks certificates and sends no password. `id`:
- * the server whose certificate it may show, or SERVER_NONE. Errors: as tls_create. Blocks. */
+ * `client-tls offer` a tool may use plaintext only if it sends no password. `id`: the server whose
+ * certificate it may show, or SERVER_NONE. Errors: as tls_create. Blocks. */
 WARN_UNUSED enum error_code settings_tool_tls(const struct settings_values *values,
                                               struct tls_files files, server_id id,
                                               bool has_password, struct tool_tls *result,

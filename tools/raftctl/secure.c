@@ -6,7 +6,7 @@
 
 #include "common/tls_client.h"
 
-enum { OPTION_CACERT = 1024, OPTION_CERT, OPTION_KEY };
+enum { OPTION_CACERT = 1024, OPTION_CERT, OPTION_KEY, OPTION_TLS_NAME, OPTION_NO_VERIFY_NAME };
 
 static struct tool_tls chosen;
 
@@ -19,7 +19,21 @@ static const struct argp_option options[] = {
      "client certificate, for tls-auth-clients (default: $MAILRAFT_CERT)", 0},
     {"key", OPTION_KEY, "FILE", 0, "private key of the client certificate (default: $MAILRAFT_KEY)",
      0},
+    {"tls-name", OPTION_TLS_NAME, "NAME", 0,
+     "expect NAME in the servers' certificates instead of their host (default: $MAILRAFT_TLS_NAME)",
+     0},
+    {"no-verify-name", OPTION_NO_VERIFY_NAME, NULL, 0,
+     "accept any name in the servers' certificates, but still check their CA (or set "
+     "MAILRAFT_NO_VERIFY_NAME=yes)",
+     0},
     {0}};
+
+static void set_server_name(struct tls_files *files, const char *name, struct argp_state *state)
+{
+    if (files->server_name != NULL && (files->server_name[0] == '\0') != (name[0] == '\0'))
+        argp_error(state, "--tls-name and --no-verify-name are mutually exclusive");
+    files->server_name = name;
+}
 
 static error_t parse(int key, char *value, struct argp_state *state)
 {
@@ -33,6 +47,14 @@ static error_t parse(int key, char *value, struct argp_state *state)
         return 0;
     case OPTION_KEY:
         raftctl->tls.key = value;
+        return 0;
+    case OPTION_TLS_NAME:
+        if (value[0] == '\0' || value[0] == '.' || strlen(value) >= TLS_NAME_SIZE)
+            argp_error(state, "--tls-name: expected a host name or an IP address");
+        set_server_name(&raftctl->tls, value, state);
+        return 0;
+    case OPTION_NO_VERIFY_NAME:
+        set_server_name(&raftctl->tls, "", state);
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -68,8 +90,5 @@ void secure_caller(struct caller *caller)
 {
     if (chosen.tls != NULL)
         reload_certificates();
-    if (chosen.at_once)
-        caller_secure(caller, chosen.tls);
-    else
-        caller_secure_if_told(caller, chosen.tls);
+    caller_secure_tool(caller, &chosen);
 }

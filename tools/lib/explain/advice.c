@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/caller.h"
 #include "server/status/health.h"
 
 /* A row covers the health checks and the kinds of reason that it lists, each between blanks.
@@ -27,6 +28,9 @@ static const struct {
      {"run raftctl repair for the server whose state is wrong",
       "runbooks.md#a-replica-has-diverged"}},
     {" faults ", {"run raftctl fault heal", "raftctl.md"}},
+    {" tls-name ", {CALLER_ADVICE_NAME, "security.md#connect-raftctl-with-tls"}},
+    {" tls-off ", {CALLER_ADVICE_NO_TLS, "security.md#turn-on-tls-in-a-running-cluster"}},
+    {" tls-ca ", {"name the servers' CA with --cacert", "security.md#connect-raftctl-with-tls"}},
     {" refuses ", {"check raftctl's password, user and TLS options", "security.md#passwords"}},
     {" stranger members ",
      {"correct the server lines to match raftctl member list", "deployment.md#addresses"}},
@@ -58,18 +62,37 @@ static const struct {
      {"if a server stays without a leader, run raftctl why leader", "monitoring.md#diagnosis"}},
 };
 
-const struct advice *advice_for_reason(const struct reason *reason)
+static const struct advice *advice_for_topic(const char *topic)
 {
     char word[32];
-    const char *topic = reason->check[0] != '\0' ? reason->check : reason_word(reason->kind);
-    if (strcmp(reason->text, HEALTH_CORRUPT) == 0) /* shares its check and kind with divergence */
-        topic = "corrupt";
     (void)snprintf(word, sizeof(word), " %s ", topic);
     for (size_t i = 0; i < ARRAY_LENGTH(rows); i++) {
         if (strstr(rows[i].words, word) != NULL)
             return &rows[i].advice;
     }
     return NULL;
+}
+
+const struct advice *advice_for_tls(const char *refusal)
+{
+    if (strstr(refusal, "its certificate is for") != NULL)
+        return advice_for_topic("tls-name");
+    if (strstr(refusal, "does not offer TLS") != NULL)
+        return advice_for_topic("tls-off");
+    if (strstr(refusal, "TLS only") != NULL || strstr(refusal, "issuer certificate") != NULL ||
+        strstr(refusal, "self-signed") != NULL)
+        return advice_for_topic("tls-ca");
+    return NULL;
+}
+
+const struct advice *advice_for_reason(const struct reason *reason)
+{
+    if (reason->kind == REASON_REFUSES && advice_for_tls(reason->text) != NULL)
+        return advice_for_tls(reason->text);
+    const char *topic = reason->check[0] != '\0' ? reason->check : reason_word(reason->kind);
+    if (strcmp(reason->text, HEALTH_CORRUPT) == 0) /* shares its check and kind with divergence */
+        topic = "corrupt";
+    return advice_for_topic(topic);
 }
 
 const char *advice_step(const struct reason *reason)

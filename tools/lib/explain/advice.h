@@ -12,6 +12,9 @@ struct advice {
 /* NULL if the reason calls for no action. */
 const struct advice *advice_for_reason(const struct reason *reason);
 
+/* For the text of a failed connection; NULL unless a TLS option cures it. */
+const struct advice *advice_for_tls(const char *refusal);
+
 /* The reason's own step, or else the general one; "" if it calls for no action. */
 const char *advice_step(const struct reason *reason);
 

@@ -7,6 +7,7 @@
 
 #include "server/status/health.h"
 #include "tools/lib/explain/absent.h"
+#include "tools/lib/explain/advice.h"
 #include "tools/lib/explain/clusters.h"
 #include "tools/lib/explain/links.h"
 
@@ -263,6 +264,9 @@ static const char *advice_for(const char *refusal)
         return "name a user with more rights in MAILRAFT_USER";
     if (strstr(refusal, "max number of clients") != NULL)
         return "close idle connections, or raise max-clients and reload the server";
+    const struct advice *tls = advice_for_tls(refusal);
+    if (tls != NULL)
+        return strstr(refusal, tls->step) == NULL ? tls->step : "see \"TLS\" in security.md";
     return "check the address and the TLS options";
 }
 
