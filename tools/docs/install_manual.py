@@ -21,7 +21,7 @@ WITH_MANUAL = {
     "tools/package/prometheus": "share/mailraft/prometheus",
     **{f"tools/package/{name}": f"{MANUAL}/examples/{name}" for name in
        ("compose.yaml", "kubernetes.yaml", "kubernetes-backup.yaml", "kubernetes-roll", "mailraft@.service",
-        "new-cluster.env")},
+        "compose-metrics.yaml", "new-cluster.env")},
 }
 # These belong to other Debian packages.
 OPTIONAL = {"server/include": "include", "tools/lab": "share/mailraft/tools/lab",

@@ -13,6 +13,7 @@ kind: CronJob
 metadata:
   name: mailraft-backup
 spec:
+  # mailraft-backup.rules.yml expects this name and an hourly schedule.
   schedule: "0 * * * *"
   concurrencyPolicy: Forbid
   jobTemplate:

@@ -11,6 +11,7 @@ spec:
   ports:
     - {name: peer, port: 7001}
     - {name: client, port: 6001}
+    - {name: http, port: 8001}
 ---
 apiVersion: v1
 kind: Service
@@ -95,6 +96,10 @@ spec:
             - {name: MAILRAFT_PEER_BIND, value: "::"}
             - {name: MAILRAFT_CLIENT_BIND, value: "::"}
             - {name: MAILRAFT_HTTP_BIND, value: "[::]:8001"}
+            # /metrics needs a token. The Secret names its file, so that an older Secret without one still works.
+            - name: MAILRAFT_HTTP_TOKEN_FILE
+              valueFrom:
+                secretKeyRef: {name: mailraft, key: http-token-file, optional: true}
             - {name: MAILRAFT_CLUSTER_SECRET_FILE, value: /run/mailraft/cluster-secret}
             - {name: MAILRAFT_REQUIREPASS_FILE, value: /run/mailraft/password}
           ports:

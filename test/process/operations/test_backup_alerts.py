@@ -24,6 +24,15 @@ class BackupAlerts(Case):
         code, text = run("promtool", "test", "rules", str(path))
         self.assertEqual(code, 0, text)
 
+    def test_the_cron_job_of_kubernetes(self):
+        servers = {'mailraft_info{cluster="test"}': "_", **{
+            f'mailraft_info{{cluster="test",namespace="shop",instance="{pod}"}}': "1x2000" for pod in range(3)}}
+        for labels, values, alerts in (('namespace="shop"', CURRENT, ()), ('namespace="shop"', STUCK, ["BackupOld"]),
+                                       ('namespace="monitoring",exported_namespace="shop"', CURRENT, ()),
+                                       ('namespace="other"', CURRENT, ["NoBackup"])):
+            success = f'kube_cronjob_status_last_successful_time{{cronjob="mailraft-backup",{labels}}}'
+            self.assert_firing({**servers, success: values}, "3h", *alerts)
+
     def test_old_and_absent_backups(self):
         directory = Path(self.directory, "archive")
         directory.mkdir()

@@ -1,4 +1,5 @@
 """Runs what the container files specify, in Linux namespaces on a private bridge. No engine is involved."""
+import json
 import re
 import shutil
 from dataclasses import replace
@@ -23,7 +24,7 @@ def compose_containers(variables):
             for name, service in yaml.safe_load(text)["services"].items()]
 
 
-def kubernetes_containers():
+def kubernetes_containers(namespace="test", secret=None):
     specs = {(item["kind"], item["metadata"]["name"]): item["spec"]
              for item in yaml.safe_load_all((PACKAGE / "kubernetes.yaml").read_text())}
     stateful_set = specs["StatefulSet", "mailraft"]
@@ -31,8 +32,8 @@ def kubernetes_containers():
     assert stateful_set["podManagementPolicy"] == "Parallel"
     assert specs["Service", stateful_set["serviceName"]]["publishNotReadyAddresses"]
     pod = dict(stateful_set["template"]["spec"], subdomain=stateful_set["serviceName"])
-    return [pod_container(dict(pod, hostname="mailraft-%d" % ordinal), "test", {"cluster-id": "mailraft.test"},
-                          new_cluster_variables())
+    return [pod_container(dict(pod, hostname="mailraft-%d" % ordinal), namespace,
+                          {**(secret or {}), "cluster-id": "mailraft.test"}, new_cluster_variables())
             for ordinal in range(stateful_set["replicas"])]
 
 
@@ -91,3 +92,30 @@ class Containers(Sandboxes):
 
     def test_kubernetes(self):
         self.check_life_cycle(kubernetes_containers())
+
+    def test_compose_serves_metrics(self):
+        (self.root / "secrets/http-token").write_text("token\n")
+        container = compose_containers({})[0]
+        override = yaml.safe_load((PACKAGE / "compose-metrics.yaml").read_text())
+        container.environment.update(override["services"][container.hostname]["environment"])
+        self.start(container)
+        request = *self.outside, "curl", "-fsS", "--noproxy", "*", f"http://{container.address}:8001/metrics"
+        wait_until("the metrics", lambda: "mailraft_info" in run(*request, "--oauth2-bearer", "token")[1])
+        self.assertIn("401", run(*request)[1])
+
+    @pytest.mark.nightly
+    def test_prometheus_scrapes_the_pods(self):
+        secret = dict(re.findall(r"--from-literal=([\w-]+)=(\S+)", (PACKAGE / "../../docs/containers.md").read_text()))
+        (self.root / "secrets/http-token").write_text(secret["http-token"])
+        shutil.copytree(PACKAGE / "prometheus", self.root / "bin/rules")
+        pods = kubernetes_containers("default", secret)
+        prometheus = replace(pods[0], hostname="prometheus", dns_name="prometheus", entrypoint=["prometheus"],
+                             arguments=["--config.file=/usr/local/bin/rules/prometheus-kubernetes.yml",
+                                        "--storage.tsdb.path=" + pods[0].volume])
+        self.start(*pods, prometheus)
+
+        def scraped():
+            code, text = run(*self.outside, "curl", "-fsS", "--noproxy", "*",
+                             f"http://{prometheus.address}:9090/api/v1/query?query=mailraft_info")
+            return code == 0 and [row["metric"]["namespace"] for row in json.loads(text)["data"]["result"]]
+        wait_until("all pods are scraped", lambda: scraped() == ["default"] * 3, 120)

@@ -2,6 +2,20 @@
 groups:
   - name: mailraft-backup
     rules:
+      # The CronJob of kubernetes-backup.yaml writes no such file. kube-state-metrics reports its last success,
+      # which counts for the cluster in the same namespace.
+      - record: mailraft_backup_last_success_timestamp_seconds
+        expr: >-
+          group by (namespace, cluster_id) (label_replace(label_replace(mailraft_info,
+            "cluster_id", "$1", "cluster", "(.+)"), "cluster_id", "$1", "exported_cluster", "(.+)"))
+          * on (namespace) group_left () max by (namespace) (label_replace(
+            kube_cronjob_status_last_successful_time{cronjob="mailraft-backup"},
+            "namespace", "$1", "exported_namespace", "(.+)"))
+        labels: {instance: cronjob/mailraft-backup}
+
+      - record: mailraft_backup_interval_seconds
+        expr: 3600 + 0 * mailraft_backup_last_success_timestamp_seconds{instance="cronjob/mailraft-backup"}
+
       # Without --every, as under cron, a backup is expected daily.
       - alert: MailraftBackupOld
         expr: >-
@@ -33,4 +47,6 @@ groups:
         annotations:
           runbook: "backup-recovery.md#take-a-backup"
           summary: "No backup of {{ $labels.cluster_id }} is reported"
-          description: "Run raftctl backup with --metrics, and scrape that file."
+          description: >-
+            Run raftctl backup with --metrics, and scrape that file. On Kubernetes, check the CronJob
+            mailraft-backup, and scrape kube-state-metrics.
