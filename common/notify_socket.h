@@ -1,4 +1,4 @@
-/* notify_socket.h - sends state changes to a service manager, as sd_notify(3) does. */
+/* notify_socket.h - sends state changes to a service manager, by systemd's protocol. */
 #ifndef MAILRAFT_COMMON_NOTIFY_SOCKET_H
 #define MAILRAFT_COMMON_NOTIFY_SOCKET_H
 

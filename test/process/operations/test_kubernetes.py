@@ -52,6 +52,11 @@ class Manual(Kubernetes):
         self.shell(documented("Install"))
         self.wait_for_pods(True, True, True)
         self.answers("mailraft-0", True, "SET", "key", "first")
+        self.expect_metrics()
+
+    def expect_metrics(self):
+        request = self.inside(self.pod("mailraft-0"), "curl", "-fsS", "http://[::1]:8001/metrics")
+        self.assertIn("mailraft_info", run(*request, "--oauth2-bearer", self.secret["http-token"])[1])
 
     def cluster_name(self, pod):
         return self.ask(pod, "CONFIG GET", "cluster-id")["cluster-id"]
@@ -120,6 +125,8 @@ class Rollouts(Manual):
         self.shell(documented("Roll out a change"))
         self.assertEqual(self.stopped, ["mailraft-2", "mailraft-1", "mailraft-0"])
         self.assertEqual({container.programs for container in self.pods.values()}, {"bin"})
+        self.shell(documented("Monitor"))
+        self.expect_metrics()
 
         self.lose_volume("mailraft-0")
         self.wait_for_pods(False, True, True)

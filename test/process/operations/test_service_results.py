@@ -36,6 +36,12 @@ class Results(Tls):
             self.sign(1)
             self.assertEqual(reload(""), "ok")
 
+    def test_a_repeated_server_line_is_removed_whole(self):
+        config = Path(self.cluster(2).config)
+        config.write_text(config.read_text() * 2)
+        self.assertEqual(run(RAFTCTL, "conf", "-c", str(config), "remove-server", "2"), (0, ""))
+        self.assertEqual(config.read_text().count("# server 2 "), 2)
+
     def test_the_archiver_is_ready_only_if_it_works(self):
         cluster = self.cluster(1, "requirepass secret\n")
         archive = Path(self.directory, "archive")

@@ -300,7 +300,7 @@ START_TEST(load__each_refusal_says_where_and_what)
         {"user ann off #0123456789abcdef0 +@all",
          ":1: user: word 4: a password's SHA-256 has 64 lowercase hexadecimal digits; expected: "
          "user NAME on >PASSWORD ~PATTERN +@CATEGORY"},
-        {"user app off\nuser app off", ":2: user: duplicate user; expected each once"},
+        {"user app off\nuser app off ~*", ":2: user: duplicate user; expected each once"},
         {"heartbeet 50ms", ":1: unknown key \"heartbeet\"; did you mean \"heartbeat\"?"},
         {"heartbeat 50",
          ":1: heartbeat: \"50\" is invalid; expected a duration from 1ms to 30s, such as 250ms"},
