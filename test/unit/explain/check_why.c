@@ -35,6 +35,7 @@ static void begin(void)
         of->raft_leader_id = 1;
         of->raft_election_timeout_ms = 300;
         of->raft_state_repair = "none";
+        of->raft_read_lease = "off";
         of->raft_may_vote = 1;
         of->raft_commit_index = 7;
         of->raft_last_index = of->raft_durable_index = 9;
