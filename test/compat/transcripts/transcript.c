@@ -20,7 +20,7 @@
 
 enum form { ALONE, IN_MULTI, IN_SESSION, IN_SCRIPT, FORMS };
 
-enum { LEVEL_BUDGETS = 9, VARIED_WORDS_MAX = 32, LOGGED_BYTES_MAX = 400 };
+enum { LEVEL_BUDGETS = 9, LEVEL_FIRST_SAVE = 11, VARIED_WORDS_MAX = 32, LOGGED_BYTES_MAX = 400 };
 
 #define FIRST_DATE_MS UINT64_C(1700000000000)
 
@@ -286,7 +286,7 @@ static void apply_and_observe(struct run *run, struct words words, bool is_read)
     observe(run, "reply_left", kv->scripting.budget.reply_bytes);
     observe(run, "written", kv->scripting.written_bytes);
 #if HAS_LEVEL_10
-    if (kv->save.index != 0) { /* the digest omits it */
+    if (kv->save.date_s != 0) { /* the digest omits it */
         observe(run, "save_index", kv->save.index);
         observe(run, "save_date", kv->save.date_s);
         observe(run, "previous_save_date", kv->save.previous_s);
@@ -381,6 +381,10 @@ static void play_case(struct run *run, const struct kv_command_info *info)
 {
     struct kv_argument open[] = {word("RAFT.SESSION"), word("OPEN"), word("TTL"), word("600000")};
     const struct case_line *line = run->line;
+    /* The first date of LASTSAVE is the log's time, so that must differ from 0 and from the date.
+     * The first entry is the last one of its second. */
+    if (run->context.level >= LEVEL_FIRST_SAVE)
+        run->context.time_ns = (FIRST_DATE_MS - 5002) * NS_PER_MS;
     run->machine = kv_create();
     run->machine->ops->set_seed(run->machine, 1);
     for (u32 session = 1; session <= 2; session++)

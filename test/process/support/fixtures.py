@@ -22,6 +22,7 @@ import redis
 
 import fixture_level_9
 import fixture_level_10
+import fixture_level_11
 from cluster import RAFTCTL, RAFTD, TOP, Cluster, die_with_parent, run, wait_until
 
 FIXTURES = os.path.join(TOP, "test", "compat")
@@ -30,7 +31,7 @@ SETTINGS = ("election-timeout 1s..2s\nsegment-bytes 256KiB\nclient-input-bytes 1
 LEVELS = {name: int(number) for name, number in
           re.findall(r"FEATURE_(\w+) = (\d+)", Path(TOP, "common", "feature.h").read_text())}
 LEVEL_EXPIRY, LEVEL_USERS, LEVEL_COLLECTIONS = LEVELS["LIVES"], LEVELS["USERS"], LEVELS["QUOTAS"]
-LEVEL_GROUPS, LEVEL_FIELDS = LEVELS["REFUSALS"], LEVELS["VOLUME"]
+LEVEL_GROUPS, LEVEL_FIELDS, LEVEL_ACTIVITY = LEVELS["REFUSALS"], LEVELS["VOLUME"], LEVELS["VERSIONS"]
 LEVEL_RELEASED = int(Path(FIXTURES, "releases").read_text().splitlines()[-1].split()[0])
 # "@" stands for the key prefix.
 WRITES = """MSET @a 1 @b 2 @c 3 @d 4 @e 5 @f 6 @g 7 @h 8 @i 9 @watched 1; INCR @a; INCRBY @a 41; DECR @b; DECRBY @b 7;
@@ -112,6 +113,8 @@ def contents(server, level):
                     value.append(repr(fixture_level_9.details(client, key, client.execute_command("TYPE", key))))
                 if level >= LEVEL_FIELDS:
                     value.append(fixture_level_10.details(client, key))
+                if level >= LEVEL_ACTIVITY:
+                    value.append(fixture_level_11.details(client, key))
                 found[(f"{database}:" if database else "") + key.hex()] = value
     return found
 
@@ -176,7 +179,9 @@ def write(server, prefix, level, scripts):
     client.execute_command("RAFT.BIND", prefix + ":6", session)
     client.execute_command("RAFT.SESSION", "CLOSE", client.execute_command("RAFT.SESSION", "OPEN"))
     wait_until("the short TTL has expired", lambda: not client.exists(prefix + ":short"))
-    if level >= LEVEL_FIELDS:  # first, because level 9's writes leave the quota exceeded
+    if level >= LEVEL_ACTIVITY:
+        fixture_level_11.write(server, prefix, scripts)
+    if level >= LEVEL_FIELDS:  # early, because level 9's writes leave the quota exceeded
         fixture_level_10.write(server, prefix, scripts)
     if level >= LEVEL_GROUPS:
         fixture_level_9.write(server, prefix, scripts)

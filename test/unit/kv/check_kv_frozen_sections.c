@@ -65,4 +65,20 @@ START_TEST(save__has_the_bytes_of_level_10)
 }
 END_TEST
 
+START_TEST(save__first_date_has_the_bytes_of_level_11)
+{
+    static const u8 section[] = "\x0d\0\0\0\x18\0\0\0"
+                                "\0\0\0\0\0\0\0\0"
+                                "\x38\x37\x36\x35\x34\x33\x32\x31"
+                                "\0\0\0\0\0\0\0\0";
+    struct machine *machine = kv_create();
+    ck_assert(kv_sections_read(kv_of(machine), section, sizeof(section) - 1));
+    const struct machine_save found = machine->ops->save_request(machine);
+    ck_assert_uint_eq(found.index, 0);
+    ck_assert_uint_eq(found.date_s, save.date_s);
+    assert_writes(kv_of(machine), section, sizeof(section) - 1);
+    machine->ops->destroy(machine);
+}
+END_TEST
+
 UNIT_MAIN("kv_frozen_sections")

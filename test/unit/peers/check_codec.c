@@ -1,5 +1,6 @@
 /* check_codec.c - what is encoded comes back: messages, and the hello. What is refused is in
  * check_codec_refusals.c. */
+#include "server/replica/commands/forward_format.h"
 #include "test/unit/support/codec_unit.h"
 
 START_TEST(message_encode__every_kind_comes_back)
@@ -166,6 +167,24 @@ START_TEST(message_encode_for__the_first_protocol_version)
         message_release(&got);
         block_release(frame);
         message_release(&sent);
+    }
+}
+END_TEST
+
+_Static_assert(ANSWER_IS_RESULT == 0x80000000, "frozen at level 11");
+
+START_TEST(message_encode__version_report_has_the_bytes_of_level_11)
+{
+    /* Fields 50 and 51, then 52 or 53. */
+    static const char *const fields[] = {"\x90\x03\x07\x98\x03\x09\xa0\x03\x01",
+                                         "\x90\x03\x07\x98\x03\x09\xa8\x03\x01"};
+    for (u32 i = 0; i < ARRAY_LENGTH(fields); i++) {
+        struct message reply = sample(MESSAGE_APPEND_ENTRIES_REPLY);
+        struct frame_head head;
+        reply.as.append_reply.version = (struct version_report){
+            .state = {.running = 7, .logged_index = 9, .paused = i == 0}, .repaired = i == 1};
+        message_encode(&reply, &head);
+        ck_assert_ptr_nonnull(memmem(head.bytes, head.size, fields[i], strlen(fields[i])));
     }
 }
 END_TEST
