@@ -25,7 +25,7 @@ class Command(NamedTuple):
 
 
 COMMANDS = {
-    "SET": Command("SET key value", "OK", (1, 2)),
+    "SET": Command("SET key value", b"OK", (1, 2)),
     "BRPOP on a queue that has jobs": Command("BRPOP jobs 1", [b"jobs", b"job"], (1, 2)),
     "GET": Command("GET key", b"value", (1, 1)),
     "GET with `read-lease 100ms`, after a pause of 200 ms":
