@@ -185,10 +185,11 @@ $(B)/raftctl $(B)/raftsim: $(PAGE)
 
 # What raftctl web and raftsim live show; where libmicrohttpd is missing they say so.
 $(B)/raftctl $(B)/raftsim: $(B)/tools/page/$(if $(MICROHTTPD),site,site_absent).o
-$(B)/tools/raftctl/web/live.o: tools/raftctl/web/live.html
+$(B)/tools/raftctl/embedded.o: $(addprefix tools/raftctl/,web/live.html deploy/install deploy/prometheus.yml) \
+		$(addprefix tools/package/prometheus/,mailraft.rules.yml mailraft-backup.rules.yml)
 	@mkdir -p $(@D)
-	$(Q)ld -r -b binary -z noexecstack $< -o $@
-$(B)/raftctl: $(call object,$(wildcard tools/raftctl/*/*.c)) $(B)/tools/raftctl/web/live.o
+	$(Q)ld -r -b binary -z noexecstack $^ -o $@
+$(B)/raftctl: $(call object,$(wildcard tools/raftctl/*/*.c)) $(B)/tools/raftctl/embedded.o
 LIBS_raftctl := $(WEB_LIBS) -ljansson
 LIBS_raftsim := $(WEB_LIBS) -ljansson
 include tools/raftsim/live/live.mk

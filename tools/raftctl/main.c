@@ -24,6 +24,7 @@ const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
     X(slowlog_command)    \
     X(log_command)        \
     X(servers_command)    \
+    X(deploy_command)     \
     X(conf_command)       \
     X(data_files_command) \
     X(member_command)     \

@@ -1,0 +1,222 @@
+/* bundles.c - see bundles.h. */
+#include "tools/raftctl/deploy/bundles.h"
+
+#include <inttypes.h>
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/config_edit.h"
+#include "server/settings/overrides.h"
+
+#define ETC        "etc/mailraft/"
+#define SERVER_PEM ETC "tls/server.pem"
+#define PROMETHEUS "etc/prometheus/mailraft/"
+
+/* Files that the Makefile links in. */
+#define EMBEDDED(name, symbol)                                                  \
+    extern const char name##_start[] __asm__("_binary_tools_" symbol "_start"); \
+    extern const char name##_end[] __asm__("_binary_tools_" symbol "_end")
+#define APPEND_EMBEDDED(to, name) \
+    buffer_append(to, name##_start, (uintptr_t)name##_end - (uintptr_t)name##_start)
+
+EMBEDDED(installer, "raftctl_deploy_install");
+EMBEDDED(scrape_config, "raftctl_deploy_prometheus_yml");
+EMBEDDED(server_rules, "package_prometheus_mailraft_rules_yml");
+EMBEDDED(backup_rules, "package_prometheus_mailraft_backup_rules_yml");
+
+static const char *http_port(const struct deployment *deployment)
+{
+    const char *colon = strrchr(deployment->settings.values.http_bind, ':');
+    return colon != NULL ? colon + 1 : "8001";
+}
+
+/* Comes last in a bundle, so that the installer can tell a complete one by the checksum of the
+ * shared configuration. Returns the parameters. */
+static struct buffer *add_installer(const struct deployment *deployment, const char *bundle,
+                                    struct files *files)
+{
+    u8 digest[SHA256_DIGEST_LENGTH] = {0};
+    (void)SHA256(deployment->config.data, deployment->config.size, digest);
+    APPEND_EMBEDDED(files_add(files, bundle, "install"), installer);
+    struct buffer *text = files_add(files, bundle, "parameters");
+    buffer_append_format(text, "bundle=%s\ndeployment=%s\nchecksum=", bundle, deployment->id);
+    for (size_t i = 0; i < sizeof(digest); i++)
+        buffer_append_format(text, "%02x", digest[i]);
+    buffer_append_string(text, "\n");
+    return text;
+}
+
+/* What raftctl needs on a host. Returns the host's cluster.conf. */
+static struct buffer *add_client_files(const struct deployment *deployment, const char *bundle,
+                                       struct files *files)
+{
+    const struct buffer *trusted = &deployment->ca.certificates;
+    buffer_append(files_add(files, bundle, ETC "tls/ca.crt"), trusted->data, trusted->size);
+    buffer_append_format(files_add(files, bundle, ETC "password"), "%s\n", deployment->password);
+    struct buffer *config = files_add(files, bundle, ETC "cluster.conf");
+    buffer_append(config, deployment->config.data, deployment->config.size);
+    config_edit(config, "tls-ca-cert-file", "/" ETC "tls/ca.crt");
+    config_edit(config, "requirepass-file", "/" ETC "password");
+    return config;
+}
+
+static void append_name(struct buffer *names, const struct host *host)
+{
+    buffer_append_format(names, ",%s:%s", host->kind == HOST_NAME ? "DNS" : "IP", host->text);
+}
+
+struct server_bundle {
+    server_id id;
+    char name[BUNDLE_NAME_SIZE];
+    struct host peer;
+    struct host client;
+};
+
+static enum error_code add_certificate(struct deployment *deployment,
+                                       const struct server_bundle *server, bool renew,
+                                       struct files *files, struct error *error)
+{
+    char path[BUNDLE_NAME_SIZE + sizeof(SERVER_PEM)];
+    struct buffer names = {0};
+    enum error_code code = ERROR_NONE;
+    buffer_append_format(&names, "DNS:server-%u.%s", server->id,
+                         deployment->settings.values.cluster_id);
+    append_name(&names, &server->client);
+    for (u32 i = 0; i < deployment->balancers.count; i++)
+        append_name(&names, &deployment->balancers.items[i]);
+    const char *text = overrides_text(&names);
+    (void)snprintf(path, sizeof(path), "%.*s/" SERVER_PEM, BUNDLE_NAME_SIZE - 1, server->name);
+    if (renew || !ca_file_has_names(path, text)) {
+        if (deployment->ca.key.size == 0)
+            code = config_read("ca.key", &deployment->ca.key, error);
+        if (code == ERROR_NONE)
+            code = ca_issue(&deployment->ca, server->name, text,
+                            files_add(files, server->name, SERVER_PEM), error);
+    }
+    buffer_deinit(&names);
+    return code;
+}
+
+/* A host often resolves its own name to a loopback address, so a named one listens on all. */
+static void add_server(const struct deployment *deployment, const struct server_bundle *server,
+                       struct files *files)
+{
+    const struct settings_values *values = &deployment->settings.values;
+    bool peer_is_bound = values->peer_bind[0] != '\0';
+    bool client_is_bound = values->client_bind[0] != '\0';
+    bool client_is_named = server->client.kind == HOST_NAME;
+    buffer_append_format(files_add(files, server->name, ETC "token"), "%s\n", deployment->token);
+    struct buffer *config = add_client_files(deployment, server->name, files);
+    config_edit(config, "tls-cert-file", "/" SERVER_PEM);
+    config_edit(config, "tls-key-file", "/" SERVER_PEM);
+    config_edit(config, "http-token-file", "/" ETC "token");
+    config_append_line(config, "# For this host:");
+    if (!peer_is_bound && server->peer.kind == HOST_NAME)
+        config_append_line(config, "peer-bind ::");
+    if (!client_is_bound && client_is_named)
+        config_append_line(config, "client-bind ::");
+    if (values->http_bind[0] == '\0')
+        buffer_append_format(config, "http-bind %s:%s\n",
+                             client_is_bound || client_is_named ? "[::]" : server->client.bracketed,
+                             http_port(deployment));
+
+    struct buffer *parameters = add_installer(deployment, server->name, files);
+    buffer_append_format(parameters, "address=%s\nothers='",
+                         peer_is_bound || server->peer.kind == HOST_NAME ? "" : server->peer.text);
+    const char *separator = "";
+    for (u32 i = 0; i < values->configuration.count; i++) {
+        const struct member *other = &values->configuration.members[i];
+        if (other->id != server->id) {
+            buffer_append_format(parameters, "%s%s", separator, other->client_address);
+            separator = ",";
+        }
+    }
+    buffer_append_string(parameters, "'\n");
+}
+
+/* HAProxy must not cut a server's connections during an election or a graceful stop. */
+static u64 tolerated_check_failures(const struct settings_values *values)
+{
+    const u64 interval_ns = 500 * NS_PER_MS;
+    u64 ns = u64_max(2 * values->stop_grace, 4 * values->server.election_timeout_ns_max);
+    return u64_max(4, (ns + interval_ns - 1) / interval_ns);
+}
+
+static void add_balancer(const struct deployment *deployment, struct files *files)
+{
+    const struct settings_values *values = &deployment->settings.values;
+    const struct host *own = &deployment->balancers.items[0];
+    struct buffer *text = files_add(files, "balancer", "etc/haproxy/mailraft.cfg");
+    buffer_append_string(text, "listen mailraft\n");
+    bool has_one_address = deployment->balancers.count == 1 && own->kind != HOST_NAME;
+    if (has_one_address)
+        buffer_append_format(text, "    bind %s:6379\n", own->bracketed);
+    else
+        buffer_append_string(text, "    bind [::]:6379 v4v6\n");
+    buffer_append_format(text,
+                         "    mode tcp\n"
+                         "    option tcplog\n"
+                         "    balance roundrobin\n"
+                         "    option redispatch 1\n"
+                         "    timeout connect 1s\n"
+                         "    # Subscribers and blocked clients can be silent for days.\n"
+                         "    timeout client 24d\n"
+                         "    timeout server 24d\n"
+                         "    option tcpka\n"
+                         "    option httpchk GET /readyz\n"
+                         "    # Start even if the name of a lost server no longer resolves.\n"
+                         "    default-server init-addr libc,none\n"
+                         "    # A frozen or unreachable server cannot close its own connections.\n"
+                         "    default-server check inter 500ms fall %" PRIu64
+                         " rise 2 on-marked-down shutdown-sessions\n",
+                         tolerated_check_failures(values));
+    for (u32 i = 0; i < values->configuration.count; i++) {
+        const struct member *member = &values->configuration.members[i];
+        buffer_append_format(text, "    server s%u %s port %s\n", member->id,
+                             member->client_address, http_port(deployment));
+    }
+    buffer_append_format(add_installer(deployment, "balancer", files), "address=%s\n",
+                         has_one_address ? own->text : "");
+}
+
+static void add_prometheus(const struct deployment *deployment, const struct server_bundle *servers,
+                           struct files *files)
+{
+    const char *bundle = "prometheus";
+    APPEND_EMBEDDED(files_add(files, bundle, PROMETHEUS "prometheus.yml"), scrape_config);
+    APPEND_EMBEDDED(files_add(files, bundle, PROMETHEUS "mailraft.rules.yml"), server_rules);
+    APPEND_EMBEDDED(files_add(files, bundle, PROMETHEUS "mailraft-backup.rules.yml"), backup_rules);
+    buffer_append_format(files_add(files, bundle, PROMETHEUS "token"), "%s\n", deployment->token);
+    buffer_append_format(files_add(files, bundle, PROMETHEUS "archiver.yml"),
+                         "- targets: [\"%s:9100\"]\n", deployment->archiver.bracketed);
+    struct buffer *targets = files_add(files, bundle, PROMETHEUS "servers.yml");
+    for (u32 i = 0; i < deployment->settings.values.configuration.count; i++)
+        buffer_append_format(targets, "- targets: [\"%s:%s\"]\n", servers[i].client.bracketed,
+                             http_port(deployment));
+    (void)add_installer(deployment, bundle, files);
+}
+
+enum error_code bundles_compose(struct deployment *deployment, bool renew, struct files *files,
+                                struct error *error)
+{
+    const struct configuration *members = &deployment->settings.values.configuration;
+    struct server_bundle servers[SERVERS_MAX] = {0};
+    for (u32 i = 0; i < members->count; i++) {
+        const struct member *member = &members->members[i];
+        struct server_bundle *server = &servers[i];
+        server->id = member->id;
+        (void)snprintf(server->name, sizeof(server->name), SERVER_BUNDLE, member->id);
+        if (host_of_address(member->peer_address, &server->peer, error) != ERROR_NONE ||
+            host_of_address(member->client_address, &server->client, error) != ERROR_NONE)
+            return error_add(error, "cluster.conf: the addresses of server %u", member->id);
+        if (add_certificate(deployment, server, renew, files, error) != ERROR_NONE)
+            return error_add(error, "issue a certificate for server %u", member->id);
+        add_server(deployment, server, files);
+    }
+    add_balancer(deployment, files);
+    add_prometheus(deployment, servers, files);
+    (void)add_client_files(deployment, "archiver", files);
+    (void)add_installer(deployment, "archiver", files);
+    return ERROR_NONE;
+}

@@ -1,0 +1,447 @@
+/* deploy.c - raftctl deploy: creates and changes the directory from which hosts are installed.
+ *
+ * The directory's sources are cluster.conf, the secrets and state/. Every action derives all
+ * bundles from them again, and writes cluster.conf last, so that it can be repeated after a
+ * failure.
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <limits.h>
+#include <openssl/rand.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/config_edit.h"
+#include "common/text_file.h"
+#include "server/settings/overrides.h"
+#include "server/storage/metadata.h"
+#include "tools/raftctl/deploy/bundles.h"
+#include "tools/raftctl/subcommand.h"
+
+enum action { CREATE, ADD, REMOVE, RENEW, UPDATE };
+enum { OPTION_NAME = 256, OPTION_BALANCER, OPTION_ARCHIVER, OPTION_REPLACE, OPTION_LEARNER };
+
+static const char *const action_names[] = {"create", "add", "remove", "renew", "update"};
+
+static struct {
+    enum action action;
+    const char *directory;
+    const char *name;
+    struct hosts servers;
+    struct hosts balancers;
+    struct host archiver;
+    struct server_ids leaving;
+    bool replaces;
+    bool learner;
+} options;
+
+static const char advised_settings[] = "redis-mode standalone\n"
+                                       "redis-version 7.4\n"
+                                       "sentinel-port +20000\n"
+                                       "shed-clients yes\n"
+                                       "peer-tls require\n"
+                                       "client-tls require\n\n"
+                                       "# raftctl deploy sets these paths for each host.\n"
+                                       "requirepass-file password\n"
+                                       "http-token-file token\n"
+                                       "tls-ca-cert-file ca.crt\n"
+                                       "tls-cert-file server-{id}/etc/mailraft/tls/server.pem\n"
+                                       "tls-key-file server-{id}/etc/mailraft/tls/server.pem\n\n";
+
+static bool random_hex(char *text, size_t byte_count)
+{
+    for (size_t i = 0; i < byte_count; i++) {
+        u8 byte;
+        if (RAND_bytes(&byte, 1) != 1)
+            return false;
+        (void)snprintf(text + 2 * i, 3, "%02x", byte);
+    }
+    return true;
+}
+
+static void add_copy(struct files *files, const char *name, const struct buffer *content)
+{
+    buffer_append(files_add(files, ".", name), content->data, content->size);
+}
+
+static void add_new_server(struct deployment *deployment, server_id id, const struct host *host,
+                           struct files *files)
+{
+    char line[CONFIG_LINE_SIZE];
+    char bundle[BUNDLE_NAME_SIZE];
+    (void)snprintf(line, sizeof(line), "server %u %s:7001 client=%s:6001", id, host->bracketed,
+                   host->bracketed);
+    config_append_line(&deployment->config, line);
+    (void)snprintf(bundle, sizeof(bundle), SERVER_BUNDLE, id);
+    if (options.replaces)
+        buffer_append_format(files_add(files, bundle, "join"), "--replace %u\n",
+                             options.leaving.ids[0]);
+    else if (options.action == ADD)
+        buffer_append_string(files_add(files, bundle, "join"),
+                             options.learner ? "--learner\n" : "--voter\n");
+    buffer_append_string(files_add(files, bundle, "first-start"),
+                         "This file lets install initialise the data directory, once.\n");
+}
+
+static enum error_code create(struct deployment *deployment, struct files *files,
+                              struct error *error)
+{
+    char path[PATH_MAX];
+    char subject[sizeof(deployment->id) + 16];
+    const char *name = options.name;
+    if (name == NULL)
+        name = getcwd(path, sizeof(path)) != NULL ? basename(path) : "";
+    struct host as_dns_name;
+    (void)snprintf(subject, sizeof(subject), "%.64s.x", name);
+    if (!metadata_cluster_id_valid(name) || host_parse(subject, &as_dns_name, error) != ERROR_NONE)
+        return error_set(error, ERROR_USAGE,
+                         "\"%.70s\" cannot name a cluster: give --name with up to %d letters, "
+                         "digits and inner hyphens or dots",
+                         name, CLUSTER_ID_SIZE - 1);
+    if (!random_hex(deployment->id, 8) || !random_hex(deployment->password, 24) ||
+        !random_hex(deployment->token, 24))
+        return error_set(error, ERROR_SYSTEM, "OpenSSL has no source of random numbers");
+    (void)snprintf(subject, sizeof(subject), "mailraft CA %s", deployment->id);
+    if (ca_generate(&deployment->ca, subject, error) != ERROR_NONE)
+        return error->code;
+    add_copy(files, "ca.key", &deployment->ca.key);
+    add_copy(files, "ca.crt", &deployment->ca.certificates);
+    buffer_append_format(files_add(files, ".", "password"), "%s\n", deployment->password);
+    buffer_append_format(files_add(files, ".", "token"), "%s\n", deployment->token);
+    buffer_append_format(files_add(files, "state", "id"), "%s\n", deployment->id);
+    buffer_append_format(&deployment->config,
+                         "# Edit this file in the deployment's directory, not on a host. Then run\n"
+                         "# raftctl deploy update, and install again. See cluster.conf(5).\n"
+                         "cluster-id %s\n%s",
+                         name, advised_settings);
+    for (u32 i = 0; i < options.servers.count; i++)
+        add_new_server(deployment, i + 1, &options.servers.items[i], files);
+    return host_parse("localhost", &deployment->archiver, error);
+}
+
+static enum error_code read_line(const char *path, char *line, size_t size, struct error *error)
+{
+    if (text_file_first_line(path, line, size, error) != ERROR_NONE)
+        return error->code;
+    return line[0] != '\0' ? ERROR_NONE : error_set(error, ERROR_CONFIG, "%s is empty", path);
+}
+
+static enum error_code load(struct deployment *to, struct error *error)
+{
+    char line[SERVERS_MAX * HOST_SIZE + 2];
+    if (read_line("state/id", to->id, sizeof(to->id), error) != ERROR_NONE)
+        return error_add(error, "not a directory of raftctl deploy create");
+    if (settings_load(&to->settings, "cluster.conf", error) != ERROR_NONE ||
+        config_read("cluster.conf", &to->config, error) != ERROR_NONE ||
+        config_read("ca.crt", &to->ca.certificates, error) != ERROR_NONE ||
+        read_line("password", to->password, sizeof(to->password), error) != ERROR_NONE ||
+        read_line("token", to->token, sizeof(to->token), error) != ERROR_NONE ||
+        read_line("state/archiver", line, sizeof(line), error) != ERROR_NONE ||
+        host_parse(line, &to->archiver, error) != ERROR_NONE ||
+        text_file_first_line("state/balancer", line, sizeof(line), error) != ERROR_NONE)
+        return error->code;
+    if (strstr(overrides_text(&to->ca.certificates), "PRIVATE KEY") != NULL)
+        return error_set(error, ERROR_CONFIG,
+                         "ca.crt goes to every host: remove the private key from it");
+    buffer_drop_front(&to->config,
+                      text_file_bom_size(overrides_text(&to->config), to->config.size));
+    return line[0] != '\0' ? hosts_add(&to->balancers, line, error) : ERROR_NONE;
+}
+
+static enum error_code add(struct deployment *deployment, struct files *files, struct error *error)
+{
+    const struct configuration *members = &deployment->settings.values.configuration;
+    const struct host *host = &options.servers.items[0];
+    for (u32 i = 0; i < members->count; i++) {
+        struct host used;
+        if (host_of_address(members->members[i].peer_address, &used, error) != ERROR_NONE)
+            return error->code;
+        if (strcmp(used.text, host->text) == 0)
+            return error_set(error, ERROR_EXISTS,
+                             "%s is already server %u. If it has lost its data, see "
+                             "runbooks.md#a-data-directory-is-lost-or-stale",
+                             host->text, members->members[i].id);
+    }
+    u64 highest = config_highest_number(&deployment->config, "server");
+    if (highest >= UINT32_MAX)
+        return error_set(error, ERROR_CONFIG, "cluster.conf leaves no higher server ID");
+    add_new_server(deployment, (server_id)highest + 1, host, files);
+    return ERROR_NONE;
+}
+
+static enum error_code change(struct deployment *deployment, struct files *files,
+                              struct error *error)
+{
+    if (load(deployment, error) != ERROR_NONE ||
+        (options.action == ADD && add(deployment, files, error) != ERROR_NONE))
+        return error->code;
+    if (options.leaving.count == 0)
+        return ERROR_NONE;
+    server_id id = options.leaving.ids[0];
+    if (!config_comment_out(&deployment->config, "server", id))
+        return error_set(error, ERROR_USAGE, "cluster.conf has no server %u", id);
+    if (deployment->settings.values.configuration.count == 1)
+        return error_set(error, ERROR_USAGE,
+                         "server %u is the only one. If it is lost, restore a backup", id);
+    return ERROR_NONE;
+}
+
+static enum error_code compose(struct deployment *deployment, struct files *files,
+                               struct error *error)
+{
+    if (options.balancers.count > 0)
+        deployment->balancers = options.balancers;
+    if (options.archiver.text[0] != '\0')
+        deployment->archiver = options.archiver;
+    buffer_append_format(files_add(files, "state", "archiver"), "%s\n", deployment->archiver.text);
+    struct buffer *names = files_add(files, "state", "balancer");
+    for (u32 i = 0; i < deployment->balancers.count; i++)
+        buffer_append_format(names, "%s%s", i > 0 ? "," : "", deployment->balancers.items[i].text);
+    buffer_append_string(names, "\n");
+
+    settings_deinit(&deployment->settings);
+    settings_init(&deployment->settings);
+    deployment->settings.is_tool = true;
+    const char *text = overrides_text(&deployment->config);
+    if (settings_load_all(&deployment->settings, NULL, text, error) != ERROR_NONE ||
+        bundles_compose(deployment, options.action == RENEW, files, error) != ERROR_NONE)
+        return error->code;
+    add_copy(files, "cluster.conf", &deployment->config);
+    return ERROR_NONE;
+}
+
+/* Removes the bundles of former members, and for a renewal every permission to initialise. */
+static enum error_code prune(const struct configuration *members, struct error *error)
+{
+    glob_t found = {0};
+    enum error_code code = ERROR_NONE;
+    (void)glob("server-*", 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc && code == ERROR_NONE; i++) {
+        char path[PATH_MAX];
+        const char *bundle = found.gl_pathv[i];
+        u64 id;
+        if (!quantity_parse_u64(bundle + strlen("server-"), &id) || id > UINT32_MAX)
+            continue;
+        (void)snprintf(path, sizeof(path), "%s/first-start", bundle);
+        if (configuration_member(members, (server_id)id) == NULL)
+            code = files_remove(bundle, error);
+        else if (options.action == RENEW)
+            code = files_remove(path, error);
+    }
+    globfree(&found);
+    return code;
+}
+
+static void print_server_step(const struct member *member)
+{
+    struct host host;
+    struct error ignored;
+    if (host_of_address(member->peer_address, &host, &ignored) == ERROR_NONE)
+        printf("  " SERVER_BUNDLE "/install root@%s\n", member->id, host.text);
+}
+
+static void print_next_steps(const struct deployment *deployment)
+{
+    const struct configuration *members = &deployment->settings.values.configuration;
+    const char *archiver = deployment->archiver.text;
+    u32 count = members->count;
+    printf("Wrote the files of cluster %s. No host has changed yet. Run in \"%s\":\n",
+           deployment->settings.values.cluster_id, options.directory);
+    if (options.action == REMOVE)
+        printf("  raftctl member remove %u    # unless you already have\n", options.leaving.ids[0]);
+    if (options.action == ADD)
+        print_server_step(&members->members[--count]);
+    for (u32 i = 0; i < count; i++)
+        print_server_step(&members->members[i]);
+    if (options.action == RENEW)
+        return;
+    if (deployment->balancers.count > 0)
+        printf("  balancer/install root@%s\n", deployment->balancers.items[0].text);
+    printf("  prometheus/install root@PROMETHEUS-HOST\n  archiver/install root@%s\n",
+           strcmp(archiver, "localhost") == 0 ? "PROMETHEUS-HOST" : archiver);
+    if (options.action != CREATE)
+        return;
+    if (deployment->balancers.count == 0)
+        printf("The certificates name no balancer. To add one: raftctl deploy update . "
+               "--balancer HOST\n");
+    if (count < 3)
+        printf("Warning: a cluster of fewer than three servers tolerates no failure.\n");
+    printf(
+        "Keep this directory private, and back it up: it holds the password and the CA's key.\n");
+}
+
+static bool is_empty(void)
+{
+    glob_t found = {0};
+    bool empty = glob("{*,.[!.]*,..?*}", GLOB_BRACE | GLOB_ERR, NULL, &found) == GLOB_NOMATCH;
+    globfree(&found);
+    return empty;
+}
+
+static enum error_code run_in_directory(struct error *error)
+{
+    struct deployment deployment = {0};
+    struct files files = {0};
+    struct error ignored;
+    bool creates = options.action == CREATE;
+    if (creates && !is_empty())
+        return error_set(error, ERROR_EXISTS,
+                         "the directory is not empty. Choose another, or change an existing "
+                         "deployment with raftctl deploy add, renew or update");
+    settings_init(&deployment.settings);
+    deployment.settings.is_tool = true;
+    enum error_code code = (creates ? create : change)(&deployment, &files, error);
+    if (code == ERROR_NONE)
+        code = compose(&deployment, &files, error);
+    if (code == ERROR_NONE)
+        code = prune(&deployment.settings.values.configuration, error);
+    if (code == ERROR_NONE)
+        code = files_write(&files, error);
+    if (code == ERROR_NONE)
+        print_next_steps(&deployment);
+    else if (creates)
+        (void)!files_remove(".", &ignored);
+    files_deinit(&files);
+    settings_deinit(&deployment.settings);
+    buffer_deinit(&deployment.config);
+    buffer_deinit(&deployment.ca.certificates);
+    buffer_deinit(&deployment.ca.key);
+    return code;
+}
+
+static enum error_code deploy_run(struct raftctl *raftctl, struct error *error)
+{
+    (void)raftctl;
+    const char *path = options.directory;
+    if (options.action == CREATE && mkdir(path, 0700) != 0 && errno != EEXIST)
+        return error_set_errno(error, ERROR_IO, errno, "create %s", path);
+    int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0)
+        return error_set_errno(error, options.action == CREATE ? ERROR_EXISTS : ERROR_MISSING,
+                               errno, "open %s", path);
+    enum error_code code;
+    if (flock(directory, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
+        code = error_set(error, ERROR_LOCKED, "another raftctl deploy is changing it");
+    else if (fchdir(directory) != 0)
+        code = error_set_errno(error, ERROR_IO, errno, "enter the directory");
+    else
+        code = run_in_directory(error);
+    (void)close(directory);
+    return code == ERROR_NONE ? code : error_add(error, "%s", path);
+}
+
+static void parse_argument(const char *value, struct argp_state *state)
+{
+    struct error error;
+    if (state->arg_num == 0) {
+        size_t i = 0;
+        while (i < ARRAY_LENGTH(action_names) && strcmp(value, action_names[i]) != 0)
+            i++;
+        if (i == ARRAY_LENGTH(action_names))
+            argp_error(state, "\"%s\": expected create, add, remove, renew or update", value);
+        options.action = (enum action)i;
+    } else if (state->arg_num == 1) {
+        options.directory = value;
+    } else if (options.action == REMOVE) {
+        argument_add_id(&options.leaving, "remove", value, state);
+    } else if (options.action != CREATE && options.action != ADD) {
+        argp_error(state, "too many arguments");
+    } else if (hosts_add(&options.servers, value, &error) != ERROR_NONE) {
+        argp_error(state, "%s", error.text);
+    }
+}
+
+static void check_arguments(const struct argp_state *state)
+{
+    struct host host;
+    struct error ignored;
+    enum action action = options.action;
+    if (options.directory == NULL)
+        argp_error(state, "expected an action and a directory, such as: create prod HOST...");
+    else if (action == CREATE && host_parse(options.directory, &host, &ignored) == ERROR_NONE &&
+             host.kind != HOST_NAME)
+        argp_error(state, "expected a directory before the hosts");
+    else if (action == CREATE && options.servers.count == 0)
+        argp_error(state, "create needs the servers' hosts");
+    else if (action == ADD && options.servers.count != 1)
+        argp_error(state, "add takes one host");
+    else if (action != CREATE && options.name != NULL)
+        argp_error(state, "--name is only for create: a cluster cannot be renamed");
+    else if (action != ADD && (options.replaces || options.learner))
+        argp_error(state, "--replace and --learner are only for add");
+    else if (options.replaces && options.learner)
+        argp_error(state, "--replace excludes --learner");
+    else if ((action == REMOVE || options.replaces) && options.leaving.count != 1)
+        argp_error(state, "expected the ID of one server");
+}
+
+static error_t parse_option(int key, char *value, struct argp_state *state)
+{
+    struct error error;
+    switch (key) {
+    case OPTION_NAME:
+        options.name = value;
+        return 0;
+    case OPTION_BALANCER:
+        if (hosts_add(&options.balancers, value, &error) != ERROR_NONE)
+            argp_error(state, "--balancer: %s", error.text);
+        return 0;
+    case OPTION_ARCHIVER:
+        if (host_parse(value, &options.archiver, &error) != ERROR_NONE)
+            argp_error(state, "--archiver: %s", error.text);
+        return 0;
+    case OPTION_REPLACE:
+        options.replaces = true;
+        argument_add_id(&options.leaving, "--replace", value, state);
+        return 0;
+    case OPTION_LEARNER:
+        options.learner = true;
+        return 0;
+    case ARGP_KEY_ARG:
+        parse_argument(value, state);
+        return 0;
+    case ARGP_KEY_END:
+        check_arguments(state);
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+static const struct argp_option option_table[] = {
+    {"name", OPTION_NAME, "NAME", 0, "create: the cluster's name (default: the name of DIR)", 0},
+    {"balancer", OPTION_BALANCER, "HOST,...", 0,
+     "all names and addresses by which clients reach the load balancer, for the certificates", 0},
+    {"archiver", OPTION_ARCHIVER, "HOST", 0,
+     "the archiver's host, for Prometheus (default: the host of Prometheus)", 0},
+    {"replace", OPTION_REPLACE, "N", 0, "add: take the place of the dead server N", 0},
+    {"learner", OPTION_LEARNER, NULL, 0, "add: join without a vote", 0},
+    {0}};
+
+const struct subcommand deploy_command = {
+    .name = "deploy",
+    .summary = "write the certificates and configuration of every host",
+    .run = deploy_run,
+    .is_offline = always_offline,
+    .argp = {
+        .options = option_table,
+        .parser = parse_option,
+        .args_doc = "create DIR HOST...\nadd DIR HOST\nremove DIR N\nrenew DIR\nupdate DIR",
+        .doc =
+            "Write the files of a cluster with TLS, a password, a balancer, metrics and backups.\v"
+            "create starts a deployment in an empty directory. add prepares a server that joins "
+            "the running cluster, and remove drops one from the files. renew issues new "
+            "certificates, valid for a year. update applies your edits of DIR/cluster.conf. "
+            "DIR remembers --balancer and --archiver.\n\n"
+            "No host is contacted. Each gets a subdirectory with a script \"install\", which "
+            "takes an SSH destination, or --local on the host itself.\n\n"
+            "Examples:\n"
+            "  $ raftctl deploy create prod 10.0.0.1 10.0.0.2 10.0.0.3\n"
+            "  $ raftctl deploy add prod 10.0.0.4 --replace 3\n\n"
+            "Exit status: 0 success; 64 usage error; 66 missing file; 73 DIR is not empty, or "
+            "the host is already a server; 74 cannot write; 75 DIR is in use; 78 invalid "
+            "configuration or CA."}};
