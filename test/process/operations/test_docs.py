@@ -67,10 +67,9 @@ class Examples(Shell):
                       (self.workplace / "cluster.conf").read_text())
 
     def test_runbook_steps_that_need_no_package(self):
-        """test_runbooks runs the whole procedures, on packaged hosts."""
+        """test_guide and test_runbooks run the whole procedures, on packaged hosts."""
         backup, = documented("backup-recovery", "Take a backup")
-        *_, promote = documented("membership", "Add a server")
-        replace, = documented("membership", "Replace a dead server")
+        _, promote, replace = documented("deployment-reference", "Join by hand")
         demote = "raftctl member demote 4\n"
         for script, voters in (("raftcluster start\n" + backup + "raftcluster add\n" + demote + promote, "1234"),
                                (demote + replace, "124")):

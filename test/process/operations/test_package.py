@@ -67,7 +67,6 @@ class Package(machine.Case):
                                  timeout=2 * PATIENCE)
 
     def start_cluster(self):
-        """As /usr/share/doc/mailraft/README.Debian says."""
         for number in (1, 2, 3):
             self.machine.must("runuser", "-u", "mailraft", "--", "raftd", "--config=/etc/mailraft/cluster.conf",
                               "--id=%d" % number, "--data=/var/lib/mailraft/%d" % number,

@@ -1,4 +1,4 @@
-"""Applications behind HAProxy recover from faults, with the configurations of docs/load-balancer.md and default timers.
+"""Applications behind HAProxy recover from faults, with the documented configurations and default timers.
 `test/run-process -v` shows the times."""
 import os
 import signal
