@@ -127,7 +127,8 @@ class DebiansRedis(AnyVersion, Source):
         for depth in 0, 1:
             self.source.pipeline().flushall().config_set("list-compress-depth", depth).execute()
             self.source.rpush("list", *range(400), *[LARGE] * 30)
-            self.assertRegex(self.run_import("--dry-run")[1], r"\Adry run: would copy 1 keys")
+            self.assertRegex(self.run_import("--dry-run")[1],
+                             r"\Asource: .*\nleft out: .*\ncluster: .*\ndry run: would copy 1 keys")
 
     def test_the_dry_run_predicts_the_size(self):
         fill(self.redis_port)

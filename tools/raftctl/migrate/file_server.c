@@ -17,6 +17,7 @@
 
 #include "common/text.h"
 #include "common/vfs.h"
+#include "tools/raftctl/migrate/source_file.h"
 
 enum { NOT_INSTALLED = 127, POLL_MS = 20, LINES_SHOWN = 12, JOINED_SIZE = PATH_MAX + NAME_MAX + 2 };
 
@@ -154,28 +155,10 @@ static enum error_code copy_directory(struct file_server *server, const char *pa
     return code;
 }
 
-/* A server would take an empty file for an empty data set. */
-static enum error_code check_start(const char *copy, const char *path, struct error *error)
-{
-    char start[8] = "";
-    FILE *file = fopen(copy, "re");
-    if (file == NULL)
-        return file_error(copy, error);
-    (void)!fread(start, 1, sizeof(start), file);
-    (void)fclose(file);
-    if (strncmp(start, "REDIS", 5) == 0 || strncmp(start, "VALKEY", 6) == 0 || start[0] == '*' ||
-        strncmp(start, "#TS:", 4) == 0)
-        return ERROR_NONE;
-    return error_set(error, ERROR_FORMAT,
-                     "%s is neither an RDB nor an AOF file: unpack it if it is compressed, and use "
-                     "\"raftd --restore\" for a mailraft backup",
-                     path);
-}
-
-/* An AOF may begin like an RDB file, and an RDB file is a valid AOF. So only the name tells them
- * apart, and AOF is the safe guess. */
+/* An AOF may begin like an RDB file, and an RDB file is a valid AOF. So it is loaded as an AOF,
+ * unless both its name and its header say otherwise. */
 static enum error_code copy_single_file(struct file_server *server, const char *path,
-                                        struct error *error)
+                                        struct source_file *file, struct error *error)
 {
     char scratch[JOINED_SIZE];
     char name[NAME_MAX + 1];
@@ -185,12 +168,17 @@ static enum error_code copy_single_file(struct file_server *server, const char *
         strncmp(slash != NULL ? slash + 1 : path, name, strlen(name)) == 0)
         return error_set(error, ERROR_USAGE, "%s is only a part of an AOF: name its directory",
                          path);
-    bool is_rdb = ends_with(path, ".rdb");
-    (void)snprintf(server->aof_name, sizeof(server->aof_name), "%s",
-                   is_rdb ? "" : "appendonly.aof");
-    const char *copy = join(scratch, server->directory, is_rdb ? "dump.rdb" : server->aof_name);
-    enum error_code code = copy_file(path, copy, error);
-    return code == ERROR_NONE ? check_start(copy, path, error) : code;
+    const char *copy = join(scratch, server->directory, "dump.rdb");
+    if (copy_file(path, copy, error) != ERROR_NONE ||
+        source_file_identify(file, copy, path, error) != ERROR_NONE)
+        return error->code;
+    if (file->kind == SOURCE_RDB && ends_with(path, ".rdb"))
+        return ERROR_NONE;
+    char aof[JOINED_SIZE];
+    (void)snprintf(server->aof_name, sizeof(server->aof_name), "appendonly.aof");
+    return rename(copy, join(aof, server->directory, server->aof_name)) == 0
+               ? ERROR_NONE
+               : file_error(aof, error);
 }
 
 /* ---- the server ---- */
@@ -206,7 +194,7 @@ static enum error_code write_configuration(const struct file_server *server, str
         return file_error(path, error);
     (void)fputs(
         "port 0\nunixsocket socket\nunixsocketperm 700\nsave \"\"\ndatabases 1024\n"
-        "loglevel warning\nappendfsync no\naof-load-truncated no\nauto-aof-rewrite-percentage 0\n",
+        "loglevel notice\nappendfsync no\naof-load-truncated no\nauto-aof-rewrite-percentage 0\n",
         file);
     for (size_t i = 0; i < ARRAY_LENGTH(disabled); i++)
         (void)fprintf(file, "rename-command %s \"\"\n", disabled[i]);
@@ -252,28 +240,40 @@ static void print_log(const struct file_server *server, const char *program)
     FILE *log = fopen(join(line, server->directory, "server.log"), "re");
     if (log == NULL)
         return;
-    for (u32 count = 0; count < LINES_SHOWN && fgets(line, sizeof(line), log) != NULL; count++) {
+    for (u32 count = 0; count < LINES_SHOWN && fgets(line, sizeof(line), log) != NULL;) {
         line[strcspn(line, "\n")] = '\0';
         text_mask_controls(line);
         const char *message = strstr(line, " # ");
-        if (strstr(line, "WARNING") == NULL) /* advice on kernel settings */
-            (void)fprintf(stderr, "%s: %s\n", program, message != NULL ? message + 3 : line);
+        bool is_notice = message == NULL && strstr(line, " * ") != NULL;
+        if (is_notice || strstr(line, "WARNING") != NULL) /* advice on kernel settings */
+            continue;
+        count++;
+        (void)fprintf(stderr, "%s: %s\n", program, message != NULL ? message + 3 : line);
     }
     (void)fclose(log);
 }
 
-/* A server only logs an AOF command that fails, such as one with a newer option, and continues. */
-static bool has_skipped_commands(const struct file_server *server)
+/* A server starts empty if it finds no file that it knows. It also continues after an AOF command
+ * that fails, such as one with a newer option. Only its log shows either. */
+static bool has_loaded_all(const struct file_server *server, const char *program)
 {
     char line[JOINED_SIZE];
+    bool loaded = false;
     bool skipped = false;
     FILE *log = fopen(join(line, server->directory, "server.log"), "re");
     if (log == NULL)
-        return true;
-    while (!skipped && fgets(line, sizeof(line), log) != NULL)
-        skipped = strstr(line, "AOF-loading-client") != NULL;
+        return false;
+    while (fgets(line, sizeof(line), log) != NULL) {
+        loaded |= strstr(line, "DB loaded from") != NULL;
+        skipped |= strstr(line, "AOF-loading-client") != NULL;
+    }
     (void)fclose(log);
-    return skipped;
+    if (!loaded)
+        (void)fprintf(stderr,
+                      "raftctl: %s started without loading the data (an AOF directory needs Redis "
+                      "7 or later)\n",
+                      program);
+    return loaded && !skipped;
 }
 
 /* Returns whether the program is installed. If it has loaded the file, it keeps running. */
@@ -289,9 +289,11 @@ static bool try_program(struct file_server *server, const char *program,
         return false;
     while (waitpid(server->server, &status, WNOHANG) == 0) {
         if (has_loaded(source)) {
-            if (!has_skipped_commands(server))
+            if (has_loaded_all(server, program))
                 return true;
             (void)kill(server->server, SIGKILL);
+            (void)waitpid(server->server, &status, 0);
+            break;
         }
         (void)poll(NULL, 0, POLL_MS);
     }
@@ -303,6 +305,7 @@ static bool try_program(struct file_server *server, const char *program,
 enum error_code file_server_start(struct file_server *server, const char *path, const char *program,
                                   struct source *source, struct error *error)
 {
+    struct source_file file = {.kind = SOURCE_AOF_DIRECTORY};
     struct stat status;
     if (stat(path, &status) != 0)
         return file_error(path, error);
@@ -311,11 +314,13 @@ enum error_code file_server_start(struct file_server *server, const char *path, 
     enum error_code code = create_directory(server, error);
     if (code == ERROR_NONE)
         code = S_ISDIR(status.st_mode) ? copy_directory(server, path, error)
-                                       : copy_single_file(server, path, error);
+                                       : copy_single_file(server, path, &file, error);
     if (code == ERROR_NONE)
         code = write_configuration(server, error);
     if (code != ERROR_NONE)
         return code;
+    source_file_print(&file, path);
+    (void)fflush(stdout);
     *source = (struct source){.socket_path = server->socket_path, .database = -1};
     (void)snprintf(source->address, sizeof(source->address), "%s", path);
     bool is_installed = try_program(server, program != NULL ? program : "redis-server", source);

@@ -1,8 +1,8 @@
 /* import.c - raftctl import: copies the keys of a Redis server into the cluster.
  *
  * It reads with ordinary commands rather than DUMP or SYNC, so it depends on no version of the RDB
- * format and works with hosted Redis. Three passes follow each other: copy, compare, and find keys
- * that only the cluster has. Each works on pages of keys, and repeats a page after a failover.
+ * format and works with hosted Redis. Four passes follow each other: count, copy, compare, and find
+ * keys that only the cluster has. Each works on pages of keys, and repeats a page after a failover.
  * import_follow.h describes --follow. */
 #include <errno.h>
 #include <inttypes.h>
@@ -11,6 +11,7 @@
 
 #include "tools/raftctl/migrate/file_server.h"
 #include "tools/raftctl/migrate/import_follow.h"
+#include "tools/raftctl/migrate/import_plan.h"
 #include "tools/raftctl/migrate/key_compare.h"
 #include "tools/raftctl/migrate/rehearsal.h"
 #include "tools/raftctl/subcommand.h"
@@ -37,6 +38,7 @@ static const struct argp_option option_table[] = {
     {"follow", OPTION_FOLLOW, NULL, 0,
      "copy while the application writes, and keep copying its changes until the cutover", 0},
     {"prune", OPTION_PRUNE, NULL, 0, "delete the cluster's keys that the source does not have", 0},
+    {"yes", 'y', NULL, 0, "do not ask before importing into a cluster that has keys", 0},
     {"insecure", OPTION_INSECURE, NULL, 0, "do not verify the source's TLS certificate", 0},
     {"redis-server", OPTION_REDIS_SERVER, "PROGRAM", 0,
      "server that loads FILE (default: redis-server, then valkey-server)", 0},
@@ -54,6 +56,8 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         state->child_inputs[0] = state->input;
     else if (key == 'n')
         options.dry_run = true;
+    else if (key == 'y')
+        options.is_confirmed = true;
     else if (key == OPTION_FOLLOW)
         options.follows_source = true;
     else if (key == OPTION_PRUNE)
@@ -270,6 +274,8 @@ static enum error_code import_run(struct raftctl *raftctl, struct error *error)
     if (code == ERROR_NONE && options.follows_source)
         code = import_follow_check(&import, error);
     if (code == ERROR_NONE)
+        code = import_plan_confirm(&import, error);
+    if (code == ERROR_NONE)
         code = options.dry_run          ? rehearse(&import, error)
                : options.follows_source ? import_follow(&import, error)
                                         : copy(&import, error);
@@ -290,29 +296,34 @@ const struct subcommand import_command = {
     .name = "import",
     .summary = "copy the data of a Redis server or file into the cluster",
     .run = import_run,
-    .argp = {.options = option_table,
-             .parser = parse_option,
-             .args_doc = "URL\nFILE",
-             .doc =
-                 "Copy all keys of a Redis server into the cluster, then compare the two.\v"
-                 "WARNING: stop all writers first, or use --follow. The copy is not atomic, and "
-                 "replaces keys "
-                 "of the same name. It can be repeated.\n\n"
-                 "--follow needs Redis 6 or later, and an empty cluster or --prune. For the "
-                 "cutover, stop all "
-                 "writers, press Enter or send SIGUSR1, and wait for exit status 0.\n\n"
-                 "URL is redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], or rediss://... for TLS. "
-                 "Without DB, all "
-                 "databases are copied. MAILRAFT_SOURCE_PASSWORD keeps the password off the "
-                 "command line.\n\n"
-                 "FILE is an RDB file, an AOF file or an AOF directory. A private redis-server "
-                 "loads a copy of it, in TMPDIR.\n\n"
-                 "Examples:\n"
-                 "  $ raftctl import --dry-run redis://10.0.0.9\n"
-                 "  $ raftctl import dump.rdb\n"
-                 "  $ raftctl import --follow redis://10.0.0.9\n"
-                 "  $ raftctl import redis://10.0.0.9:6379/2\n\n"
-                 "Exit status: 0 success; 65 some keys do not fit or differ, or --dry-run found an "
-                 "obstacle; "
-                 "69 a server is unreachable or refuses; 64 usage error; 78 invalid configuration.",
-             .children = connection_options}};
+    .argp = {
+        .options = option_table,
+        .parser = parse_option,
+        .args_doc = "URL\nFILE",
+        .doc =
+            "Copy all keys of a Redis server into the cluster, then compare the two.\v"
+            "WARNING: stop all writers first, or use --follow. The copy is not atomic, and "
+            "replaces keys "
+            "of the same name. Repeating it after the cutover undoes the application's writes.\n\n"
+            "It first prints the source, its age, what is left out, and how many keys would be "
+            "replaced or deleted. If the cluster has keys, it asks at a terminal, and otherwise "
+            "warns.\n\n"
+            "--follow needs Redis 6 or later, and an empty cluster or --prune. For the "
+            "cutover, stop all "
+            "writers, press Enter or send SIGUSR1, and wait for exit status 0.\n\n"
+            "URL is redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], or rediss://... for TLS. "
+            "Without DB, all "
+            "databases are copied. MAILRAFT_SOURCE_PASSWORD keeps the password off the "
+            "command line.\n\n"
+            "FILE is an RDB file, an AOF file or an AOF directory. A private redis-server "
+            "loads a copy of it, in TMPDIR.\n\n"
+            "Examples:\n"
+            "  $ raftctl import --dry-run redis://10.0.0.9\n"
+            "  $ raftctl import dump.rdb\n"
+            "  $ raftctl import --follow redis://10.0.0.9\n"
+            "  $ raftctl import redis://10.0.0.9:6379/2\n\n"
+            "Exit status: 0 success; 65 some keys do not fit or differ, or --dry-run found an "
+            "obstacle; "
+            "69 a server is unreachable or refuses; 64 usage error, or cancelled; 78 invalid "
+            "configuration.",
+        .children = connection_options}};

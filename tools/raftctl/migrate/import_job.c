@@ -8,6 +8,7 @@
 #include "common/clock.h"
 #include "tools/lib/explain/judge.h"
 #include "tools/raftctl/migrate/field_ttls.h"
+#include "tools/raftctl/migrate/import_plan.h"
 #include "tools/raftctl/permanent.h"
 
 enum { NAME_SHOWN_MAX = 100 };
@@ -140,6 +141,7 @@ static enum error_code take_destination(struct import *import, const struct answ
                                         (u32)survey_number(info, "max_value_bytes"), UINT32_MAX};
     import->destination = (struct destination){
         .level = survey_number(info, "raft_feature_level"),
+        .keys = survey_counts(info, 0, KV_DATABASES - 1).all,
         .used_bytes = survey_number(info, "raft_state_bytes"),
         .maxmemory = survey_number(info, "maxmemory"),
         .is_quota_derived = strncmp(quota, "derived", 7) == 0,
@@ -176,6 +178,7 @@ static enum error_code take_info(struct import *import, const struct answer *sou
     if (size > 0 && strncmp(uuid, survey_field(cluster, "raft_incarnation"), size) == 0)
         return error_set(error, ERROR_USAGE, "%s belongs to the destination cluster",
                          import->source.name);
+    import_plan_print_source(import, source);
     if (size == 0 && survey_number(source, "cluster_enabled") != 0 &&
         accept_shard(import, source, error) != ERROR_NONE)
         return error->code;

@@ -24,6 +24,7 @@ struct import_options {
     struct tls_files source_tls;
     bool dry_run;
     bool prune;
+    bool is_confirmed; /* do not ask */
     bool follows_source;
     bool insecure;
     bool skips_functions;
@@ -32,6 +33,7 @@ struct import_options {
 /* What the cluster reported at the start. A quota of 0 is none. */
 struct destination {
     u64 level;
+    u64 keys;
     u64 used_bytes;
     u64 maxmemory;
     bool is_quota_derived;
@@ -62,6 +64,8 @@ struct import {
     struct follow *follow;
     enum error_code (*attend)(struct follow *follow, struct error *error);
 
+    u64 to_replace; /* keys of the cluster, counted before the first write */
+    u64 to_delete;
     u64 copied;
     u64 bytes; /* of their names and elements */
     u64 unfit; /* keys that cannot be copied whole */
