@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "common/backup_date.h"
+#include "common/clock.h"
 #include "common/rng.h"
 #include "common/signal_guard.h"
 #include "server/library/misuse.h"
@@ -85,6 +87,8 @@ static enum mailraft_result copy_snapshot(struct backup *backup, struct mailraft
                                 error);
         if (result != MAILRAFT_OK || chunk.data_size == 0)
             break; /* a short file fails verification */
+        if (order.offset == 0)
+            backup_date_store(chunk.data, chunk.data_size, clock_wall_ns() / NS_PER_MS);
         struct iovec bytes = {chunk.data, chunk.data_size};
         result = error_give(error, vfs_write_at(backup->file, &bytes, 1, order.offset, &failure),
                             &failure);

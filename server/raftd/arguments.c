@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sysexits.h>
 
+#include "common/backup_date.h"
 #include "common/clock.h"
 #include "common/error.h"
 #include "common/feature.h"
@@ -116,7 +116,7 @@ static const struct argp_option argp_options[] = {
      0},
     {"subtract-age", OPTION_SUBTRACT_AGE, "AGE", 0,
      "with --restore, shorten every TTL by the backup's age: a duration such as 36h, or 'file' for "
-     "the time since the file was modified (default: TTLs resume where they were)",
+     "the time since the backup was taken (default: TTLs resume where they were)",
      0},
     {"force-new-cluster", OPTION_FORCE_NEW_CLUSTER, "DIR", 0,
      "after permanent loss of a majority, create a one-server cluster from the old data directory "
@@ -147,19 +147,22 @@ static const struct argp_option argp_options[] = {
 
 static u64 file_age_ns(const char *path, const struct argp_state *state)
 {
-    struct stat file;
-    if (stat(path, &file) != 0) {
+    const u64 skew_ms_max = 60000; /* another host may have dated the backup */
+    struct backup_date date;
+    if (!backup_date_read(path, &date)) {
         argp_failure(state, EX_NOINPUT, errno, "--restore %s", path);
         return 0;
     }
-    u64 modified_ns = (u64)file.st_mtim.tv_sec * NS_PER_S + (u64)file.st_mtim.tv_nsec;
-    u64 now_ns = clock_wall_ns();
-    if (file.st_mtim.tv_sec <= 0 || modified_ns > now_ns)
+    u64 now_ms = clock_wall_ns() / NS_PER_MS;
+    if (date.date_ms == 0 || date.date_ms > now_ms + skew_ms_max)
         argp_error(state,
-                   "--subtract-age file: the modification time of %s is unset or in the future; "
+                   "--subtract-age file: the date of %s is unset or in the future; "
                    "give the age as a duration",
                    path);
-    return now_ns - modified_ns;
+    if (!date.is_stored)
+        argp_failure(state, 0, 0, "warning: %s stores no date, so its modification time is used",
+                     path);
+    return (now_ms - u64_min(now_ms, date.date_ms)) * NS_PER_MS;
 }
 
 static void resolve_age(struct arguments *arguments, const struct argp_state *state)

@@ -14,7 +14,8 @@
  *       24    8  term of that entry, 1 and up
  *       32    8  time of that entry in ns; no entry behind it has an earlier one
  *       40    8  index of the entry that the configuration came in, 1 and up, at most the last's
- *       48   64  cluster id, NUL-terminated and filled up with NULs
+ *       48   64  cluster id, NUL-terminated and filled up with NULs, or at the end with a
+ *                backup's date (common/backup_date.h)
  *      112    4  size of the configuration, at most 65,536
  *      116    4  crc32c of the configuration
  *      120    4  size of the sessions, at most 4,096; before version 3: zero

@@ -52,7 +52,7 @@ static const char *decode_head(const u8 *bytes, struct snapshot_head *head)
         return "the header fails its checksum";
     *head = (struct snapshot_head){.last = {load_u64(bytes + 24), load_u64(bytes + 16)},
                                    .time_ns = load_u64(bytes + 32)};
-    memcpy(head->cluster_id, bytes + 48, CLUSTER_ID_SIZE);
+    memcpy(head->cluster_id, bytes + 48, strnlen((const char *)bytes + 48, CLUSTER_ID_SIZE));
     u64 configuration_index = load_u64(bytes + 40);
     if (head->last.index == 0 || head->last.term == 0 || configuration_index == 0 ||
         configuration_index > head->last.index ||

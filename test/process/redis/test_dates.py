@@ -4,6 +4,7 @@ import time
 
 import pytest
 
+from backup_dates import set_date
 from cluster import CALM, RAFTCTL, Case, run, wait_until
 
 pytestmark = pytest.mark.extended
@@ -59,7 +60,7 @@ class Dates(Case):
         path = os.path.join(self.directory, "backup.snap")
         code, text = run(RAFTCTL, "--config", old.config, "backup", path)
         self.assertEqual(code, 0, text)
-        os.utime(path, (time.time() - 7200,) * 2)
+        set_date(path, time.time() - 7200)
         for number, (options, age) in enumerate([((), 0), (("--subtract-age", "file"), 7200),
                                                  (("--subtract-age", "5h"), 18000)]):
             server = self.cluster(1, name=f"new{number}")[1]

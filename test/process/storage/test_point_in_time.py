@@ -98,6 +98,9 @@ class Undo(Archives):
         self.assertEqual(self.recovered("--before", early[0], source=data)[0], early[0] - 1)
         self.assertIn("cluster test through", run(RAFTCTL, "backup", "--verify", self.output)[1])
         self.assertIn("recoverable: entries 1..", run(RAFTCTL, "backup", "--verify", data)[1])
+        other = self.cluster(1, name="other").start()
+        self.assert_fails(run(RAFTCTL, "-c", other.config, "undelete", data, "--through", moment.isoformat()), 0,
+                          "restored 2 keys")
         self.assertEqual({path: path.stat().st_mtime_ns for path in data.rglob("*")}, files)
 
     def test_mistakes_are_named(self):

@@ -6,11 +6,13 @@ import socket
 import subprocess
 import threading
 import time
+from datetime import datetime
 from pathlib import Path
 
 import pytest
 
 from archives import Archives, fill
+from backup_dates import date_of, set_date
 from cluster import CALM, RAFTCTL, run, wait_until
 from mailraft.harness.authority import Authority
 from small_disks import see_mounts_alone
@@ -90,6 +92,43 @@ class Undelete(Archives):
         self.assertEqual(self.client.lrange("jobs:old", 0, -1), [b"before"])
         self.assertIn("restored 1 keys", self.undelete(*point, "--all-missing", "--match", "login"))
 
+    def test_every_key_of_a_later_write_is_listed(self):
+        self.follow(self.one.cluster)
+        self.send("SADD set a b", "HSET hash a 1 b 2", "ZADD zset 1 a", "RPUSH list a", "MSET untouched 1 login 1",
+                  "FLUSHALL", "SREM set a", "HDEL hash a", "ZREM zset a", "LREM list 0 a", "DEL login",
+                  "EVAL redis.call('del','undeclared') 0")
+        self.archived(self.one)
+        point = self.archive, "--before", self.writes("--command", "flushall")[0]["index"]
+        for options in ["--dry-run"], ["--dry-run", "--all-missing"], []:
+            text = self.undelete(*point, *options)
+            self.assertCountEqual(re.findall(r'key "(\w+)"', text), ["set", "hash", "zset", "list", "login"])
+            self.assertIn("1 later scripts", text)
+
+    def test_a_search_by_key_includes_scripts(self):
+        self.follow(self.one.cluster)
+        script = "redis.call('del','user:1')"
+        self.send(f"EVAL {script} 0", f"EVALSHA {self.client.script_load(script)} 0", f"EVAL {script} 1 a user:*",
+                  f"EVAL {script} 1 b")
+        self.archived(self.one)
+        self.assertEqual([write["keys"] for write in self.writes("--key", "user:*")], [[], [], ["a"]])
+        self.assertIn("1 scripts are not listed", run(RAFTCTL, "writes", self.archive, "--key", "user:*")[1])
+
+    def test_each_kind_of_backup_stores_its_date(self):
+        began = int(time.time())
+        self.follow(self.one.cluster)
+        self.archived(self.one)
+        streamed = self.top / "streamed.snap"
+        streamed.write_bytes(subprocess.check_output([RAFTCTL, "-c", self.one.cluster.config, "backup", "-"]))
+        for path in streamed, self.bases()[0]:
+            self.assertTrue(began <= date_of(path) <= time.time())
+            self.assert_fails(run(RAFTCTL, "backup", "--verify", path), 0, "bytes, as of ")
+        write = self.writes()[-1]
+        self.recovered("--through", write["index"])
+        self.assertAlmostEqual(date_of(self.output), datetime.fromisoformat(write["date"]).timestamp(), delta=2)
+        set_date(streamed, 0)
+        os.utime(streamed, (0, 86400))
+        self.assertRegex(self.undelete(streamed), "(?s)stores no date.*1970-01-02T")
+
     def test_a_flushdb_is_undone_only_in_its_database(self):
         self.follow(self.one.cluster)
         other = connect(self.one.port, 1)
@@ -157,7 +196,7 @@ class Undelete(Archives):
         date = int(time.time()) + 600
         self.send("SET short 1 EX 600", "SET long 1 EX 7200", f"SET dated 1 EXAT {date}")
         self.back_up_and_flush()
-        os.utime(self.output, (0, time.time() - 3600))
+        set_date(self.output, time.time() - 3600)
         self.assertIn("1 expired", self.undelete(self.output))
         self.assertAlmostEqual(self.client.ttl("long"), 3600, delta=300)
         self.assertEqual(self.client.execute_command("EXPIRETIME dated"), date)
@@ -261,7 +300,7 @@ class Archiver(Archives):
         wait_until("a second base", lambda: len(self.bases()) == 2)
         self.assert_recovers(early)
         for base in self.bases():
-            os.utime(base, (0, time.time() - 4 * 3600))
+            set_date(base, time.time() - 4 * 3600)
         wait_until("the old files expire", lambda: not (self.archive / f"{1:020}.log").exists())
         self.assert_recovers(self.archived(server))
         self.assertEqual(run(RAFTCTL, "backup", "--verify", self.archive)[0], 0)

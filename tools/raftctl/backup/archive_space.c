@@ -3,9 +3,9 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <sys/statvfs.h>
 
+#include "common/backup_date.h"
 #include "common/clock.h"
 #include "tools/raftctl/backup/backup.h"
 
@@ -36,12 +36,12 @@ static enum error_code expire_oldest(const struct backup_job *job, struct vfs *v
                                      struct archive *archive, bool *freed, struct error *error)
 {
     char path[PATH_MAX];
-    struct stat status;
+    struct backup_date date;
     (void)snprintf(path, sizeof(path), "%s/%s", job->file, archive->bases[0].path);
-    if (stat(path, &status) != 0)
+    if (!backup_date_read(path, &date))
         return ERROR_NONE;
     u64 now_ns = clock_wall_ns();
-    u64 age_ns = now_ns - u64_min(now_ns, ((u64)status.st_mtime + 1) * NS_PER_S);
+    u64 age_ns = now_ns - u64_min(now_ns, date.date_ms * NS_PER_MS + NS_PER_S);
     if (age_ns / job->every_ns < job->keep)
         return ERROR_NONE;
     (void)snprintf(path, sizeof(path), "%s/%s", job->file,

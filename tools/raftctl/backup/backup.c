@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/backup_date.h"
 #include "common/clock.h"
 #include "common/progress_bar.h"
 #include "server/storage/snapshot.h"
@@ -217,14 +218,17 @@ static enum error_code fetch_piece(struct backup *backup, u64 offset, u64 *got, 
     if (code != ERROR_NONE)
         return code;
     *got = reply->kind == VALUE_BYTES ? reply->size : 0;
+    u8 *data = (u8 *)(uintptr_t)reply->text;
+    if (offset == 0)
+        backup_date_store(data, *got, clock_wall_ns() / NS_PER_MS);
     if (*got == 0 || *got > info->size - offset) {
         code = error_set(error, ERROR_UNAVAILABLE,
                          "%s: the snapshot's file ends at %" PRIu64 " and not at %" PRIu64,
                          backup->server->address, offset + *got, info->size);
     } else if (backup->file == NULL) {
-        code = backup_stream_put(&backup->stream, info, (const u8 *)reply->text, *got, error);
+        code = backup_stream_put(&backup->stream, info, data, *got, error);
     } else {
-        struct iovec piece = {.iov_base = (void *)(uintptr_t)reply->text, .iov_len = reply->size};
+        struct iovec piece = {.iov_base = data, .iov_len = reply->size};
         code = vfs_write_at(backup->file, &piece, 1, offset, error);
     }
     answer_free(reply);

@@ -119,7 +119,11 @@ static enum error_code scan_data_directory(struct log_source *source, struct ent
                                           .context = &visitor};
     struct report report = {.level = REPORT_WARN, .write = print_once, .context = source};
     struct storage_recovery recovery;
-    enum error_code code = storage_inspect(source->vfs, &report, &loader, &recovery, error);
+    struct vfs *vfs; /* each inspection takes a lock, and a vfs can hold only a few */
+    if (vfs_posix_create_read_only(source->vfs->root, &vfs, error) != ERROR_NONE)
+        return error->code;
+    enum error_code code = storage_inspect(vfs, &report, &loader, &recovery, error);
+    vfs_posix_destroy(vfs);
     source->committed = recovery.commit_hint;
     memcpy(source->cluster_id, recovery.metadata.cluster_id, CLUSTER_ID_SIZE);
     return code;

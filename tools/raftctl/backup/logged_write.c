@@ -52,6 +52,12 @@ bool logged_write_is_flush(const struct logged_write *write)
     return command == KV_FLUSHALL || command == KV_FLUSHDB;
 }
 
+bool logged_write_is_script(const struct logged_write *write)
+{
+    enum kv_command command = write->call.info->command;
+    return command == KV_EVAL || command == KV_EVALSHA;
+}
+
 void key_patterns_add(struct key_patterns *patterns, const char *text, struct argp_state *state)
 {
     if (patterns->count == KEY_PATTERNS_MAX)

@@ -21,6 +21,8 @@ void logged_writes_visit(const struct entry *entry,
 bool logged_write_is_key(const struct logged_write *write, u32 position);
 /* Whether it is FLUSHALL or FLUSHDB, which name none of the keys that they affect. */
 bool logged_write_is_flush(const struct logged_write *write);
+/* Whether it runs a script, which can also write keys that it does not declare. */
+bool logged_write_is_script(const struct logged_write *write);
 
 enum { KEY_PATTERNS_MAX = 64 };
 

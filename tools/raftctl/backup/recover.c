@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/backup_date.h"
 #include "server/kv/kv.h"
 #include "server/kv/lua/script.h"
 #include "server/library/salvage.h"
@@ -236,7 +237,33 @@ enum error_code recover_state(const struct backup_job *job, struct log_source *s
     return code;
 }
 
+u64 recover_date_ms(struct log_source *source, const struct snapshot_head *head)
+{
+    const struct log_range range = {head->last.index, head->last.index + 1};
+    struct error ignored = {0};
+    (void)!log_source_read_dates(source, range, &ignored);
+    return log_dates_find(&source->dates, head->last.term, head->time_ns);
+}
+
 /* ---- the file ---- */
+
+static enum error_code store_date(struct vfs *vfs, const char *name, u64 date_ms,
+                                  struct error *error)
+{
+    u8 start[BACKUP_DATE_END] = {0};
+    struct iovec bytes = {.iov_base = start};
+    struct vfs_file *file = NULL;
+    enum error_code code = vfs_open(vfs, name, VFS_READ_WRITE, &file, error);
+    if (code == ERROR_NONE)
+        code = vfs_read_at(file, start, sizeof(start), 0, &bytes.iov_len, error);
+    backup_date_store(start, bytes.iov_len, date_ms);
+    if (code == ERROR_NONE)
+        code = vfs_write_at(file, &bytes, 1, 0, error);
+    if (code == ERROR_NONE)
+        code = vfs_sync(file, error);
+    vfs_close(file);
+    return code;
+}
 
 static bool give_state(void *context, u64 bytes_max, struct buffer *to)
 {
@@ -246,7 +273,7 @@ static bool give_state(void *context, u64 bytes_max, struct buffer *to)
 
 /* Storage writes a snapshot only into a directory's `snapshots`, hence the scratch directory. */
 static enum error_code write_in(const struct backup_job *job, const char *scratch,
-                                const struct salvage *salvage, struct error *error)
+                                const struct salvage *salvage, u64 date_ms, struct error *error)
 {
     struct machine *machine = salvage->machine;
     const struct snapshot_giver giver = {give_state, machine};
@@ -261,6 +288,8 @@ static enum error_code write_in(const struct backup_job *job, const char *scratc
     machine->ops->snapshot_end(machine);
     snapshot_path(salvage->head.last, name);
     (void)snprintf(path, sizeof(path), "%s/%s", scratch, name);
+    if (code == ERROR_NONE)
+        code = store_date(vfs, name, date_ms, error);
     if (code == ERROR_NONE)
         code = backup_rename(job, path, error);
     if (code == ERROR_NONE)
@@ -281,7 +310,7 @@ static enum error_code recover(const struct backup_job *job, const char *scratch
     if (code == ERROR_NONE)
         code = recover_state(job, &source, &state, error);
     if (code == ERROR_NONE)
-        code = write_in(job, scratch, &state, error);
+        code = write_in(job, scratch, &state, recover_date_ms(&source, &state.head), error);
     if (code == ERROR_NONE)
         printf("%s: the state of cluster %s through entry %" PRIu64 ", %" PRIu64
                " keys, digest %016" PRIx64 "\n",

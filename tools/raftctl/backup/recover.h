@@ -18,6 +18,9 @@ void recover_set_point(struct backup_job *job, bool before, const char *text,
 WARN_UNUSED enum error_code recover_state(const struct backup_job *job, struct log_source *source,
                                           struct salvage *state, struct error *error);
 
+/* The date of such a state, in milliseconds since 1970; 0: the source does not show it. Blocks. */
+u64 recover_date_ms(struct log_source *source, const struct snapshot_head *head);
+
 /* The log holds scripts, not their results. Errors: ERROR_MISMATCH if this build must not replay
  * it. */
 WARN_UNUSED enum error_code recover_check_lua(const struct quota *quota, u64 incarnation,

@@ -16,6 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/backup_date.h"
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/notify_socket.h"
@@ -23,6 +24,7 @@
 #include "server/kv/snapshot/kv_verify.h"
 #include "server/machine/adapter.h"
 #include "tools/raftctl/backup/backup.h"
+#include "tools/raftctl/backup/log_dates.h"
 #include "tools/raftctl/permanent.h"
 
 enum { PATH_SIZE = 4096, STAMP_SIZE = 17 /* "20260131T120000Z" and a NUL */ };
@@ -165,8 +167,13 @@ static enum error_code verify_file(const struct backup_job *job, struct error *e
     char contents[48] = "custom state machine (checksums only)";
     if (keys != KEYS_UNKNOWN)
         (void)snprintf(contents, sizeof(contents), "%" PRIu64 " keys", keys);
-    printf("%s: intact: the state of cluster %s through entry %" PRIu64 ", %s, %" PRIu64 " bytes\n",
+    struct backup_date date;
+    char text[DATE_TEXT_SIZE];
+    printf("%s: intact: the state of cluster %s through entry %" PRIu64 ", %s, %" PRIu64 " bytes",
            job->file, cluster_id, info.last.index, contents, info.size);
+    if (backup_date_read(job->file, &date) && date.is_stored)
+        printf(", as of %s", date_format(date.date_ms, text));
+    printf("\n");
     return code;
 }
 

@@ -33,7 +33,9 @@ static const struct argp_option option_table[] = {
     {"window", OPTION_WINDOW, "DURATION", 0, "how far before and after TIME (default: 1m)", 0},
     {"command", OPTION_COMMAND, "NAME,...", 0, "list only these commands", 0},
     {"key", OPTION_MATCH, "PATTERN", 0,
-     "list only writes to keys that match this glob pattern, and flushes; may be repeated", 0},
+     "list only writes to keys that match this glob pattern, flushes, and scripts that declare no "
+     "keys or have a matching argument; may be repeated",
+     0},
     {"match", 0, NULL, OPTION_ALIAS, NULL, 0},
     {"json", 'j', NULL, 0, "print one JSON object per line", 0},
     {0}};
@@ -95,6 +97,7 @@ struct listing {
     u64 seen;    /* the last entry visited */
     u64 undated; /* commands that --around could not place */
     u64 listed;
+    u64 omitted_scripts;
 };
 
 /* Of the entry that contains a write. */
@@ -155,23 +158,36 @@ static void print_json(const struct position *position, const struct logged_writ
                            {"committed", json_boolean(position->committed)}));
 }
 
+static bool may_write_selected_key(const struct logged_write *write)
+{
+    bool is_script = logged_write_is_script(write);
+    bool declares_keys = false;
+    for (u32 i = 0; i < write->call.count; i++) {
+        bool is_key = logged_write_is_key(write, i);
+        bool is_script_argument = is_script && i >= 2; /* after the script and the key count */
+        if ((is_key || is_script_argument) &&
+            key_patterns_match(&options.keys, &write->call.arguments[i]))
+            return true;
+        declares_keys |= is_key;
+    }
+    return logged_write_is_flush(write) || (is_script && !declares_keys);
+}
+
 static bool is_selected(const struct logged_write *write)
 {
     bool has_command = options.command_count == 0;
-    bool has_key = options.keys.count == 0 || logged_write_is_flush(write);
     for (u32 i = 0; i < options.command_count; i++)
         has_command |= strcasecmp(options.commands[i], write->call.info->name) == 0;
-    for (u32 i = 0; i < write->call.count && has_command && !has_key; i++)
-        has_key = logged_write_is_key(write, i) &&
-                  key_patterns_match(&options.keys, &write->call.arguments[i]);
-    return has_command && has_key;
+    return has_command && (options.keys.count == 0 || may_write_selected_key(write));
 }
 
 static void list_write(void *context, const struct logged_write *write)
 {
     const struct position *position = context;
-    if (!is_selected(write))
+    if (!is_selected(write)) {
+        position->listing->omitted_scripts += logged_write_is_script(write);
         return;
+    }
     position->listing->listed++;
     if (options.json)
         print_json(position, write);
@@ -234,7 +250,13 @@ static enum error_code writes_run(struct raftctl *raftctl, struct error *error)
         (void)fprintf(stderr,
                       "raftctl: %" PRIu64 " commands have no date; omit --around to list them\n",
                       listing.undated);
-    if (code == ERROR_NONE && listing.listed == 0 && options.point.text != NULL)
+    if (listing.omitted_scripts > 0 && options.keys.count > 0)
+        (void)fprintf(stderr,
+                      "raftctl: %" PRIu64
+                      " scripts are not listed, but may have written such keys without declaring "
+                      "them; list them with --command eval,evalsha and no --key\n",
+                      listing.omitted_scripts);
+    else if (code == ERROR_NONE && listing.listed == 0 && options.point.text != NULL)
         (void)fprintf(stderr,
                       "raftctl: no matching write within %g s of %s; correct the time, or give a "
                       "larger --window\n",
@@ -259,7 +281,7 @@ const struct subcommand writes_command = {
                     "data directory. "
                     "It is only read, and no server is contacted. Commands that failed are listed "
                     "too. A script "
-                    "is listed with its declared keys.\n\n"
+                    "is listed with its declared keys, but can write others too.\n\n"
                     "Examples:\n"
                     "  $ raftctl writes archive --command del,unlink --key 'user:*'\n"
                     "  $ raftctl writes archive --around " DATE_EXAMPLE "\n\n"

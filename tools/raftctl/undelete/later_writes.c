@@ -26,6 +26,8 @@ static void take_write(void *context, const struct logged_write *write)
     bool deletes = command == KV_DEL || command == KV_UNLINK;
     bool restores = command == KV_RENAMENX && is_staged(&write->call.arguments[0]);
     later->begins_with_flush |= is_first && logged_write_is_flush(write);
+    later->keyless_writes +=
+        !is_first && (logged_write_is_script(write) || logged_write_is_flush(write));
     database->is_flushed |= command == KV_FLUSHDB;
     for (u32 i = 0; i < KV_DATABASES && command == KV_FLUSHALL; i++)
         later->databases[i].is_flushed = true;
@@ -33,6 +35,8 @@ static void take_write(void *context, const struct logged_write *write)
         const struct kv_argument name = write->call.arguments[i];
         if (!logged_write_is_key(write, i) || is_staged(&name))
             continue;
+        if (!is_first && !restores)
+            (void)name_set_add(&database->named, name);
         if (restores || database->is_flushed || name_set_has(&database->lost, name))
             (void)name_set_add(deletes || restores ? &database->settled : &database->written, name);
         else if (is_first || (deletes && !later->begins_with_flush))
@@ -58,12 +62,16 @@ enum error_code later_writes_read(struct later_writes *later, struct log_source 
 {
     struct scan scan = {later, index, index};
     const struct entry_visitor visitor = {take_entry, &scan};
-    return log_source_scan(source, (struct log_range){.first = index + 1}, &visitor, error);
+    enum error_code code =
+        log_source_scan(source, (struct log_range){.first = index + 1}, &visitor, error);
+    later->last_index = scan.index;
+    return code;
 }
 
 void later_writes_deinit(struct later_writes *later)
 {
     for (u32 i = 0; i < KV_DATABASES; i++) {
+        name_set_clear(&later->databases[i].named);
         name_set_clear(&later->databases[i].lost);
         name_set_clear(&later->databases[i].written);
         name_set_clear(&later->databases[i].settled);

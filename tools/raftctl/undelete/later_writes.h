@@ -15,8 +15,11 @@
 struct later_writes {
     bool begins_with_flush;
     u64 missing_index; /* the first entry of a gap */
+    u64 last_index;
+    u64 keyless_writes; /* scripts and flushes after the first entry */
     struct later_database {
         bool is_flushed;
+        struct name_set named;   /* by any write after the first entry, except a restore */
         struct name_set lost;    /* before any flush */
         struct name_set written; /* after the first entry */
         struct name_set settled; /* after the loss: deleted again, or restored */

@@ -74,7 +74,7 @@ static enum error_code classify(struct import *import, void *context, struct err
         } else if (batch->live[i].type != KEY_MISSING) {
             item->outcome = RESTORE_UNCHANGED;
             batch->live[existing++] = *key;
-        } else {
+        } else if (!restorer->restores_all_missing) {
             const char *reason = later_writes_conflict(&restorer->later, import->database, key);
             if (reason != NULL)
                 *item = conflict(restorer, reason);
@@ -241,6 +241,21 @@ static enum error_code publish(struct import *import, void *context, struct erro
     return ERROR_NONE;
 }
 
+static void report_later_write(struct restorer *restorer, enum restore_outcome outcome,
+                               const struct key *key)
+{
+    static const char *const reasons[RESTORE_OUTCOMES] = {
+        [RESTORE_DONE] = "a later write named it, and the earlier value lacks that write",
+        [RESTORE_UNCHANGED] = "a later write named it, and it has the earlier value",
+        [RESTORE_EXPIRED] = "a later write named it, and the earlier value has expired"};
+    const struct import *import = &restorer->import;
+    if (reasons[outcome] == NULL ||
+        !name_set_has(&restorer->later.databases[import->database].named, key->name))
+        return;
+    restorer->named_later += outcome == RESTORE_DONE;
+    import_print_key(import, "check", key, reasons[outcome]);
+}
+
 static void report(struct restorer *restorer, const struct item *item, const struct key *key)
 {
     char reason[KEY_PROBLEM_SIZE];
@@ -253,6 +268,7 @@ static void report(struct restorer *restorer, const struct item *item, const str
         remark = "; the name with the suffix is taken too";
     }
     restorer->counts[outcome]++;
+    report_later_write(restorer, outcome, key);
     if (outcome == RESTORE_FAILED)
         import_print_key(&restorer->import, "failed", key, key->problem);
     if (outcome != RESTORE_CONFLICT)

@@ -30,11 +30,14 @@ struct restorer {
     struct import import; /* its source is the earlier state */
     struct later_writes later;
     const char *suffix; /* for the earlier value of a conflicting key; NULL: that is not restored */
-    bool has_leftovers; /* temporary keys may remain */
+    bool restores_all_missing; /* later writes cause no conflict */
+    bool has_leftovers;        /* temporary keys may remain */
+    u64 named_later;           /* restored keys that a later write named */
     u64 counts[RESTORE_OUTCOMES];
 };
 
-/* Takes up to RESTORE_BATCH_KEYS keys of one database. Prints conflicts and failures. */
+/* Takes up to RESTORE_BATCH_KEYS keys of one database. Prints conflicts, failures, and all other
+ * keys that a later write named. */
 WARN_UNUSED enum error_code restorer_run(struct restorer *restorer, const struct kv_exported *keys,
                                          u32 count, struct error *error);
 

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/backup_date.h"
 #include "common/clock.h"
 #include "tools/raftctl/backup/backup.h"
 #include "tools/raftctl/backup/logged_write.h"
@@ -51,7 +52,7 @@ static const struct argp_option option_table[] = {
     {"all-missing", OPTION_IGNORE_LATER, NULL, 0,
      "also restore missing keys that were written again after their loss", 0},
     {"subtract-age", OPTION_AGE, "TIME", 0,
-     "shorten TTLs by TIME (default: the time since POINT, or since FILE was modified)", 0},
+     "shorten TTLs by TIME (default: the time since POINT, or since the backup was taken)", 0},
     {0}};
 
 static error_t parse_option(int key, char *value, struct argp_state *state)
@@ -129,6 +130,15 @@ static enum error_code load_file(struct undelete *undelete, const char *path, st
     memcpy(head->cluster_id, loaded.cluster_id, CLUSTER_ID_SIZE);
     if (code == ERROR_NONE && loaded.custom)
         return error_set(error, ERROR_USAGE, "%s: a custom state machine has no keys", path);
+    struct backup_date date;
+    if (code != ERROR_NONE || !backup_date_read(path, &date))
+        return code;
+    undelete->date_ms = date.date_ms;
+    if (!date.is_stored && !options.has_age)
+        (void)fprintf(stderr,
+                      "raftctl: warning: %s stores no date, so its modification time is used; if "
+                      "it is a copy, give its age with --subtract-age\n",
+                      path);
     return code;
 }
 
@@ -144,12 +154,14 @@ static enum error_code load_directory(struct undelete *undelete, const char *pat
     enum error_code code = log_source_open(&source, path, error);
     if (code == ERROR_NONE)
         code = recover_state(&options.recovery, &source, &undelete->state, error);
-    if (code == ERROR_NONE)
-        code = log_source_read_dates(
-            &source, (struct log_range){head->last.index, head->last.index + 1}, error);
-    undelete->date_ms = log_dates_find(&source.dates, head->last.term, head->time_ns);
-    if (code == ERROR_NONE && !options.ignores_later_writes)
+    if (code == ERROR_NONE) {
+        undelete->date_ms = recover_date_ms(&source, head);
         code = later_writes_read(&undelete->restorer.later, &source, head->last.index, error);
+        if (code != ERROR_NONE && options.ignores_later_writes) {
+            error_print("raftctl: warning", error);
+            code = error_forgive(error, code, code);
+        }
+    }
     if (undelete->restorer.later.missing_index != 0)
         (void)fprintf(stderr,
                       "raftctl: warning: %s has a gap from entry %" PRIu64
@@ -159,6 +171,19 @@ static enum error_code load_directory(struct undelete *undelete, const char *pat
     return code;
 }
 
+static void print_unknown_writes(const struct later_writes *later)
+{
+    if (later->last_index == 0)
+        printf("a backup file shows no later writes, so keys and elements that the application has "
+               "removed since return too\n");
+    else
+        printf("later writes are known through entry %" PRIu64 "\n", later->last_index);
+    if (later->keyless_writes > 0)
+        printf("warning: %" PRIu64 " later scripts or flushes may have changed keys without naming "
+                                   "them; such keys are not listed\n",
+               later->keyless_writes);
+}
+
 static enum error_code load(struct undelete *undelete, struct error *error)
 {
     const char *path = options.recovery.from;
@@ -166,7 +191,6 @@ static enum error_code load(struct undelete *undelete, struct error *error)
     char date[DATE_TEXT_SIZE];
     if (stat(path, &status) != 0)
         return error_set_errno(error, vfs_error_code(errno), errno, "%s", path);
-    undelete->date_ms = (u64)status.st_mtim.tv_sec * 1000 + (u64)status.st_mtim.tv_nsec / NS_PER_MS;
     enum error_code code = S_ISDIR(status.st_mode) ? load_directory(undelete, path, error)
                                                    : load_file(undelete, path, error);
     if (code != ERROR_NONE)
@@ -183,6 +207,7 @@ static enum error_code load(struct undelete *undelete, struct error *error)
            " (%s); TTLs are shortened by %" PRIu64 " s\n",
            undelete->state.head.cluster_id, undelete->state.head.last.index,
            date_format(undelete->date_ms, date), (u64)(undelete->age_ns / NS_PER_S));
+    print_unknown_writes(&undelete->restorer.later);
     return ERROR_NONE;
 }
 
@@ -231,6 +256,11 @@ static void print_summary(const struct undelete *undelete)
            " expired\n",
            options.import.dry_run ? "dry run: would restore" : "restored", counts[RESTORE_DONE],
            counts[RESTORE_CONFLICT], counts[RESTORE_UNCHANGED], counts[RESTORE_EXPIRED]);
+    if (undelete->restorer.named_later > 0)
+        printf("Later writes named %" PRIu64
+               " of the restored keys, so removed elements may return. \"raftctl writes --key\" "
+               "lists those writes, and --exclude skips a key.\n",
+               undelete->restorer.named_later);
     if (undelete->bound_keys > 0)
         printf("left out %" PRIu64 " keys that were bound to sessions\n", undelete->bound_keys);
     if (counts[RESTORE_CONFLICT] > 0 && options.suffix == NULL)
@@ -272,7 +302,8 @@ static enum error_code undelete_run(struct raftctl *raftctl, struct error *error
 {
     struct undelete undelete = {
         .restorer = {.import = {.raftctl = raftctl, .options = &options.import},
-                     .suffix = options.suffix},
+                     .suffix = options.suffix,
+                     .restores_all_missing = options.ignores_later_writes},
         .error = error};
     struct import *import = &undelete.restorer.import;
     /* A pattern given as --key would otherwise be ignored, and all keys restored. */
@@ -302,7 +333,8 @@ const struct subcommand undelete_command = {
         .args_doc = "DIR --before POINT\nFILE",
         .doc = "Restore the keys of an earlier state that the running cluster lacks.\v"
                "The application may keep running. Each key appears atomically. An existing key is "
-               "never changed, and is listed as a conflict if it differs.\n\n"
+               "never changed, and is listed as a conflict if it differs. Every other key that a "
+               "later write named is listed for you to check.\n\n"
                "DIR is an archive or a stopped server's data directory, and FILE a backup. The "
                "earlier state is loaded into memory. POINT is a log index from \"raftctl writes\", "
                "or a time such as " DATE_EXAMPLE ".\n\n"
