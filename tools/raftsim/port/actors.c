@@ -7,6 +7,9 @@ static void take_turn(struct actor *actor)
     bool logs_in_itself = actor->role == &roles[ROLE_BROKEN] || actor->role == &roles[ROLE_LOGIN];
     if (actor->turn == 0 && actor->workload->has_password && !logs_in_itself)
         (void)send_ok(actor, "AUTH " PASSWORD);
+    if (actor->turn == 0 && actor->workload->has_local_reads && !logs_in_itself &&
+        rng_chance(&actor->rng, 1, 2))
+        send_read_mode(actor, true);
     actor->role->turn(actor);
     actor->turn++;
     resp_client_wake(&actor->client, 0);

@@ -90,6 +90,9 @@ void port_chaos_prepare(struct cluster_config *config, struct chaos_plan *plan)
                 (struct cluster_option){settings[i].key, value};
     }
     adapt_plan(plan, &rng);
+    if (rng_chance(&rng, 1, 3))
+        config->options[config->option_count++] =
+            (struct cluster_option){"readonly-reads", "local"};
 }
 
 static struct workload *workload_create(struct ports *ports, const struct chaos_options *options)
@@ -114,8 +117,10 @@ static struct workload *workload_create(struct ports *ports, const struct chaos_
     workload->favourite = (server_id)rng_range(rng, 1, cluster->config.servers);
     workload->until_ns = options->duration_ns;
     workload->has_failing_scripts = rng_chance(rng, 1, 4);
-    for (u32 i = 0; i < cluster->config.option_count; i++)
+    for (u32 i = 0; i < cluster->config.option_count; i++) {
         workload->has_password |= strcmp(cluster->config.options[i].key, "requirepass") == 0;
+        workload->has_local_reads |= strcmp(cluster->config.options[i].key, "readonly-reads") == 0;
+    }
     return workload;
 }
 
@@ -162,6 +167,8 @@ static void arrive(void *object, u64 unused)
     struct world *world = &workload->ports->cluster->world;
     u64 next_ns = world->now_ns + rng_range(&workload->rng, 1, 2 * workload->arrival_ns);
     actor_start_any(workload);
+    if (workload->has_local_reads && rng_chance(&workload->rng, 1, 4))
+        (void)actor_start(workload, ROLE_LOCAL_READER, SERVER_NONE);
     if (next_ns < workload->until_ns)
         world_at(world, next_ns, arrive, workload, 0);
 }

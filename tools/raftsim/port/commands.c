@@ -21,7 +21,9 @@ struct request *send_ok(struct actor *actor, const char *line)
 
 struct request *send_get(struct actor *actor, u8 key)
 {
-    return with_key(request_send(actor, REQUEST_GET, 0, "GET r%u", key), key);
+    struct request *request = request_send(actor, REQUEST_GET, 0, "GET r%u", key);
+    request->may_be_local = actor->is_readonly && !actor->tracks;
+    return with_key(request, key);
 }
 
 struct request *send_set(struct actor *actor, u8 key, u32 size)
@@ -87,6 +89,12 @@ void send_subscribe(struct actor *actor, u8 topics)
                        : topics == TOPIC_LARGE  ? "SUBSCRIBE c-large"
                        : topics == TOPIC_EVENTS ? "PSUBSCRIBE \\_\\_keyspace\\@0\\_\\_:e*"
                                                 : "PSUBSCRIBE c-*");
+}
+
+void send_read_mode(struct actor *actor, bool is_readonly)
+{
+    actor->is_readonly = is_readonly;
+    (void)send_ok(actor, is_readonly ? "READONLY" : "READWRITE");
 }
 
 void send_select(struct actor *actor, u8 database)

@@ -20,6 +20,8 @@ struct request *send_push(struct actor *actor);
 struct request *send_pop(struct actor *actor);
 struct request *send_publish(struct actor *actor, u8 topic, u32 size);
 void send_subscribe(struct actor *actor, u8 topics);
+/* READONLY or READWRITE. */
+void send_read_mode(struct actor *actor, bool is_readonly);
 void send_select(struct actor *actor, u8 database);
 
 /* MULTI; returns it for send_exec, which makes a transaction of all requests since. The first of

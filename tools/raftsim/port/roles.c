@@ -95,6 +95,24 @@ static void sleep_long(struct actor *actor)
     }
 }
 
+/* These all use one key, so that a stale state shows. They stay long enough to outlast the bound.
+ */
+static void read_locally(struct actor *actor)
+{
+    if (actor->turn == 0)
+        actor->leaves_ns += NS_PER_S;
+    u64 kind = draw(actor, 0, 15);
+    if (kind <= 1) {
+        (void)send_set(actor, kind == 0 ? 0 : (u8)draw(actor, 0, 1), 0);
+        return;
+    }
+    for (u64 count = kind <= 4 ? 3 : 1; count > 0; count--) {
+        if (kind <= 3 || !actor->is_readonly)
+            send_read_mode(actor, !actor->is_readonly);
+        (void)send_get(actor, 0);
+    }
+}
+
 /* ---- large values ---- */
 
 static u32 large_size(struct actor *actor)
@@ -410,4 +428,5 @@ const struct actor_role roles[ROLE_COUNT] = {
     [ROLE_BROKEN] = {"broken client", misbehave, 2, 300, true},
     [ROLE_SLEEPER] = {"idle client", sleep_long, 2, 900, true},
     [ROLE_LISTENER] = {"listener", listen_to_large, 0, 60, false},
-    [ROLE_LOGIN] = {"user", act_as_user, 0, 200, true}};
+    [ROLE_LOGIN] = {"user", act_as_user, 0, 200, true},
+    [ROLE_LOCAL_READER] = {"local reader", read_locally, 0, 60, true}};

@@ -36,6 +36,7 @@ enum role_id {
     ROLE_SLEEPER,
     ROLE_LISTENER,
     ROLE_LOGIN,
+    ROLE_LOCAL_READER,
     ROLE_COUNT
 };
 

@@ -2,9 +2,14 @@
  *
  * The argument is that of checks/ledger.h. A write stands at its log index, and a read at the
  * earliest index that has its value and respects real time and its connection's order. The model
- * applies each request as its client sent it, not as the port encoded it. */
+ * applies each request as its client sent it, not as the port encoded it.
+ *
+ * A local read respects its connection's order too, but real time only up to the documented bound.
+ */
 #include "server/kv/kv_transaction.h"
 #include "tools/raftsim/port/workload.h"
+
+#define STALENESS_NS_MAX NS_PER_S
 
 static const char linearizability[] = "port: linearizability";
 static const char order[] = "port: connection order";
@@ -160,6 +165,27 @@ u64 witness_replaced_index(const struct workload *workload, u8 key, const struct
     return replaced_index(&workload->registers[0][key], write);
 }
 
+/* The read has returned `write`, and so has missed the later writes to its register. */
+static void check_local_read(const struct request *read, const struct model_register *model,
+                             const struct request *write)
+{
+    const struct actor *actor = read->actor;
+    for (const struct request *missed = model->current; missed != write; missed = missed->result) {
+        if (missed->actor == actor && missed->id < read->id)
+            actor_fail(actor, read, "port: local reads see own writes",
+                       "a read missed request %u of its connection", missed->id);
+        else if (missed->index <= actor->floor)
+            actor_fail(actor, read, "port: local reads never go back",
+                       "a read missed index %" PRIu64
+                       ", but its connection has seen index %" PRIu64,
+                       missed->index, actor->floor);
+        else if (missed->applied_ns + STALENESS_NS_MAX < read->created_ns)
+            actor_fail(actor, read, "port: local reads are recent",
+                       "a read missed a write that was applied %" PRIu64 " ms earlier",
+                       (read->created_ns - missed->applied_ns) / NS_PER_MS);
+    }
+}
+
 void witness_complete_read(struct request *request, const struct request *write)
 {
     const struct actor *actor = request->actor;
@@ -172,6 +198,11 @@ void witness_complete_read(struct request *request, const struct request *write)
         actor_fail(actor, request, linearizability,
                    "a read returned the value of request %u, which never was in that key",
                    write->id);
+        return;
+    }
+    if (request->may_be_local) {
+        check_local_read(request, model, write);
+        complete(request, write != NULL ? write->index : 0);
         return;
     }
     u64 replaced = replaced_index(model, write);

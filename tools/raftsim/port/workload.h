@@ -83,6 +83,7 @@ struct request {
     u8 key;   /* a register or a queue */
     u8 topic; /* that its message goes to; 0: it has none */
     bool is_muted;
+    bool may_be_local;     /* GET */
     u32 size;              /* of its value, with the token */
     u64 timeout_ns;        /* POP; 0: none */
     const char *error;     /* ERROR: how the reply begins */
@@ -162,6 +163,7 @@ struct actor {
     u64 last_message_capacity;
     u64 last_event_index;
 
+    bool is_readonly;
     bool tracks;
     bool opts_in; /* it announces each read that it caches */
     struct cached {
@@ -194,6 +196,7 @@ struct workload {
     bool has_loaded;     /* these two are costly, and happen once */
     bool has_had_crowd;
     bool has_password;
+    bool has_local_reads;
     bool has_only_stops; /* all faults of the run are graceful stops */
     bool has_failing_scripts;
     u32 user_count;
