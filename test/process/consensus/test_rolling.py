@@ -16,6 +16,7 @@ from fixtures import newest_level
 from store_limits import ADD
 from small_disks import MIB, SETTINGS, SmallDisks
 from diverging import NO_TRAIL, begin_dispute, compact_past, is_disputed, lose_a_write
+from local_reads import local_reader, read_until_local
 from observing import wait_until_it_serves
 from wire import Wire, alternate, logged_reads
 
@@ -248,6 +249,19 @@ class Rolling(SmallDisks):
                 self.assertEqual(server.info().get("raft_follower_reads", 0), 0)
             alternate(self, Wire(self, server), "pairs", 20)
             self.assertEqual(logged_reads(server) == 0, FROM_BEFORE_0_3)
+
+    def test_local_reads_beside_older_servers(self):
+        cluster = self.old_cluster()
+        new = cluster[3]
+        self.change(new)
+        wait_until("it listens", new.info)
+        new.client().config_set("readonly-reads", "local")
+        self.lead(cluster, new)
+        wire = local_reader(self, new, None)
+        self.lead(cluster, cluster[1])
+        self.assertEqual([wire("SET key own"), wire("GET key")], ["+OK", "own"])
+        if not FROM_BEFORE_0_3:  # older leaders give no read index
+            read_until_local(self, wire, new, "own")
 
     def test_server_by_server_under_load(self):
         cluster = self.old_cluster(CALM + SMALL_LOGS)

@@ -197,4 +197,49 @@ START_TEST(follower_reads__a_barrier_of_a_non_voter_asks_for_a_round)
 }
 END_TEST
 
+/* Confirms the state by a read that arrived at that time. */
+static void confirm_as_of(u64 arrived_ns)
+{
+    struct command *read = read_of('A', 1, "a");
+    read->arrived_ns = arrived_ns;
+    follow_take_command(server, read);
+    end_pile();
+    reply_with_index(newest(MESSAGE_FORWARD)->call, 1, 1);
+}
+
+static bool executes_local_read(void)
+{
+    struct command_list commands = {0};
+    struct command *read = read_of('B', 1, "b");
+    u64 before = server->local_reads.count;
+    read->is_local_read = true;
+    command_list_put(&commands, read);
+    follow_take_commands(server, &commands);
+    end_pile();
+    ck_assert_ptr_null(server->local_reads.waiting.first);
+    return server->local_reads.count > before;
+}
+
+START_TEST(local_reads__the_bound_counts_from_the_request)
+{
+    begin_following();
+    ck_assert(!executes_local_read());
+    confirm_as_of(clock_monotonic_ns() - LOCAL_READ_STALENESS_NS);
+    ck_assert(!executes_local_read());
+    end_following();
+}
+END_TEST
+
+START_TEST(local_reads__need_a_trusted_state_but_no_leader)
+{
+    begin_following();
+    confirm_as_of(clock_monotonic_ns() + 3600 * NS_PER_S); /* it cannot expire on a slow host */
+    server->raft.leader = SERVER_NONE;
+    ck_assert(executes_local_read());
+    server->raft.divergence.own.verdict = DIGEST_DISPUTED;
+    ck_assert(!executes_local_read());
+    end_following();
+}
+END_TEST
+
 UNIT_MAIN("follower_reads")
