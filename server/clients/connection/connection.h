@@ -37,10 +37,10 @@ struct input {
     u64 complete_ns;            /* no complete command in `bytes` was read before this */
     u32 command_bytes_max;      /* of the longest command so far */
     u8 guard;                   /* enum connection_guard */
-    bool has_ended;             /* nothing more is read */
-    bool hung_up;               /* the client has closed its side, after input that is not read */
-    bool is_reset;              /* the socket has failed, and has left the poller */
-    bool is_cut;                /* by the drain: what is held is not parsed either */
+    bool has_ended : 1;         /* nothing more is read */
+    bool hung_up : 1;           /* the client has closed its side, after input that is not read */
+    bool is_reset : 1;          /* the socket has failed, and has left the poller */
+    bool is_cut : 1;            /* by the drain: what is held is not parsed either */
 };
 
 /* How far a client has come. */
@@ -159,11 +159,11 @@ struct connection {
     struct connection_holdings holdings;
     struct connection_modes modes;
     u8 database;
-    bool is_suspended; /* nothing is dispatched until all slots have replies */
-    bool is_sentinel;  /* it came to the Sentinel port */
-    bool is_reserved;  /* it came when max-clients was reached: see admission.h */
-    bool is_killed;    /* a command has asked the port to close it */
-    bool is_monitor;
+    bool is_suspended : 1; /* nothing is dispatched until all slots have replies */
+    bool is_sentinel : 1;  /* it came to the Sentinel port */
+    bool is_reserved : 1;  /* it came when max-clients was reached: see admission.h */
+    bool is_killed : 1;    /* a command has asked the port to close it */
+    bool is_monitor : 1;
     enum connection_patience patience_kind; /* outside `patience`, where it would need padding */
 
     const struct kv_user *user; /* of clients->access.users; NULL: it has not authenticated */

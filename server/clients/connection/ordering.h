@@ -21,10 +21,10 @@
 
 /* Commands submitted to the server and not yet answered. */
 struct ordering {
-    u32 reads;       /* unlogged ones */
-    u32 local_reads; /* of those */
+    u32 reads; /* unlogged ones */
     u32 logged_reads;
     u32 writes;
+    u16 local_reads;  /* among `reads` */
     bool after_write; /* of the newest unlogged read */
     bool in_doubt;    /* a write has timed out, and no unlogged read has succeeded since */
     u64 relayed_ns;   /* when the latest reply came from the leader; 0: none has */
@@ -65,7 +65,8 @@ static inline void ordering_submit(struct ordering *ordering, struct command *co
         command->after_write = ordering->after_write;
     }
     ordering->reads += command->class == COMMAND_READ;
-    ordering->local_reads += command->is_local_read;
+    if (command->is_local_read)
+        ordering->local_reads++;
     ordering->logged_reads += command->logged_read;
     ordering->writes += command->class == COMMAND_WRITE && !command->logged_read;
 }

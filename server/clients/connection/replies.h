@@ -119,7 +119,6 @@ struct replies_lane {
     /* A cautious size for those, which limits the depth of a pipeline. It rises at once, and falls
      * only while it holds up the connection. */
     u32 guess_bytes;
-    u32 bytes_max; /* of the newest logged reply (reply_kind.h); see replies_guess_min_locked */
     _Atomic u32 recent_bytes; /* their measured size */
     u16 succeeded;            /* these three are yet to be added to struct lane_totals */
     u16 failed;
@@ -160,6 +159,8 @@ struct replies {
     u64 charged;      /* bytes in the account */
     u64 sent;         /* bytes */
 
+    u32 logged_bytes_max; /* of the newest logged reply; see replies_guess_min_locked */
+
     u8 loss;         /* SENT_RESET or SENT_LAST once output is dropped; otherwise 0 */
     bool port_sends; /* the server thread leaves the socket to the port */
     bool is_dirty;   /* NOTICE_DIRTY was returned, and replies_flush has not followed */
@@ -174,12 +175,12 @@ struct replies {
     int fd;                 /* -1: closed */
     u16 publishes;          /* slots in SLOT_PUBLISH */
     u8 wait;                /* enum connection_wait */
-    u8 protocol;            /* 2 or 3 */
-    bool is_tracked;        /* CLIENT TRACKING is on, so the port is told of every reply */
-    bool leaving;           /* the port drains, and sends all replies: each may be the last */
-    bool closing;           /* to be closed when all replies are sent */
-    bool leaves_socket;     /* closing only shuts the socket's output */
-    bool closed;
+    unsigned protocol : 2;  /* 2 or 3 */
+    bool is_tracked : 1;    /* CLIENT TRACKING is on, so the port is told of every reply */
+    bool leaving : 1;       /* the port drains, and sends all replies: each may be the last */
+    bool closing : 1;       /* to be closed when all replies are sent */
+    bool leaves_socket : 1; /* closing only shuts the socket's output */
+    bool closed : 1;
 };
 
 /* ---- replies.c: slots ---- */

@@ -30,7 +30,8 @@ static void count_slot(struct tally *tally, const struct slot *slot)
     ASSERT(slot->size == 0 && slot->command_bytes > 0 && !slot->given_up);
     tally->flying_bytes += slot->command_bytes;
     tally->awaited[slot_lane(slot)] += slot->reply_kind != REPLY_SHORT;
-    tally->ordering.local_reads += slot->local_read;
+    if (slot->local_read)
+        tally->ordering.local_reads++;
     tally->ordering.logged_reads += slot->logged_read;
     tally->ordering.writes += slot->class == COMMAND_WRITE;
 }

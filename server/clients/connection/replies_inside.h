@@ -35,7 +35,8 @@ static inline u64 replies_unsent_locked(const struct replies *replies)
 static inline u32 replies_guess_min_locked(const struct replies *replies,
                                            const struct replies_lane *lane)
 {
-    return (u32)u64_min(lane->bytes_max, account_output_max(replies->account) / LOGGED_REPLIES_MAX);
+    u32 bytes_max = lane == &replies->lanes[LANE_LOG] ? replies->logged_bytes_max : 0;
+    return (u32)u64_min(bytes_max, account_output_max(replies->account) / LOGGED_REPLIES_MAX);
 }
 
 /* What the connection is charged for. */

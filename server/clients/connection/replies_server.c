@@ -41,7 +41,8 @@ static void land_locked(struct replies *replies, struct slot *slot, size_t size,
     ASSERT(slot->state == SLOT_IN_FLIGHT);
     slot->state = SLOT_TAKEN;
     ordering_complete(&replies->ordering, slot->class, slot->logged_read);
-    replies->ordering.local_reads -= slot->local_read;
+    if (slot->local_read)
+        replies->ordering.local_reads--;
     slot->local_read = false;
     replies->flying_bytes -= slot->command_bytes;
     if (slot->class != COMMAND_READ && slot->class != COMMAND_WRITE)

@@ -15,7 +15,7 @@ void replies_set_protocol(struct replies *replies, u8 protocol)
 {
     mutex_lock(&replies->lock);
     ASSERT(replies->first == replies->end);
-    replies->protocol = protocol;
+    replies->protocol = protocol & 3U;
     mutex_unlock(&replies->lock);
 }
 

@@ -54,7 +54,7 @@ struct allowance replies_may_take(struct replies *replies, enum connection_take 
     struct replies_lane *log = &replies->lanes[LANE_LOG];
     mutex_lock(&replies->lock);
     if (reply_bytes_max != 0) {
-        log->bytes_max = reply_bytes_max;
+        replies->logged_bytes_max = reply_bytes_max;
         log->guess_bytes = (u32)u64_max(log->guess_bytes, replies_guess_min_locked(replies, log));
     }
     enum connection_wait wait = wait_for_locked(replies, take);
