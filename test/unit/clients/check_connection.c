@@ -324,4 +324,29 @@ START_TEST(connection__an_answer_while_the_port_looks_calls_it_again)
 }
 END_TEST
 
+/* A local read and a linearizable one are in flight. The first is declined, or the second overtakes
+ * it. */
+START_TEST(connection__repeats_reads_around_a_local_read)
+{
+    static const struct slot_reply value = {.value = (const u8 *)":1\r\n", .size = 4};
+    static const struct slot_reply declined = {.value = (const u8 *)""};
+    for (u32 overtakes = 0; overtakes <= 1; overtakes++) {
+        struct account account = {.memory_max = MIB};
+        struct connection *connection =
+            connection_create(socket(AF_UNIX, SOCK_STREAM, 0), 1, 1, &account);
+        struct replies *replies = &connection->replies;
+        struct command second = {.class = COMMAND_READ};
+        struct command first = {.class = COMMAND_READ, .is_local_read = true, .next = &second};
+        (void)replies_give_slots(replies, &first, NULL, 0, false);
+        (void)replies_deliver(replies, overtakes ? &second : &first,
+                              overtakes ? &value : &declined);
+        (void)replies_deliver(replies, overtakes ? &first : &second, &value);
+        ck_assert_uint_eq(replies->deferrals.count, overtakes ? 1 : 2);
+        ck_assert_uint_eq(connection_unread(connection), overtakes ? value.size : 0);
+        replies_close(replies);
+        connection_release(connection, 1);
+    }
+}
+END_TEST
+
 UNIT_MAIN("connection")

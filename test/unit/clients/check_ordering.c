@@ -46,4 +46,14 @@ START_TEST(ordering__a_logged_read_does_not_settle_a_timeout)
 }
 END_TEST
 
+START_TEST(ordering__no_read_is_local_until_a_timeout_is_settled)
+{
+    struct ordering ordering = {0};
+    ordering_note_failure(&ordering, COMMAND_WRITE, COMMAND_UNKNOWN_OUTCOME);
+    ck_assert_int_eq(ordering_read_path(&ordering, 1), READ_LINEARIZABLE);
+    ordering_note_success(&ordering, COMMAND_READ, false);
+    ck_assert_int_eq(ordering_read_path(&ordering, 1), READ_LOCAL);
+}
+END_TEST
+
 UNIT_MAIN("ordering")
