@@ -106,8 +106,9 @@ static void check_value(const char *key, const char *name, const char *value)
     static const char *const hexadecimal[] = {"raft_incarnation", "raft_directory_id",
                                               "raft_machine_digest"};
     static const char *const words[] = {
-        "raft_cluster_id", "raft_design",       "raft_state",      "raft_stalled_on",
-        "raft_change_end", "raft_state_repair", "raft_last_entry", "raft_memory_quota_source"};
+        "raft_read_lease",   "raft_cluster_id", "raft_design",
+        "raft_state",        "raft_stalled_on", "raft_change_end",
+        "raft_state_repair", "raft_last_entry", "raft_memory_quota_source"};
     static const char *const rows[] = {"raft_member_N",       "raft_peer_N",
                                        "raft_unrecognised_N", "raft_vote_N",
                                        "raft_state_why",      "raft_acked_through_index",
