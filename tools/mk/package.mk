@@ -21,14 +21,23 @@ binaries-test: binaries ## test it in fresh Debian 12 and 13 roots, and on glibc
 
 .PHONY: package-test trial reproducible
 # The packages of 0.3.0, the last in which cluster.conf was a conffile.
-build/package/released:
+build/package/released: RELEASE := 1cdac18 0.3.0
+# The packages from which the guide's test upgrades.
+build/package/previous: RELEASE := e0c25c11 0.4.0
+build/package/released build/package/previous:
 	rm -rf $@.new && mkdir -p $@.new/source
-	git archive 1cdac18 | tar -x -C $@.new/source
-	env -u CFLAGS -u MAKEFLAGS DEB_BUILD_OPTIONS=noopt $@.new/source/tools/package/dist $(CURDIR)/$@.new 0.3.0 deb
+	git archive $(firstword $(RELEASE)) | tar -x -C $@.new/source
+	env -u CFLAGS -u MAKEFLAGS DEB_BUILD_OPTIONS=noopt $@.new/source/tools/package/dist $(CURDIR)/$@.new $(lastword $(RELEASE)) deb
 	rm -r $@.new/source && mv $@.new $@
-package-test: deb build/package/released ## install, upgrade and remove the packages, and run the runbooks, in containers (root)
+# Only the containers install these, so that this machine gets no SSH server.
+build/package/hosts:
+	rm -rf $@.new && mkdir -p $@.new/ssh
+	cd $@.new && apt-get -qq download prometheus-node-exporter
+	cd $@.new/ssh && apt-get -qq download openssh-client openssh-server openssh-sftp-server libwrap0 runit-helper
+	mv $@.new $@
+package-test: deb build/package/released build/package/previous build/package/hosts ## test the packages, the guide and the runbooks in containers (root)
 	lintian --fail-on error,warning build/package/*.changes
-	@PACKAGES=$(CURDIR)/build/package test/run-process -j 1 $(B) test_package test_runbooks
+	@PACKAGES=$(CURDIR)/build/package test/run-process -j 1 $(B) test_package test_guide test_host_install test_runbooks
 trial: deb ## test the packages through an upgrade, full disk, lost host, restore and CA rotation (root)
 	@PACKAGES=$(CURDIR)/build/package test/run-process -v -j 1 $(B) test_trial
 reproducible: deb ## build the packages again elsewhere, and compare every byte

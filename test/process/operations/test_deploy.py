@@ -1,0 +1,98 @@
+"""The files that raftctl deploy writes. test_guide and test_host_install install them."""
+import shutil
+from pathlib import Path
+
+from balancer import PAGE
+from cluster import RAFTCTL, Case, run
+from doc_shell import blocks
+
+PEM = "server-%d/etc/mailraft/tls/server.pem"
+
+
+class Deploy(Case):
+    def setUp(self):
+        super().setUp()
+        self.top = Path(self.directory, "prod")
+        self.output = self.deploy("create prod 10.0.0.1 DB2.test [fd00:0::3] --balancer 10.0.0.10")
+
+    def deploy(self, arguments, status=0):
+        actual, output = run(RAFTCTL, "deploy", *arguments.split(), cwd=self.directory)
+        self.assertEqual(actual, status, output)
+        return output
+
+    def files(self):
+        return {str(path.relative_to(self.top)): path.read_text() for path in self.top.rglob("*") if path.is_file()}
+
+    def changes(self, arguments, status=0):
+        before = self.files()
+        self.deploy(arguments, status)
+        return {name for name, _ in before.items() ^ self.files().items()}
+
+    def verifies(self, number, check):
+        return run("openssl", "verify", "-x509_strict", "-CAfile", "ca.crt", *check.split(), PEM % number,
+                   cwd=self.top)[0] == 0
+
+    def test_secrets_reach_only_those_who_need_them(self):
+        files, servers = self.files(), {"server-1", "server-2", "server-3"}
+        for name, holders in (("ca.key", {"ca.key"}), (PEM % 2, {"server-2"}),
+                              ("password", {"password", "archiver", *servers}),
+                              ("token", {"token", "prometheus", *servers})):
+            secret = files[name].rpartition("BEGIN PRIVATE KEY-----")[2].split()[0]
+            self.assertEqual({path.split("/")[0] for path, text in files.items() if secret in text}, holders)
+            self.assertNotIn(secret, self.output)
+        self.assertEqual([path for path in self.top.rglob("*") if path.stat().st_mode & 0o077], [])
+
+    def test_certificates_follow_the_names(self):
+        for number, check in ((1, "-verify_ip 10.0.0.1"), (2, "-verify_hostname db2.test"), (3, "-verify_ip fd00::3"),
+                              (2, "-verify_hostname server-2.prod")):
+            self.assertEqual([other for other in (1, 2, 3) if self.verifies(other, check)], [number])
+        self.deploy("update prod --balancer lb.test")
+        self.deploy("add prod 10.0.0.4")
+        for number in (1, 4):
+            self.assertTrue(self.verifies(number, "-verify_hostname lb.test"))
+            self.assertFalse(self.verifies(number, "-verify_ip 10.0.0.10"))
+
+    def test_a_renewal_changes_only_certificates_and_ends_the_first_start(self):
+        self.assertEqual(self.changes("update prod"), set())
+        self.assertEqual(self.changes("renew prod"),
+                         {name % number for name in (PEM, "server-%d/first-start") for number in (1, 2, 3)})
+        self.assertEqual(list(self.top.glob("*/first-start")), [])
+        self.assertTrue(self.verifies(3, "-verify_ip 10.0.0.10"))
+
+    def test_bad_input_changes_nothing(self):
+        for arguments, status in (("create prod a b c", 73), ("add prod fd00::0:3", 73), ("add prod a --replace 9", 64),
+                                  ("add prod a:6001", 64), ("add prod root@a", 64), ("add prod 10.0.0.256", 64),
+                                  ("add prod ::", 64), ("add prod a b", 64), ("remove prod", 64), ("renew .", 66),
+                                  ("create prod/new a A", 64), ("create prod/new a --name a,b", 64),
+                                  ("create 10.0.0.1 10.0.0.2", 64), ("renew prod --name other", 64)):
+            self.assertEqual(self.changes(arguments, status), set(), arguments)
+
+    def test_the_ca_can_be_kept_elsewhere_and_rotated(self):
+        (self.top / "ca.key").unlink()
+        self.assertEqual(self.changes("update prod") | self.changes("add prod a --replace 1", 66), set())
+        self.deploy("create next a")
+        shutil.copy(self.top / "../next/ca.key", self.top)
+        self.assertEqual(self.changes("renew prod", 78), set())
+        new = (self.top / "../next/ca.crt").read_text()
+        (self.top / "ca.crt").write_text(self.files()["ca.crt"] + new)
+        self.deploy("renew prod")
+        (self.top / "ca.crt").write_text(new)
+        self.assertTrue(self.verifies(1, "-purpose sslclient"))
+
+    def test_an_interrupted_addition_can_be_repeated_and_ids_are_not_reused(self):
+        obstacle = self.top / "archiver/parameters"
+        obstacle.unlink()
+        obstacle.mkdir()
+        self.deploy("add prod 10.0.0.4 --replace 3", 74)
+        obstacle.rmdir()
+        for arguments in ("add prod 10.0.0.4 --replace 3", "remove prod 4", "add prod 10.0.0.4"):
+            self.deploy(arguments)
+        self.assertEqual(sorted(path.name for path in self.top.glob("server-*")), ["server-1", "server-2", "server-5"])
+
+    def test_haproxy_has_the_tested_settings_and_follows_the_timers(self):
+        name = "balancer/etc/haproxy/mailraft.cfg"
+        self.assertLessEqual(set(blocks(PAGE, "haproxy").splitlines()[:-2]), set(self.files()[name].splitlines()))
+        with (self.top / "cluster.conf").open("a") as config:
+            config.write("stop-grace 2s")
+        self.deploy("update prod")
+        self.assertIn("inter 500ms fall 8 ", self.files()[name])

@@ -1,0 +1,64 @@
+"""Runs the guide from its deployment on, as one script with no command of the test's own: make package-test."""
+import re
+import shlex
+from pathlib import Path
+
+import pytest
+
+import packaged_hosts
+from cluster import TOP
+from debs import RESTART_FAILED, later_package
+from packaged_hosts import ARCHIVE, BALANCER, MONITOR, shell, wait_for
+
+pytestmark = pytest.mark.separate
+STEP = re.compile(r"^```(?:ba)?sh\n(?:# As root on ([^\n]*)\n)?(.*?)^```$|As root on (\S+), run `(.*?)`", re.M | re.S)
+
+
+def guide_script():
+    """A step that names hosts runs on each through SSH, with that host's ID."""
+    pages = re.findall(r"^\d+\. \[.*?\]\((.*?)\)", Path(TOP, "docs/guide.md").read_text(), re.M)
+    script = ""
+    for page in pages[pages.index("deployment.md"):]:
+        for step in STEP.finditer(Path(TOP, "docs", page).read_text()):
+            hosts, commands = step[1] or step[3], step[2] or step[4]
+            if not hosts:
+                script += commands
+            for number in re.findall(r"10\.0\.0\.(\d+)", hosts or ""):
+                remote = re.sub(r"^id=\d+", f"id={number}", commands)
+                script += shlex.join(["ssh", f"root@10.0.0.{number}", "set -e\n" + remote]) + "\n"
+    return script
+
+
+class Guide(packaged_hosts.Hosts):
+    def follow(self, release):
+        self.prepare(1, 2, 3, BALANCER, MONITOR, release=release)
+        self.prepare(4, 5)
+        later = later_package(self.directory)
+        for number in (1, 2, 4, MONITOR):
+            self.hosts[number].copy(later, "/root/mailraft_next.deb")
+
+        output = shell(self.workstation, guide_script())
+
+        print(output)
+        self.assertNotRegex(output, RESTART_FAILED)
+        for secret in self.admin("cat password token app.password").split():
+            self.assertNotIn(secret, output)
+        self.assert_voters(1, 2, 4)
+        self.assertEqual(self.redis(BALANCER, "get app:greeting"), "hello")
+        for number in (1, 2, 4):
+            self.assertEqual(self.redis(number, "config get slowlog-max-len"), "slowlog-max-len\n256")
+            self.assertEqual(shell(self.hosts[number], "readlink /proc/$(pgrep -x raftd)/exe"), "/usr/bin/raftd\n")
+        for number in (1, 2, 4, MONITOR):
+            self.assertIn("+next", shell(self.hosts[number], "dpkg-query --show mailraft"))
+        self.assertEqual(re.findall(r"server s(\d)", shell(self.hosts[BALANCER], "cat /etc/haproxy/haproxy.cfg")),
+                         ["1", "2", "4"])
+        self.wait_for_metric('sum(up{job="mailraft",instance=~".*[124]:8001"})', 3)
+        self.wait_for_metric('count(mailraft_backup_last_success_timestamp_seconds{cluster_id="prod"} > 0)', 1)
+        self.assertEqual(self.redis(BALANCER, "set upgraded yes"), "OK")
+        wait_for(self.hosts[MONITOR], f"raftctl writes {ARCHIVE} | grep upgraded")
+
+    def test_on_this_release(self):
+        self.follow("mailraft")
+
+    def test_from_the_previous_release(self):
+        self.follow("previous/mailraft")

@@ -1,0 +1,87 @@
+"""The installers of raftctl deploy, after mistakes and failures, on packaged hosts: make package-test."""
+import pytest
+
+import packaged_hosts
+from doc_shell import documented
+from packaged_hosts import BALANCER, MONITOR, attempt, shell, wait_for
+
+pytestmark = pytest.mark.separate
+FIRST = "server-1/install root@10.0.0.1"
+DATA = "/var/lib/mailraft/1"
+
+
+class Install(packaged_hosts.Hosts):
+    def refused(self, script, reason):
+        status, output = attempt(self.workstation, "cd prod\n" + script)
+        self.assertNotEqual(status, 0, output)
+        self.assertIn(reason, output)
+
+    def test_only_the_first_install_initialises(self):
+        """A single server is the worst case: it would serve as an empty cluster."""
+        self.prepare(1)
+        host = self.hosts[1]
+        shell(self.workstation, "raftctl deploy create prod 10.0.0.1; cp -a prod old; cp -a prod renewed")
+        shell(host, "mkdir /volume; echo '/volume /var/lib/mailraft none bind,noauto' >>/etc/fstab")
+        self.refused(FIRST, "/var/lib/mailraft is not mounted")
+        shell(host, f"test ! -e {DATA}; mount /var/lib/mailraft")
+        self.admin(f"{FIRST}; raftctl status --wait=60s")
+        self.assertEqual(self.redis(1, "set color red"), "OK")
+
+        shell(host, "systemctl stop mailraft@1; umount /var/lib/mailraft; : >/etc/fstab; systemctl daemon-reload")
+        self.refused(FIRST, "has run before")
+        self.refused("../old/" + FIRST, "has run before")
+        shell(host, "rm -r /etc/mailraft/*")  # as on a reinstalled host
+        self.refused(FIRST, "has no data")
+        self.refused("cd ../renewed; raftctl deploy renew .; " + FIRST, "has no data")
+        shell(host, f"test ! -e {DATA}; mount --bind /volume /var/lib/mailraft; rm -r /etc/mailraft/*")
+        self.admin(f"{FIRST}; raftctl status --wait=60s")
+        self.assertEqual(self.redis(1, "get color"), "red")
+
+    def test_mistakes_change_nothing_and_can_be_corrected(self):
+        self.deploy()
+        self.prepare(4)
+        host = self.hosts[1]
+        state = "pgrep -x raftd; cat /etc/mailraft/tls/* /etc/mailraft/password | sha256sum; ls /var/lib/mailraft"
+        before = shell(host, state)
+        self.refused("server-2/install root@10.0.0.1", "does not have the address")
+        self.refused("balancer/install root@10.0.0.1", "does not have the address")
+        self.refused("raftctl deploy create ../other 10.0.0.1; ../other/" + FIRST, "another deployment")
+        shell(host, "echo hold-feature-level yes >>/etc/mailraft/cluster.conf")
+        self.refused(FIRST, ": hold-feature-level. Copy")
+        self.refused("echo hold-feature-level yes >>cluster.conf; " + FIRST, "run raftctl deploy update")
+        self.admin(f"raftctl deploy update .; {FIRST}; archiver/install root@10.0.0.1")
+        self.assertEqual(shell(host, state), before)
+        self.assertEqual(shell(host, "cd /etc/mailraft; stat -c %U:%G:%a password token tls/*.pem | uniq"),
+                         "root:mailraft:640\n")
+        self.assertEqual(shell(host, "find /tmp -name password"), "")
+
+        self.admin(f"raftctl deploy renew .; {FIRST}")
+        self.assertEqual(self.admin("openssl s_client 10.0.0.1:6001 2>/dev/null | openssl x509"),
+                         self.admin("openssl x509 -in server-1/etc/mailraft/tls/server.pem"))
+
+        own = "/etc/prometheus/prometheus.yml"
+        self.hosts[MONITOR].put(own, "scrape_configs: []\n")
+        self.refused("prometheus/install root@10.0.0.11", "has your own settings")
+        self.assertEqual(shell(self.hosts[MONITOR], f"cat {own}; stat -c %G:%a /etc/prometheus/mailraft/token"),
+                         "scrape_configs: []\nprometheus:640\n")
+
+        self.refused("raftctl deploy add . 10.0.0.4 --replace 3; server-4/install root@10.0.0.4", "server 3")
+        self.hosts[3].close()
+        self.admin("server-4/install root@10.0.0.4; server-4/install root@10.0.0.4")
+        self.assert_voters(1, 2, 4)
+
+    def test_names_and_ipv6(self):
+        self.prepare(1, 2, 3, BALANCER, MONITOR)
+        for host in (self.workstation, *self.hosts.values()):
+            first = "127.0.1.1" if host.number == 1 else "10.0.0.1"  # as Debian's installer writes it
+            shell(host, f"ip address add fd00::{host.number}/64 dev eth0 nodad\n"
+                  f"printf '127.0.0.1 localhost\n{first} db1\nfd00::2 db2.test\n10.0.0.10 lb.test\n' >/etc/hosts")
+        shell(self.workstation, "raftctl deploy create prod db1 db2.test fd00::3 --balancer lb.test,fd00::10 "
+              "--archiver fd00::11\n" + documented("deployment", "Three hosts with TLS")[0].partition("\n")[2])
+        self.assert_voters(1, 2, 3)
+        for name in ("lb.test", "[fd00::10]"):  # raftctl verifies the name
+            for number in (1, 2, 3):
+                wait_for(self.workstation, "cd prod; REDISCLI_AUTH=$(cat password) redis-cli --tls --cacert ca.crt "
+                         f"-h {name.strip('[]')} info raft | grep raft_id:{number}")
+            self.admin(f"REDISCLI_AUTH=$(cat password) raftctl --cacert ca.crt -s '{name}:6379' member list")
+        self.wait_for_metric('sum(up{job=~"mailraft.*"})', 4)
