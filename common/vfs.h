@@ -75,8 +75,13 @@ struct vfs_ops {
     enum error_code (*lock)(struct vfs *vfs, const char *path, struct error *error);
     /* Bytes that new data can still take, VFS_NO_SIZE or VFS_FREE_FAILED. May be NULL. */
     u64 (*free_bytes)(struct vfs *vfs);
-    /* True only if the name is known not to exist. Needs no descriptor. May be NULL. */
-    bool (*is_missing)(struct vfs *vfs, const char *path);
+    /* A number that changes when the file is written or replaced. 0 only if the name is known not
+     * to exist. Needs no descriptor. May be NULL, together with the next two. */
+    u64 (*stamp)(struct vfs *vfs, const char *path);
+    /* True only if `path` is known not to name this open file. */
+    bool (*is_replaced)(struct vfs_file *file, const char *path);
+    /* True only if the root's path leads to another directory, or a locked file was unlinked. */
+    bool (*is_root_replaced)(struct vfs *vfs);
 };
 
 struct vfs {

@@ -33,8 +33,9 @@ enum {
 };
 
 struct posix_vfs {
-    struct vfs vfs; /* first: handed out */
-    char *root;     /* what vfs.root points to */
+    struct vfs vfs;                   /* first: handed out */
+    char *root;                       /* what vfs.root points to */
+    char absolute_root[2 * PATH_MAX]; /* unaffected by a later chdir; "": not known */
     int root_fd;
     bool read_only;
     struct mutex lock;
@@ -413,9 +414,40 @@ static enum error_code posix_lock(struct vfs *vfs, const char *path, struct erro
     return ERROR_NONE;
 }
 
-static bool posix_is_missing(struct vfs *vfs, const char *path)
+static u64 posix_stamp(struct vfs *vfs, const char *path)
 {
-    return faccessat(posix_vfs_of(vfs)->root_fd, path, F_OK, 0) != 0 && errno == ENOENT;
+    struct stat named;
+    if (fstatat(posix_vfs_of(vfs)->root_fd, path, &named, 0) != 0)
+        return errno == ENOENT ? 0 : 1;
+    u64 changed_ns = (u64)named.st_ctim.tv_sec * NS_PER_S + (u64)named.st_ctim.tv_nsec;
+    return (changed_ns ^ (u64)named.st_ino << 32 ^ (u64)named.st_size) | 1;
+}
+
+static bool is_other_file(int fd, const struct stat *named)
+{
+    struct stat held;
+    return fstat(fd, &held) == 0 && (held.st_dev != named->st_dev || held.st_ino != named->st_ino);
+}
+
+static bool posix_is_replaced(struct vfs_file *file, const char *path)
+{
+    struct stat named;
+    if (fstatat(posix_vfs_of(file->vfs)->root_fd, path, &named, 0) != 0)
+        return errno == ENOENT;
+    return is_other_file(posix_file_of(file)->fd, &named);
+}
+
+static bool posix_is_root_replaced(struct vfs *vfs)
+{
+    struct posix_vfs *posix = posix_vfs_of(vfs);
+    struct stat found;
+    bool replaced =
+        stat(posix->absolute_root, &found) == 0 && is_other_file(posix->root_fd, &found);
+    mutex_lock(&posix->lock);
+    for (int i = 0; i < posix->lock_count; i++)
+        replaced |= fstat(posix->locks[i], &found) == 0 && found.st_nlink == 0;
+    mutex_unlock(&posix->lock);
+    return replaced;
 }
 
 static u64 posix_free_bytes(struct vfs *vfs)
@@ -446,7 +478,9 @@ static const struct vfs_ops posix_ops = {
     .list = posix_list,
     .lock = posix_lock,
     .free_bytes = posix_free_bytes,
-    .is_missing = posix_is_missing,
+    .stamp = posix_stamp,
+    .is_replaced = posix_is_replaced,
+    .is_root_replaced = posix_is_root_replaced,
 };
 
 enum error_code vfs_posix_create(const char *root, struct vfs **vfs, struct error *error)
@@ -460,6 +494,9 @@ enum error_code vfs_posix_create(const char *root, struct vfs **vfs, struct erro
         return permissions_fail(error, vfs_error_code(errno), "open directory", root);
     struct posix_vfs *posix = memory_alloc_zero(1, sizeof(*posix));
     posix->root = memory_copy_string(root);
+    char current[PATH_MAX] = "";
+    if (root[0] == '/' || getcwd(current, sizeof(current)) != NULL)
+        (void)snprintf(posix->absolute_root, sizeof(posix->absolute_root), "%s/%s", current, root);
     posix->root_fd = fd;
     posix->vfs.ops = &posix_ops;
     posix->vfs.root = posix->root;

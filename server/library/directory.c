@@ -421,6 +421,16 @@ static void say_what_is_lost(const struct making *making, const struct salvage *
     buffer_append_format(making->told,
                          "- Lost: any writes acknowledged after that entry. Run raftdump DIR "
                          "DIR... to find the newest of several directories.\n");
+    if (salvage->reached_index > head->last.index)
+        buffer_append_format(making->told,
+                             "- Lost: entries %" PRIu64 " to %" PRIu64
+                             "%s, which are corrupt, missing or follow a gap.\n",
+                             head->last.index + 1, salvage->reached_index,
+                             salvage->end_unknown ? " or beyond" : "");
+    if (salvage->metadata_lost)
+        buffer_append_string(
+            making->told,
+            "- Assumed: that the directory is this server's, because its metadata is lost.\n");
     if (salvage->lacks != NULL)
         buffer_append_format(making->told, "- The loss may be large: %s.\n", salvage->lacks);
     if (salvage->commit_hint < head->last.index)
@@ -503,9 +513,10 @@ static enum error_code found_alone(struct making *making, const struct salvage *
         buffer_append_format(
             making->told,
             "%s is ready for server %" PRIu32 ", the only member of cluster %s (%016" PRIx64
-            "), with all data from %s; start it, then add servers with raftctl member add\n",
+            "), with the data of %s through entry %" PRIu64
+            "; start it, then add servers with raftctl member add\n",
             making->data, making->self->id, values->cluster_id, head.configuration.incarnation,
-            making->from);
+            making->from, salvage->head.last.index);
     return code;
 }
 
@@ -558,6 +569,18 @@ static enum error_code check_lua(const struct salvage *salvage, struct error *er
                            script_fingerprint(SCRIPT_FINGERPRINT_LEVEL), error);
 }
 
+/* Without metadata, only a snapshot can still name the cluster. */
+static void assume_owner(const struct making *making, struct salvage *salvage)
+{
+    struct metadata *metadata = &salvage->metadata;
+    char *named = salvage->head.cluster_id;
+    if (named[0] == '\0')
+        (void)snprintf(named, CLUSTER_ID_SIZE, "%s", making->settings->values.cluster_id);
+    memcpy(metadata->cluster_id, named, CLUSTER_ID_SIZE);
+    metadata->self = making->self->id;
+    metadata->incarnation = salvage->head.configuration.incarnation;
+}
+
 static enum error_code force_new_cluster(struct making *making, struct error *error)
 {
     struct salvage salvage = {0};
@@ -571,6 +594,8 @@ static enum error_code force_new_cluster(struct making *making, struct error *er
         code = vfs_posix_create_read_only(making->from, &from, error);
     if (code == ERROR_NONE)
         code = salvage_read(&salvage, making->empty, from, making->settings->report, error);
+    if (code == ERROR_NONE && salvage.metadata_lost)
+        assume_owner(making, &salvage);
     if (code == ERROR_NONE)
         code = making_check_owner(making, &salvage.metadata, error);
     if (code == ERROR_NONE)

@@ -5,8 +5,9 @@
 
 #include "server/replica/apply.h"
 #include "server/storage/diverged.h"
+#include "server/storage/remains.h"
 
-/* ---- what storage_inspect finds ---- */
+/* ---- what storage_salvage finds ---- */
 
 /* Nothing of a snapshot that turned out damaged may stay. */
 static void begin_anew(struct salvage *salvage)
@@ -114,8 +115,12 @@ static const char *what_it_lacks(const struct salvage *salvage)
     const struct metadata *metadata = &salvage->metadata;
     const struct configuration *members = &salvage->head.configuration;
     const struct member *self = configuration_member(members, metadata->self);
-    if (metadata->acked_through.index != 0)
+    if (salvage->reached_index > salvage->head.last.index)
         return "its disk has lost entries that it had acknowledged";
+    if (salvage->end_unknown || metadata->acked_through.index != 0)
+        return "its log is corrupt, and may have lost entries that it had acknowledged";
+    if (salvage->metadata_lost)
+        return "its metadata is lost, so it is unknown whether its server was a voter";
     if (metadata->removed != 0 || self == NULL)
         return "its server had been removed from the cluster";
     const struct identity own = {.directory_id = metadata->directory_id,
@@ -139,16 +144,25 @@ enum error_code salvage_read(struct salvage *salvage, const struct machine *empt
                                           .each = take_entry,
                                           .insists = insists,
                                           .context = salvage};
-    struct storage_recovery recovery;
-    enum error_code code = storage_inspect(vfs, report, &loader, &recovery, error);
+    struct remains remains;
+    enum error_code code = storage_salvage(vfs, report, &loader, &remains, error);
     if (code != ERROR_NONE)
         return code;
-    salvage->metadata = recovery.metadata;
-    salvage->commit_hint = recovery.commit_hint;
+    salvage->metadata = remains.metadata;
+    salvage->metadata_lost = remains.metadata_lost;
+    salvage->end_unknown = remains.end_unknown;
+    salvage->reached_index = remains.reached_index;
+    salvage->commit_hint = remains.commit_hint;
     if (salvage->error.code != ERROR_NONE) {
         *error = salvage->error;
         return error->code;
     }
+    if (salvage->head.last.index == 0 && (remains.reached_index != 0 || remains.end_unknown) &&
+        !remains.metadata.blank)
+        return error_set(error, ERROR_MISSING,
+                         "%s has neither an intact snapshot nor the beginning of its log: nothing "
+                         "to recover. Use another server's directory, or restore a backup",
+                         vfs->root);
     if (salvage->head.last.index == 0)
         return error_set(error, ERROR_MISSING, "%s contains no entries: nothing to recover",
                          vfs->root);

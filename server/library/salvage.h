@@ -5,7 +5,7 @@
  * are, so all count: what was committed, and is in this log, is never lost, and a write whose
  * client heard -TIMEOUT may prove done.
  *
- * The directory is only read (storage_inspect).
+ * The directory is only read (storage_salvage).
  *
  * Thread: main, before anything runs. */
 #ifndef MAILRAFT_LIBRARY_SALVAGE_H
@@ -19,6 +19,9 @@ struct salvage {
     struct snapshot_head head; /* the last entry, the log's time there, and who the members were */
     struct metadata metadata;  /* of the directory */
     u64 commit_hint;           /* every entry through here was known to be committed */
+    bool metadata_lost;        /* then `metadata` names no server or cluster */
+    bool end_unknown;          /* the end of the log is corrupt or missing */
+    u64 reached_index;         /* the log is known to have reached this far */
     u64 in_snapshot;           /* through here the entries came with a snapshot */
     const char *lacks;         /* a clause that says why much may have been acknowledged behind the
                                 * last entry; NULL: it is no worse than any voter's directory */
@@ -27,7 +30,7 @@ struct salvage {
 };
 
 /* Reads it. `empty` is a machine of the right kind, which stays the caller's. The caller calls
- * salvage_deinit, also after an error. Errors: storage_inspect's, and ERROR_MISSING (it is blank).
+ * salvage_deinit, also after an error. Errors: storage_salvage's, and ERROR_MISSING (it is blank).
  */
 WARN_UNUSED enum error_code salvage_read(struct salvage *salvage, const struct machine *empty,
                                          struct vfs *vfs, struct report *report,

@@ -135,6 +135,8 @@ void server_manage_disk_space(struct server *server)
     struct raft *raft = &server->raft;
     u64 now_ns =
         server->loop_time.began_ns != 0 ? server->loop_time.began_ns : clock_monotonic_ns();
+    if (raft->leader != SERVER_NONE)
+        storage_release_segments(server->storage);
     bool measured = (now_ns >= space->measure_ns || space->blocked) && measure(server, now_ns);
     if (measured || space->tight || !storage_has_spare(server->storage))
         relieve(server, measured, now_ns);

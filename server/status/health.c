@@ -80,7 +80,10 @@ static void judge_disk(const struct server_status *status, struct health *health
     if (has_stalled(status, "disk"))
         COMPLAIN(health, HEALTH_DISK, HEALTH_DISK_STALLED, of_ms(status->raft_stalled_ms, lasts));
     else if (status->raft_repairing)
-        say(health, HEALTH_DISK, HEALTH_IS_WARN, "%s", HEALTH_DAMAGED);
+        say(health, HEALTH_DISK, HEALTH_IS_WARN, "%s",
+            status->raft_leader_id != 0
+                ? HEALTH_DAMAGED
+                : "the disk has lost entries, and there is no leader to recover them from");
     else if (slowest_ms >= HEALTH_SLOW_MS)
         say(health, HEALTH_DISK, HEALTH_IS_WARN,
             "the disk is slow: an operation took %s within the last minute",

@@ -81,8 +81,9 @@ enum {
 #define HEALTH_DISPUTED    "replicas have diverged: state digests differ and no majority agrees"
 
 #define HEALTH_DELETED \
-    "its log or metadata has been deleted: a restart would lose this server's data"
-#define HEALTH_NO_SNAPSHOT "its newest snapshot is missing: run raftctl snapshot %" PRIu32
+    "its log or metadata has been deleted or replaced: a restart may lose this server's data"
+#define HEALTH_NO_SNAPSHOT \
+    "its newest snapshot is missing or replaced: run raftctl snapshot %" PRIu32
 #define HEALTH_STUCK \
     "has acknowledged no new entries for %s: the link is slow or drops large packets (MTU)"
 #define HEALTH_MEMORY_QUOTA "the data exceeds maxmemory: writes that add data get -OOM"

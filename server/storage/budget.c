@@ -76,6 +76,13 @@ bool storage_has_spare(struct storage *storage)
     return preparer_largest(&storage->preparer) != 0;
 }
 
+void storage_release_segments(struct storage *storage)
+{
+    if (storage->holds_segments)
+        preparer_remove_before(&storage->preparer, storage->unused_before);
+    storage->holds_segments = false;
+}
+
 bool storage_can_reset(struct storage *storage)
 {
     /* Two marks, because an earlier snapshot may still be waiting to be installed. */

@@ -38,6 +38,10 @@ enum error_code storage_shortage(struct storage *storage);
 
 bool storage_has_spare(struct storage *storage);
 
+/* A start that finds entries lost removes no segment, since a forced new cluster may need them.
+ * Call this once a leader is known, which has the entries. */
+void storage_release_segments(struct storage *storage);
+
 /* False if storage_reset would stop the server for lack of disk space. Ignores the log limit. */
 bool storage_can_reset(struct storage *storage);
 

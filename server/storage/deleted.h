@@ -1,17 +1,33 @@
-/* deleted.h - detects files that another program has deleted from the data directory. Writes to
- * an open file still succeed then, but do not survive a restart.
+/* deleted.h - detects files that another program has deleted, replaced or overwritten in the data
+ * directory. Writes to an open file still succeed then, but do not survive a restart.
  *
- * Thread: the server's. Only names are looked up, which the kernel normally has cached. */
+ * An open file must still have its name, and every file must hold what was last written to it. So
+ * touch, chown and an identical copy of a closed file raise no alarm.
+ *
+ * Thread: the server's, once a second. It only looks up names, which the kernel normally has
+ * cached. file_check.h reads the contents, and a later call reports the result. */
 #ifndef MAILRAFT_STORAGE_DELETED_H
 #define MAILRAFT_STORAGE_DELETED_H
 
-#include "common/types.h"
+#include "server/storage/storage.h"
 
-struct storage;
+/* What earlier checks have verified. */
+struct verified_files {
+    struct file_check *check; /* NULL until it is first needed */
+    bool overwritten;         /* the last result for the log and the metadata */
+    u64 broken_segment;       /* the newest that was bad when last checked while open; 0: none */
+    u64 *stamps;              /* of the closed segments from first_stamped on; 0: not verified */
+    u64 first_stamped;
+    size_t stamp_count;
+    struct snapshot_info snapshot;     /* to be checked next */
+    struct snapshot_info bad_snapshot; /* failed the last check; zeros: none */
+};
 
-/* Checks the metadata, and the oldest and the newest segment that hold entries. */
+/* Checks the directory, its lock, the metadata, the peers' identities and all segments in use. */
 bool storage_log_is_deleted(struct storage *storage);
 
-bool storage_snapshot_is_deleted(struct storage *storage, struct entry_id last);
+/* Checks that the snapshot has this size and ends with this checksum. */
+bool storage_snapshot_is_deleted(struct storage *storage, struct entry_id last, u64 size,
+                                 u32 checksum);
 
 #endif

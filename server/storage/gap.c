@@ -77,9 +77,11 @@ enum error_code gap_check(struct storage *storage, const struct recovered *recov
     if (members.count > 0 ? has_other_voter(&members, storage->metadata.current.self)
                           : !seems_alone)
         return ERROR_NONE;
-    return error_set(error, ERROR_CORRUPT,
-                     "no usable snapshot covers entries %" PRIu64 " to %" PRIu64
-                     ", and there is no other voter to recover them from. The log and snapshots "
-                     "are kept: put an intact snapshot back, or restore a backup",
-                     snapshot_index + 1, base);
+    return error_set(
+        error, ERROR_CORRUPT,
+        "no usable snapshot covers entries %" PRIu64 " to %" PRIu64
+        ", and there is no other voter to recover them from. The log and snapshots "
+        "are kept: put an intact snapshot back, or restore a backup. To save what can still be "
+        "verified, move the directory to OLD and run raftd --force-new-cluster OLD --incomplete",
+        snapshot_index + 1, base);
 }

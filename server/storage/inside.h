@@ -3,6 +3,7 @@
 #define MAILRAFT_STORAGE_INSIDE_H
 
 #include "common/sync.h"
+#include "server/storage/deleted.h"
 #include "server/storage/known_peers.h"
 #include "server/storage/log_index.h"
 #include "server/storage/log_writer.h"
@@ -32,7 +33,10 @@ struct storage {
     struct metadata_file metadata;       /* server thread only */
     struct known_peers_file known_peers; /* server thread only */
     struct starts starts;
-    bool read_only; /* storage_inspect: repairs are made in memory only */
+    struct verified_files verified;
+    bool holds_segments; /* none is removed until storage_release_segments */
+    u64 unused_before;   /* segments below this ID are no part of the log */
+    bool read_only;      /* storage_inspect: repairs are made in memory only */
     u64 directory_id;
     u64 record_bytes_max; /* storage_options' */
 

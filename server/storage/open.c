@@ -11,12 +11,15 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "server/storage/advice.h"
 #include "server/storage/budget.h"
 #include "server/storage/data_files.h"
 #include "server/storage/gap.h"
 #include "server/storage/init.h"
 #include "server/storage/inside.h"
 #include "server/storage/log_reader.h"
+#include "server/storage/remains.h"
+#include "server/storage/remove_file.h"
 #include "server/storage/snapshot.h"
 
 /* How much is read at once to hand out the entries. */
@@ -119,6 +122,30 @@ static enum error_code open_spares(struct storage *storage, u64 last, struct err
             vfs_close(spare.file);
     }
     return code;
+}
+
+/* After segment-bytes was raised, an old spare may be too small for one record, and would keep the
+ * preparer from making a larger one. The newest goes first, so that a crash leaves no gap. */
+static enum error_code remove_small_spares(struct vfs *vfs, u64 segment_bytes,
+                                           struct recovered *recovered, struct error *error)
+{
+    u64 in_use = recovered->leave ? recovered->last_used : recovered->tail.id;
+    for (; recovered->last_segment > in_use; recovered->last_segment--) {
+        char path[SEGMENT_PATH_SIZE];
+        struct vfs_file *file = NULL;
+        u64 size = 0;
+        segment_path(recovered->last_segment, path);
+        enum error_code code = vfs_open(vfs, path, VFS_READ, &file, error);
+        if (code == ERROR_NONE)
+            code = vfs_size(file, &size, error);
+        vfs_close(file);
+        if (code != ERROR_NONE || size >= segment_bytes)
+            return code;
+        recovered->disk_bytes -= size;
+        if (remove_file(vfs, DATA_LOG, path, &size, error) != ERROR_NONE)
+            return error->code;
+    }
+    return ERROR_NONE;
 }
 
 /* Where something is damaged nothing is written any more: the log goes on in a new segment. The
@@ -335,7 +362,7 @@ static enum error_code bridge_gap(struct storage *storage, struct recovered *rec
            "the log begins after entry %" PRIu64
            ", but no snapshot covers that entry (the newest usable one ends with entry %" PRIu64
            "); this server has lost entries and will not campaign until it recovers them from the "
-           "leader event=entries_lost",
+           "leader. " ADVICE_LAST_COPY " event=entries_lost",
            recovered->base.index, snapshot.index);
     enum error_code code = save_promise(storage, recovered, error);
     return code == ERROR_NONE ? begin_anew(storage, recovered, snapshot, error) : code;
@@ -370,7 +397,7 @@ static enum error_code repair_log(struct storage *storage, struct recovered *rec
            "the log can be used through entry %" PRIu64 "; it once reached %s%" PRIu64
            " of term %" PRIu64
            ". Until it recovers the missing entries from the leader, this server will not campaign "
-           "or vote for a candidate that lacks them event=entries_lost",
+           "or vote for a candidate that lacks them. " ADVICE_LAST_COPY " event=entries_lost",
            recovered->last.index, recovered->reached_unknown ? "beyond entry " : "entry ",
            reached.index, reached.term);
     enum error_code code = save_promise(storage, recovered, error);
@@ -526,6 +553,9 @@ static enum error_code open_contents(struct storage *storage, const struct stora
         code = set_aside_skipped(storage, error);
     if (code == ERROR_NONE)
         code = count_start(storage, options->start_id, error);
+    if (code == ERROR_NONE)
+        code = remove_small_spares(storage->vfs, segment_size_for(options->segment_bytes),
+                                   &recovered, error);
     if (code != ERROR_NONE)
         return code;
     recovery->earlier_starts =
@@ -533,7 +563,10 @@ static enum error_code open_contents(struct storage *storage, const struct stora
     code = open_segments(storage, options, &recovered, error);
     if (code != ERROR_NONE)
         return code;
+    storage->holds_segments = options->guards_gap;
     code = open_log(storage, loader, &recovered, recovery, error);
+    if (code == ERROR_NONE && recovery->metadata.acked_through.index == 0)
+        storage_release_segments(storage);
     recovery->opening = (struct storage_opening){
         .snapshot_ns = loaded_ns - began_ns,
         .log_ns = clock_monotonic_ns() - loaded_ns,
@@ -604,20 +637,67 @@ static enum error_code inspect(struct storage *storage, const struct storage_loa
     return code == ERROR_NONE ? open_log(storage, loader, &recovered, recovery, error) : code;
 }
 
-enum error_code storage_inspect(struct vfs *vfs, struct report *report,
-                                const struct storage_loader *loader,
-                                struct storage_recovery *recovery, struct error *error)
+static enum error_code salvage(struct storage *storage, const struct storage_loader *loader,
+                               struct remains *remains, struct error *error)
+{
+    struct vfs *vfs = storage->vfs;
+    struct snapshot_info snapshot = {0};
+    enum error_code code = error_forgive(error, vfs_lock(vfs, DATA_LOCK, error), ERROR_MISSING);
+    if (code == ERROR_NONE)
+        code = metadata_read(vfs, storage->report, &remains->metadata, error);
+    remains->metadata_lost = code == ERROR_MISSING || code == ERROR_CORRUPT;
+    if (remains->metadata_lost)
+        error_clear(error);
+    else if (code != ERROR_NONE || remains->metadata.origin.discard)
+        return code;
+    code = open_snapshot(storage, loader, &snapshot, error);
+    if (code == ERROR_NONE)
+        code =
+            remains_read_log(vfs, storage->report, snapshot.last, &storage->index, remains, error);
+    if (code != ERROR_NONE)
+        return code;
+    if (remains->last_index == 0)
+        return check_initialised(vfs, error);
+    storage->directory_id = remains->metadata.directory_id;
+    const struct recovered usable = {.base = snapshot.last, .last.index = remains->last_index};
+    return deliver(storage, loader, &usable, error);
+}
+
+static struct storage *begin_reading(struct vfs *vfs, struct report *report)
 {
     struct storage *storage = memory_alloc_zero(1, sizeof(*storage));
-    *recovery = (struct storage_recovery){0};
     storage->vfs = vfs;
     storage->report = report;
     storage->read_only = true;
     mutex_init(&storage->lock);
     log_index_init(&storage->index);
-    enum error_code code = inspect(storage, loader, recovery, error);
+    return storage;
+}
+
+static enum error_code end_reading(struct storage *storage, enum error_code code,
+                                   struct error *error)
+{
+    const char *root = storage->vfs->root;
     log_index_deinit(&storage->index);
     mutex_deinit(&storage->lock);
     memory_free(storage);
-    return code == ERROR_NONE ? code : error_add(error, "read data directory %s", vfs->root);
+    return code == ERROR_NONE ? code : error_add(error, "read data directory %s", root);
+}
+
+enum error_code storage_inspect(struct vfs *vfs, struct report *report,
+                                const struct storage_loader *loader,
+                                struct storage_recovery *recovery, struct error *error)
+{
+    struct storage *storage = begin_reading(vfs, report);
+    *recovery = (struct storage_recovery){0};
+    return end_reading(storage, inspect(storage, loader, recovery, error), error);
+}
+
+enum error_code storage_salvage(struct vfs *vfs, struct report *report,
+                                const struct storage_loader *loader, struct remains *remains,
+                                struct error *error)
+{
+    struct storage *storage = begin_reading(vfs, report);
+    *remains = (struct remains){0};
+    return end_reading(storage, salvage(storage, loader, remains, error), error);
 }

@@ -71,7 +71,8 @@ enum error_code recovery_list(struct vfs *vfs, u64 **ids, size_t *count, struct 
     if (list.count > 1)
         qsort(list.ids, list.count, sizeof(list.ids[0]), compare_ids);
     if (code == ERROR_NONE && list.count == 0)
-        code = error_set(error, ERROR_CORRUPT, "log: there is no segment in the directory");
+        code = error_set(error, ERROR_CORRUPT,
+                         "log: there is no segment in the directory. " ADVICE_LAST_COPY);
     if (code != ERROR_NONE) {
         memory_free(list.ids);
         list = (struct id_list){0};
@@ -184,6 +185,9 @@ static enum error_code pass_over(struct recovery *recovery, struct scan *scan, u
     recovery->out->unusable = id;
     error_clear(error);
     enum error_code code = is_blank(scan, &blank, error);
+    /* A file that ends before its first batch may have held some, unless it is the spare. */
+    if (scan->window.file_size <= SEGMENT_HEADER_SIZE && id != recovery->out->last_segment)
+        blank = false;
     if (code == ERROR_NONE && !blank)
         recovery->gap = true;
     return code;
@@ -420,6 +424,7 @@ static enum error_code run(struct recovery recovery, struct log_index *index, st
     size_t count = 0;
     rebuild_init(&recovery.rebuild, index);
     enum error_code code = recovery_list(recovery.vfs, &ids, &count, error);
+    recovered->last_segment = count > 0 ? ids[count - 1] : 0;
     for (size_t i = 0; i < count && code == ERROR_NONE; i++) {
         if (i > 0 && ids[i] != ids[i - 1] + 1) {
             char path[SEGMENT_PATH_SIZE];
@@ -432,7 +437,6 @@ static enum error_code run(struct recovery recovery, struct log_index *index, st
     }
     if (code == ERROR_NONE) {
         recovered->first_segment = ids[0];
-        recovered->last_segment = ids[count - 1];
         recovered->last_used = u64_max(recovered->last_used, recovered->unusable);
         code = settle(&recovery, ids, count, error);
         conclude(&recovery);

@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "common/crc32c.h"
 #include "common/memory.h"
+#include "server/storage/file_check.h"
 #include "server/storage/inside.h"
 
 /* How often the job that makes segments is told of progress: each so many bytes, or each such part
@@ -59,6 +60,7 @@ void storage_close(struct storage *storage)
 {
     if (storage == NULL)
         return;
+    file_check_destroy(storage->verified.check);
     log_writer_deinit(&storage->writer);
     release_flight(&storage->flight);
     preparer_deinit(&storage->preparer);
@@ -69,6 +71,7 @@ void storage_close(struct storage *storage)
     log_index_deinit(&storage->index);
     mutex_deinit(&storage->lock);
     memory_free(storage->pieces);
+    memory_free(storage->verified.stamps);
     memory_free(storage);
 }
 
@@ -577,6 +580,13 @@ static enum error_code write_mark(struct storage *storage, enum batch_mark mark,
     return write_batch(storage, &nothing, mark, last.index + 1, commit_hint, error);
 }
 
+static void remove_segments_before(struct storage *storage, u64 id)
+{
+    storage->unused_before = u64_max(storage->unused_before, id);
+    if (!storage->holds_segments)
+        preparer_remove_before(&storage->preparer, id);
+}
+
 enum error_code storage_reset(struct storage *storage, struct entry_id base, struct error *error)
 {
     enum error_code code = write_mark(storage, BATCH_BEGINNING, base, base.index, error);
@@ -585,7 +595,7 @@ enum error_code storage_reset(struct storage *storage, struct entry_id base, str
     mutex_lock(&storage->lock);
     log_index_reset(&storage->index, base.index);
     mutex_unlock(&storage->lock);
-    preparer_remove_before(&storage->preparer, storage->segment.id);
+    remove_segments_before(storage, storage->segment.id);
     return ERROR_NONE;
 }
 
@@ -613,7 +623,7 @@ void storage_compact(struct storage *storage, u64 first_needed)
         row.segment = 0;
     log_index_forget(&storage->index, row.segment);
     mutex_unlock(&storage->lock);
-    preparer_remove_before(&storage->preparer, row.segment);
+    remove_segments_before(storage, row.segment);
 }
 
 struct vfs *storage_vfs(struct storage *storage)

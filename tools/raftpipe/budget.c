@@ -17,6 +17,11 @@ void storage_limit_log(struct storage *storage, u64 bytes, bool is_final)
     (void)is_final;
 }
 
+void storage_release_segments(struct storage *storage)
+{
+    (void)storage;
+}
+
 bool storage_can_reset(struct storage *storage)
 {
     (void)storage;

@@ -504,8 +504,10 @@ bool storage_log_is_deleted(struct storage *storage)
     return false;
 }
 
-bool storage_snapshot_is_deleted(struct storage *storage, struct entry_id last)
+bool storage_snapshot_is_deleted(struct storage *storage, struct entry_id last, u64 size,
+                                 u32 checksum)
 {
+    (void)size, (void)checksum;
     (void)storage;
     (void)last;
     return false;

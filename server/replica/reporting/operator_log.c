@@ -111,8 +111,10 @@ static void log_files(struct server *server)
 {
     struct observed *seen = &server->observed;
     bool log = storage_log_is_deleted(server->storage);
-    bool snapshot = expects_snapshot(server) &&
-                    storage_snapshot_is_deleted(server->storage, server->raft.snapshot.last);
+    bool snapshot =
+        expects_snapshot(server) &&
+        storage_snapshot_is_deleted(server->storage, server->raft.snapshot.last,
+                                    server->raft.snapshot.size, server->raft.snapshot.checksum);
     if (log && !seen->log_deleted)
         REPORT(server->world.report, REPORT_ERROR, "server", HEALTH_DELETED " event=files_deleted");
     else if (snapshot && !log && !seen->snapshot_deleted)

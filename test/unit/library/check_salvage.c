@@ -1,6 +1,7 @@
 /* check_salvage.c - a directory as one state: every entry of its log counts, and what speaks
  * against the directory is named. */
 #include "server/library/salvage.h"
+#include "server/storage/inside.h"
 
 #include "server/kv/kv.h"
 #include "test/unit/support/storage_story.h"
@@ -18,6 +19,7 @@ struct old {
     struct storage *storage;
     struct metadata metadata;
     u64 last;
+    u64 term;
     u64 session; /* of the entries that are appended from now on; 0: none */
     u64 serial;
     struct machine *empty;
@@ -52,7 +54,7 @@ static void old_open(struct old *old)
 
 static struct old old_directory(void)
 {
-    struct old old = {.memory = memory_create(), .last = 1, .empty = kv_create()};
+    struct old old = {.memory = memory_create(), .last = 1, .term = 3, .empty = kv_create()};
     struct storage_options options = {.segment_bytes = SMALL_SEGMENT};
     struct configuration members = members_of_three();
     report = story_report(NULL);
@@ -71,7 +73,7 @@ static void old_end(struct old *old)
 
 static void append(struct old *old, enum entry_type type, u64 commit, const struct buffer *payload)
 {
-    struct entry entry = {.id = {.term = 3, .index = ++old->last},
+    struct entry entry = {.id = {.term = old->term, .index = ++old->last},
                           .type = type,
                           .version = ENTRY_VERSION,
                           .time_ns = 1000 * old->last,
@@ -156,6 +158,30 @@ START_TEST(salvage_read__every_entry_counts)
     ck_assert_uint_eq(salvage.head.configuration.highest_id, HIGHEST);
     ck_assert_uint_eq(salvage.metadata.self, SELF);
     ck_assert_ptr_null(salvage.lacks);
+    salvage_deinit(&salvage);
+    old_end(&old);
+}
+END_TEST
+
+START_TEST(salvage_read__never_joins_the_entries_of_two_leaders)
+{
+    struct old old = old_directory();
+    struct salvage salvage;
+    u8 zeros[512] = {0};
+    append_word(&old, "a", 1);
+    append_word(&old, "b", 2);
+    u64 offset = old.storage->offset;
+    old.term++;
+    old.last--;
+    append_word(&old, "B", 2); /* replaces "b", and is then lost without a trace */
+    const struct iovec lost = {zeros, (size_t)(old.storage->offset - offset)};
+    append_word(&old, "C", 3);
+    ck_assert_int_eq(vfs_write_at(old.storage->file, &lost, 1, offset, &old.error), ERROR_NONE);
+    ck_assert_int_eq(read_all(&old, &salvage), ERROR_NONE);
+    must_hold(&salvage, "ab");
+    ck_assert_uint_eq(salvage.commit_hint, 2);
+    ck_assert_uint_eq(salvage.reached_index, 4);
+    ck_assert_ptr_nonnull(salvage.lacks);
     salvage_deinit(&salvage);
     old_end(&old);
 }

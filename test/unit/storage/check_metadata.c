@@ -258,7 +258,9 @@ START_TEST(metadata_open__refuses_when_both_slots_are_damaged)
         "metadata: slot A (offset 0): wrong magic; slot B (offset 4096): bad checksum. This "
         "server's term and vote are lost, and the directory must not be used again: move the "
         "directory away, create a new one with raftd --init, start the server to replicate the "
-        "data, and restore its vote with raftctl member readmit");
+        "data, and restore its vote with raftctl member readmit. If no server has an intact copy, "
+        "restore a backup, or move the directory to OLD and run raftd --force-new-cluster OLD "
+        "--incomplete");
     content_resize(memory_content_of(memory, "metadata"), 0);
     ck_assert_int_eq(open_at(memory, &metadata, NULL, &error), ERROR_CORRUPT);
     memory_destroy(memory);

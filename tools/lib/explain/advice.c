@@ -21,6 +21,8 @@ static const struct {
       "runbooks.md#two-clusters-share-a-name"}},
     {" history ",
      {"stop the writers, and choose which writes to keep", "runbooks.md#volume-snapshots"}},
+    {" no-intact-log ",
+     {"force a new cluster, or restore a backup", "runbooks.md#no-intact-copy-of-the-log"}},
     {" corrupt ",
      {"check that another server is healthy before you restart this one",
       "runbooks.md#memory-is-corrupt"}},

@@ -10,6 +10,7 @@
 #include "server/status/health.h"
 #include "tools/lib/explain/absent.h"
 #include "tools/lib/explain/links.h"
+#include "tools/lib/explain/lost_data.h"
 #include "tools/lib/explain/refusals.h"
 #include "tools/lib/explain/slowness.h"
 
@@ -113,7 +114,8 @@ void explain_server(const struct raftctl *raftctl, const struct verdict *verdict
         (void)reasons_add(reasons, REASON_STUCK, id, "it " HEALTH_STUCK,
                           reason_ms(stuck_ms(target, verdict->leader), lasts));
     if (info_number(target, "raft_log_deleted") != 0)
-        (void)reasons_add(reasons, REASON_DELETED, id, "%s", HEALTH_DELETED);
+        lost_data_advise(verdict, target,
+                         reasons_add(reasons, REASON_DELETED, id, "%s", HEALTH_DELETED));
     if (!is_recognised(raftctl, verdict, target))
         (void)reasons_add(reasons, REASON_UNRECOGNISED, id, HEALTH_UNRECOGNISED, id);
     if (info_number(target, "raft_diverged") != 0)
@@ -289,6 +291,8 @@ static void explain_campaigns(const struct raftctl *raftctl, const struct verdic
 {
     char why[WORD_SIZE];
     u32 candidates = 0;
+    if (lost_data_explain_election(verdict, reasons))
+        return;
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *candidate = &raftctl->targets[i];
         if (!target_is_valid(candidate) || strcmp(candidate->state, "candidate") != 0)

@@ -60,6 +60,7 @@
       "Figure 2: a server that lost its persistent state must not vote")                          \
     X(REASON_CERTIFICATE, "certificate", true, "")                                                \
     X(REASON_DAMAGED, "damaged", true, ON_A_DISK)                                                 \
+    X(REASON_NO_INTACT_LOG, "no-intact-log", true, ON_A_DISK)                                     \
     X(REASON_HEALTH, "health", true, "")                                                          \
     X(REASON_FAULTS, "faults", true, "")                                                          \
     X(REASON_REFUSED_VOTE, "refused-vote", true, "")                                              \

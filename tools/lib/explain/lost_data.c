@@ -1,0 +1,73 @@
+/* lost_data.c - see lost_data.h. */
+#include "tools/lib/explain/lost_data.h"
+
+static bool is_repairing(const struct target *target)
+{
+    return info_number(target, "raft_repairing") != 0;
+}
+
+static struct entry_id last_entry(const struct target *target)
+{
+    return (struct entry_id){.term = info_number(target, "raft_last_term"),
+                             .index = info_number(target, "raft_last_index")};
+}
+
+/* What a candidate's log must reach to get this server's vote. */
+static struct entry_id required_entry(const struct target *voter)
+{
+    if (!is_repairing(voter))
+        return last_entry(voter);
+    u64 index = info_number(voter, "raft_acked_through_index"); /* 0: unknown */
+    return (struct entry_id){.term = info_number(voter, "raft_acked_through_term"),
+                             .index = index != 0 ? index : UINT64_MAX};
+}
+
+static bool can_win(const struct verdict *verdict, const struct target *candidate)
+{
+    u32 votes = 0;
+    for (u32 i = 0; i < verdict->counted; i++)
+        votes += entry_id_is_up_to_date(last_entry(candidate),
+                                        required_entry(verdict->counted_voters[i]));
+    return !is_repairing(candidate) && votes * 2 > verdict->voters;
+}
+
+bool lost_data_explain_election(const struct verdict *verdict, struct reasons *reasons)
+{
+    /* An absent voter may have an intact log. */
+    if (verdict->counted == 0 || verdict->counted != verdict->voters)
+        return false;
+    const struct target *best = verdict->counted_voters[0];
+    for (u32 i = 0; i < verdict->counted; i++) {
+        const struct target *voter = verdict->counted_voters[i];
+        if (can_win(verdict, voter))
+            return false;
+        if (!entry_id_is_up_to_date(last_entry(best), last_entry(voter)))
+            best = voter;
+    }
+    reason_set_step(reasons_add(reasons, REASON_NO_INTACT_LOG, SERVER_NONE,
+                                "no voter is known to have an intact copy of the log, so none can "
+                                "be elected: waiting will not help"),
+                    "stop all servers, move server %u's data directory DIR to DIR.old, run raftd "
+                    "--id %u --data DIR --force-new-cluster DIR.old --incomplete --yes, and start "
+                    "it as the only server in cluster.conf; or restore a backup",
+                    best->answered_id, best->answered_id);
+    return true;
+}
+
+void lost_data_advise(const struct verdict *verdict, const struct target *target,
+                      struct reason *reason)
+{
+    u32 affected = 0;
+    for (u32 i = 0; i < verdict->counted; i++)
+        affected += info_number(verdict->counted_voters[i], "raft_log_deleted") != 0;
+    if (verdict->meshed * 2 > verdict->voters)
+        reason_set_step(reason,
+                        "stop server %u, move its data directory away, create a new one with raftd "
+                        "--init, start the server, and run raftctl member readmit %u",
+                        target->answered_id, target->answered_id);
+    else if (verdict->leader != NULL && affected * 2 >= verdict->voters)
+        reason_set_step(reason,
+                        "restart nothing: stop the writers, start a new cluster, and copy the keys "
+                        "into it with raftctl import redis://%s",
+                        verdict->leader->address);
+}
