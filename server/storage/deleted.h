@@ -9,19 +9,9 @@
 #ifndef MAILRAFT_STORAGE_DELETED_H
 #define MAILRAFT_STORAGE_DELETED_H
 
-#include "server/storage/storage.h"
+#include "common/types.h"
 
-/* What earlier checks have verified. */
-struct verified_files {
-    struct file_check *check; /* NULL until it is first needed */
-    bool overwritten;         /* the last result for the log and the metadata */
-    u64 broken_segment;       /* the newest that was bad when last checked while open; 0: none */
-    u64 *stamps;              /* of the closed segments from first_stamped on; 0: not verified */
-    u64 first_stamped;
-    size_t stamp_count;
-    struct snapshot_info snapshot;     /* to be checked next */
-    struct snapshot_info bad_snapshot; /* failed the last check; zeros: none */
-};
+struct storage;
 
 /* Checks the directory, its lock, the metadata, the peers' identities and all segments in use. */
 bool storage_log_is_deleted(struct storage *storage);

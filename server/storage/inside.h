@@ -3,7 +3,6 @@
 #define MAILRAFT_STORAGE_INSIDE_H
 
 #include "common/sync.h"
-#include "server/storage/deleted.h"
 #include "server/storage/known_peers.h"
 #include "server/storage/log_index.h"
 #include "server/storage/log_writer.h"
@@ -20,6 +19,18 @@ struct batch_in_flight {
     struct span *spans; /* one reference each */
     u32 span_count;
     struct log_write write;
+};
+
+/* What the checks of deleted.h have verified. */
+struct verified_files {
+    struct file_check *check; /* NULL until it is first needed */
+    bool overwritten;         /* the last result for the log and the metadata */
+    u64 broken_segment;       /* the newest that was bad when last checked while open; 0: none */
+    u64 *stamps;              /* of the closed segments from first_stamped on; 0: not verified */
+    u64 first_stamped;
+    size_t stamp_count;
+    struct snapshot_info snapshot;     /* to be checked next */
+    struct snapshot_info bad_snapshot; /* failed the last check; zeros: none */
 };
 
 /* Fields without a word are the server thread's. */
@@ -65,6 +76,8 @@ struct storage {
     struct preparer preparer; /* has a lock of its own */
     struct log_writer writer; /* the same */
 };
+
+void storage_release_flight(struct batch_in_flight *flight);
 
 /* Says so if the storage has failed for good. Thread: any. */
 WARN_UNUSED enum error_code storage_failed(struct storage *storage, struct error *error);

@@ -14,6 +14,7 @@
 #include "server/storage/advice.h"
 #include "server/storage/budget.h"
 #include "server/storage/data_files.h"
+#include "server/storage/file_check.h"
 #include "server/storage/gap.h"
 #include "server/storage/init.h"
 #include "server/storage/inside.h"
@@ -613,6 +614,25 @@ enum error_code storage_open(struct vfs *vfs, const struct storage_options *opti
     memory_free(opened->pieces);
     memory_free(opened);
     return error_add(error, "open data directory %s", vfs->root);
+}
+
+void storage_close(struct storage *storage)
+{
+    if (storage == NULL)
+        return;
+    file_check_destroy(storage->verified.check);
+    log_writer_deinit(&storage->writer);
+    storage_release_flight(&storage->flight);
+    preparer_deinit(&storage->preparer);
+    vfs_close(storage->file);
+    known_peers_close(&storage->known_peers);
+    starts_deinit(&storage->starts);
+    metadata_close(&storage->metadata);
+    log_index_deinit(&storage->index);
+    mutex_deinit(&storage->lock);
+    memory_free(storage->pieces);
+    memory_free(storage->verified.stamps);
+    memory_free(storage);
 }
 
 static enum error_code inspect(struct storage *storage, const struct storage_loader *loader,

@@ -10,7 +10,6 @@
 #include "common/clock.h"
 #include "common/crc32c.h"
 #include "common/memory.h"
-#include "server/storage/file_check.h"
 #include "server/storage/inside.h"
 
 /* How often the job that makes segments is told of progress: each so many bytes, or each such part
@@ -48,31 +47,12 @@ static enum error_code fail_for_good(struct storage *storage, struct error *erro
     return error->code;
 }
 
-static void release_flight(struct batch_in_flight *flight)
+void storage_release_flight(struct batch_in_flight *flight)
 {
     for (u32 i = 0; i < flight->span_count; i++)
         span_release(&flight->spans[i]);
     memory_free(flight->spans);
     *flight = (struct batch_in_flight){0};
-}
-
-void storage_close(struct storage *storage)
-{
-    if (storage == NULL)
-        return;
-    file_check_destroy(storage->verified.check);
-    log_writer_deinit(&storage->writer);
-    release_flight(&storage->flight);
-    preparer_deinit(&storage->preparer);
-    vfs_close(storage->file);
-    known_peers_close(&storage->known_peers);
-    starts_deinit(&storage->starts);
-    metadata_close(&storage->metadata);
-    log_index_deinit(&storage->index);
-    mutex_deinit(&storage->lock);
-    memory_free(storage->pieces);
-    memory_free(storage->verified.stamps);
-    memory_free(storage);
 }
 
 /* ---- waiting for the disk ---- */
@@ -177,7 +157,7 @@ static void land_flight(struct storage *storage)
         publish_batch(storage, flight->first, flight->count, write->offset);
     else
         (void)fail_for_good(storage, &write->error);
-    release_flight(flight);
+    storage_release_flight(flight);
 }
 
 /* Every function that writes begins here. Also reports an earlier failure. */
