@@ -5,7 +5,7 @@
 bound: $(B)/bound $(B)/load $(B)/machine $(B)/count.so $(B)/slow.so ## build raftbench's load generator and no-consensus baseline
 
 .PHONY: bench-small
-bench-small: all bound ## compare the cost of a write with the baseline and Redis (a minute)
+bench-small: all bound ## compare the cost of a write with the baseline and Redis (a minute; tools/setup bench)
 	tools/raftbench --build $(B) --only small
 
 $(B)/embedded: $(B)/tools/mailraft/bench/embedded.o $(B)/libmailraft.a
@@ -39,7 +39,7 @@ bench-release: all bound ## compare speed with the previous release; fail below 
 	tools/raftbench --build $(B) --only regression --rounds 15 --seconds 0.3 --changelog docs/CHANGELOG.md \
 	    --versus build/previous/$(lastword $(RELEASE))-optimised/build/release
 FIGURES ?=
-figures: all bound ## measure the results in docs/performance.md and README.md (30 minutes; root; FIGURES=--only PART|--resume|--smoke)
+figures: all bound ## measure the results in docs/performance.md and README.md (30 minutes; root; tools/setup bench; FIGURES=--only PART|--resume|--smoke)
 	tools/mailraft/bench/figures.py --build $(B) $(FIGURES)
 BENCH ?= 4000000 256
 bench-kv: $(B)/test/unit/bench_kv ## measure pauses and speed of a large store (BENCH="4000000 256" needs 5 GB)
@@ -59,7 +59,7 @@ bench-page: all ## measure size, load time and frame times of the HTML timeline 
 
 .PHONY: bench-check
 BENCH_CHECK ?= --operations 1000000 --clients 16
-bench-check: $(B)/raftcheck ## how long raftcheck takes for a million operations of raftstress's clients
+bench-check: $(B)/raftcheck ## measure how long raftcheck takes for a million operations of raftstress's clients
 	PYTHONPATH=tools python3 -B -m mailraft.stress.pretend $(BENCH_CHECK) $(B)/bench-check.jsonl
 	$< --verbose $(B)/bench-check.jsonl
 	@rm $(B)/bench-check.jsonl

@@ -39,7 +39,7 @@ lint-structure: all lint-playground ## only the checks of the source's structure
 
 # Only what is shipped: gcc 12 does not see that the tests' and the simulator's allocations end the
 # program when they fail.
-analyze: $(B)/proto/raft.pb.h ## run gcc -fanalyzer on the server and tools, and clang's analyser in depth on new code
+analyze: $(B)/proto/raft.pb.h ## run gcc -fanalyzer on the server and tools, and clang's analyser in depth on new code (tools/setup lint)
 	@printf '%s\n' $(filter-out test/% $(SIM_SOURCES) tools/lib/history/% tools/lib/scenario/% tools/mailraft/bench/% tools/examples/%,$(C_SOURCES)) | xargs -P $(JOBS) -I FILE \
 	    $(CC) $(STANDARD) -O2 -fanalyzer -Werror $(INCLUDES) -c FILE -o /dev/null
 	@echo "gcc -fanalyzer: clean"

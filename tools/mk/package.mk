@@ -35,10 +35,10 @@ build/package/hosts:
 	cd $@.new && apt-get -qq download prometheus-node-exporter
 	cd $@.new/ssh && apt-get -qq download openssh-client openssh-server openssh-sftp-server libwrap0 runit-helper
 	mv $@.new $@
-package-test: deb build/package/released build/package/previous build/package/hosts ## test the packages, the guide and the runbooks in containers (root)
+package-test: deb build/package/released build/package/previous build/package/hosts ## test the packages, the guide and the runbooks in containers (root; tools/setup package)
 	lintian --fail-on error,warning build/package/*.changes
 	@PACKAGES=$(CURDIR)/build/package test/run-process -j 1 $(B) test_package test_guide test_host_install test_runbooks
-trial: deb ## test the packages through an upgrade, full disk, lost host, restore and CA rotation (root)
+trial: deb ## test the packages through an upgrade, full disk, lost host, restore and CA rotation (root; tools/setup package)
 	@PACKAGES=$(CURDIR)/build/package test/run-process -v -j 1 $(B) test_trial
 reproducible: deb ## build the packages again elsewhere, and compare every byte
 	@tools/package/dist build/package/again $(VERSION) deb

@@ -129,7 +129,7 @@ $(RELEASE:%=rolling-%): rolling-%: all previous
 	    $(or $(if $(QUICK),$(QUICK_ROLLING_$*)),test_rolling test_rolling_identity)
 released-scenarios: all ## play the scenario files of the releases
 	@test/compat/released-scenarios $(B)
-abi: library previous ## compare the binary interface of the libraries with the releases; no public name is removed
+abi: library previous ## compare the binary interface of the libraries with the releases; fail if a public name is gone (tools/setup extended)
 	@! git log -p --format= -- test/compat/interface.txt | grep '^-[a-z]' || \
 	    { echo "abi: these lines were removed from test/compat/interface.txt" >&2; exit 1; }
 	@for release in $(RELEASE:%=build/previous/%); do for library in $(LIBRARIES:%=lib%.so.0); do \
@@ -223,11 +223,11 @@ fuzzers: $(addprefix $(B)/,$(FUZZ))
 unit-slow: ## the unit suites that `make test` and `make check` omit
 	@$(MAKE) --no-print-directory unit UNIT="$(SLOW_SUITES)"
 
-test: ## unit, scenario and whole-process tests
+test: ## unit, scenario and whole-process tests (tools/setup test)
 	@MAKE=$(MAKE) test/run-parts "unit QUICK=yes" check-table "scenarios DESIGNS=per-state" process
 
 .PHONY: check nightly
-check: lint-quick ## before each commit: lint, unit tests, scenarios and a few process tests
+check: lint-quick ## before each commit: lint, unit tests, scenarios and a few process tests (tools/setup lint)
 	@$(MAKE) --no-print-directory unit scenarios QUICK=yes DESIGNS=per-state
 	@$(MAKE) --no-print-directory process PROCESS="test_alike test_transactions test_fail_over"
 nightly: ## what CI omits: every mutant, labs, examples, packages, long sweeps (hours, as root; resumable)
