@@ -160,7 +160,7 @@ def help_text(*command: str) -> str:
 
 def options_of(text: str) -> list[tuple[str, str]]:
     """Returns each option's names and description. argp puts the description of long names on the next line."""
-    options = re.findall(r"^ {2,6}((?:-\S+, )*-\S+)(?:\n {7,}| *)(.*)", text, re.M)
+    options = re.findall(r"^ {2,}((?:-\S+, )*-\S+)(?:\n {7,}| *)(.*)", text, re.M)
     if undescribed := [name for name, meaning in options if not meaning]:
         sys.exit(f"docs: --help has no description of {', '.join(undescribed)}")
     return [(name, meaning) for name, meaning in options if not name.endswith(("--usage", "--version", "--help"))]

@@ -189,11 +189,18 @@ class Contents(Case):
                           "docs/a.md: #lost is gone, but a release names it; see test/compat/runbooks.txt",
                           "docs/a.md: the setting stop-wait does not exist", "make help: tools/setup has no mode old"])
 
-    def test_an_option_with_two_long_names_keeps_its_description(self):
-        self.assertRegex(Path(TOP, "docs/raftctl.md").read_text(), r"--key=PATTERN, --match=PATTERN +list only")
+    def test_options_keep_their_descriptions(self):
+        self.assertRegex(Path(TOP, "docs/raftctl.md").read_text(),
+                         r"--key=PATTERN +list only.*\n.*\n +--match=PATTERN +the")
         text = Path(self.directory, "help")
-        text.write_text(run(os.path.join(BUILD, "raftctl"), "writes", "--help")[1])
-        self.assertIn("match=PATTERN\nlist only", run("awk", "-f", f"{TOP}/tools/package/help.awk", str(text))[1])
+        text.write_text(run(os.path.join(BUILD, "raftpipe"), "--help")[1])  # has a description on the next line
+        self.assertIn("LOW..HIGH\nelection timeout", run("awk", "-f", f"{TOP}/tools/package/help.awk", str(text))[1])
+
+    def test_a_garbled_option_is_not_left_out_of_the_reference(self):
+        garbled = " " * 35 + "--key=PATTERN, --match=PATTERN\nlist only\n"
+        status, output = run("/usr/bin/python3", "-B", "-c", f"import generate; generate.options_of({garbled!r})",
+                             cwd=os.path.join(TOP, "tools/docs"))
+        self.assertEqual((status, output), (1, "docs: --help has no description of --key=PATTERN, --match=PATTERN\n"))
 
     def test_broken_links_are_detected(self):
         Path(self.directory, "README.md").write_text("# A title\n[ok](#a-title) [bad](#other) [bad](gone.md)\n")

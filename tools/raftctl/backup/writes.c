@@ -36,7 +36,8 @@ static const struct argp_option option_table[] = {
      "list only writes to keys that match this glob pattern, flushes, and scripts that declare no "
      "keys or have a matching argument; may be repeated",
      0},
-    {"match", 0, NULL, OPTION_ALIAS, NULL, 0},
+    /* Not an OPTION_ALIAS: argp garbles a long description that follows two long names. */
+    {"match", OPTION_MATCH, "PATTERN", 0, "the same as --key", 0},
     {"json", 'j', NULL, 0, "print one JSON object per line", 0},
     {0}};
 
