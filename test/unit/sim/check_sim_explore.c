@@ -177,18 +177,21 @@ END_TEST
 
 START_TEST(exceptions__each_is_in_the_guarantees)
 {
-    static char text[64 * 1024];
+    static const char *const pages[] = {"docs/guarantees.md", "docs/specification.md"};
+    static char text[256 * 1024];
     size_t size = 0;
-    FILE *file = fopen("docs/guarantees.md", "re");
-    ck_assert_ptr_nonnull(file);
-    for (int c; (c = getc(file)) != EOF && size + 1 < sizeof(text);) {
-        if (!isspace(c) || (size > 0 && text[size - 1] != ' '))
-            text[size++] = (char)(isspace(c) ? ' ' : c);
+    for (size_t i = 0; i < ARRAY_LENGTH(pages); i++) {
+        FILE *file = fopen(pages[i], "re");
+        ck_assert_ptr_nonnull(file);
+        for (int c; (c = getc(file)) != EOF && size + 1 < sizeof(text);) {
+            if (!isspace(c) || (size > 0 && text[size - 1] != ' '))
+                text[size++] = (char)(isspace(c) ? ' ' : c);
+        }
+        ck_assert_int_eq(fclose(file), 0);
     }
-    ck_assert_int_eq(fclose(file), 0);
     for (u32 exception = EXCEPTION_NONE + 1; exception < EXCEPTION_END; exception++)
         ck_assert_msg(strstr(text, exception_texts[exception].quotation) != NULL,
-                      "docs/guarantees.md does not say \"%s\"",
+                      "neither %s nor %s says \"%s\"", pages[0], pages[1],
                       exception_texts[exception].quotation);
 }
 END_TEST

@@ -88,7 +88,7 @@ static void print_moves(const struct search_result *result)
 
 static void print_exceptions(const struct search_result *result)
 {
-    const char *heading = "Moves left out, as exceptions in docs/guarantees.md:\n";
+    const char *heading = "Moves left out, as exceptions to the guarantees:\n";
     for (u32 exception = EXCEPTION_NONE + 1; exception < EXCEPTION_END; exception++) {
         if (result->excluded[exception] == 0)
             continue;
