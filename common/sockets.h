@@ -79,6 +79,11 @@ void poller_remove(struct poller *poller, int fd);
 /* Waits for events, at most `timeout_ms` (-1: no limit), and returns their number. All wake-ups so
  * far are consumed before it returns, and appear as one event whose tag is `poller`. */
 int poller_wait(struct poller *poller, struct epoll_event *events, int capacity, int timeout_ms);
+/* The timeout with which a wait ends just after `due_ns`; 0 if that time has come. */
+static inline int poller_timeout_ms(u64 due_ns, u64 now_ns)
+{
+    return due_ns <= now_ns ? 0 : (int)((due_ns - now_ns) / NS_PER_MS) + 1;
+}
 /* Ends the current or the next poller_wait. */
 void poller_wake(const struct poller *poller);
 

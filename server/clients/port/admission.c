@@ -144,6 +144,6 @@ void admission_work(struct clients *clients)
 
 int admission_timeout_ms(struct clients *clients)
 {
-    u64 due_ns = u64_max(clients->port->admission.next_check_ns, clients->now_ns);
-    return has_checks(clients) ? (int)((due_ns - clients->now_ns) / NS_PER_MS) + 1 : -1;
+    u64 due_ns = clients->port->admission.next_check_ns;
+    return has_checks(clients) ? poller_timeout_ms(due_ns, clients->now_ns) : -1;
 }

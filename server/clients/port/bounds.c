@@ -300,9 +300,7 @@ int bounds_timeout_ms(struct clients *clients)
     if (trim_is_due(clients))
         ends_ns = u64_min(ends_ns, u64_max(clients->port->eviction.heard_ns + MEMORY_TRIM_REST_NS,
                                            clients->now_ns + NS_PER_MS));
-    if (ends_ns == UINT64_MAX)
-        return -1;
-    return ends_ns <= clients->now_ns ? 0 : (int)((ends_ns - clients->now_ns) / NS_PER_MS) + 1;
+    return ends_ns == UINT64_MAX ? -1 : poller_timeout_ms(ends_ns, clients->now_ns);
 }
 
 /* ---- hosts that have too many ---- */

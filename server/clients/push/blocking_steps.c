@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/memory.h"
+#include "common/sockets.h"
 #include "common/value.h"
 
 enum {
@@ -193,5 +194,5 @@ int blocking_steps_timeout_ms(struct waiters *waiters, u64 now_ns, u64 stale_fro
     u64 due_ns = u64_min(waiters_due_ns(waiters), now_ns + CHECK_INTERVAL_MS * NS_PER_MS);
     if (waiters->heap_count > 0)
         due_ns = u64_min(due_ns, stale_from_ns);
-    return due_ns <= now_ns ? 0 : (int)((due_ns - now_ns) / NS_PER_MS) + 1;
+    return poller_timeout_ms(due_ns, now_ns);
 }

@@ -3,6 +3,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "common/sockets.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -290,9 +291,7 @@ void census_work(struct census *census, u64 now_ns,
 
 int census_timeout_ms(const struct census *census, u64 now_ns)
 {
-    if (census->next_tick_ns == 0)
-        return -1;
-    return (int)((u64_max(census->next_tick_ns, now_ns) - now_ns) / NS_PER_MS) + 1;
+    return census->next_tick_ns == 0 ? -1 : poller_timeout_ms(census->next_tick_ns, now_ns);
 }
 
 /* ---- counts ---- */

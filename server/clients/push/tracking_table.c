@@ -2,6 +2,7 @@
 #include "server/clients/push/tracking_table.h"
 
 #include "common/clock.h"
+#include "common/sockets.h"
 #include "common/value.h"
 
 /* Two separate namespaces of exact names. */
@@ -383,5 +384,5 @@ int tracking_table_timeout_ms(const struct tracking_table *table, u64 now_ns, u6
         return 0;
     /* Bounded, because the deadline can move forward without an event. */
     u64 due_ns = table->is_stale ? table->repeat_ns : u64_min(stale_from_ns, now_ns + REPEAT_NS);
-    return (int)((due_ns - u64_min(due_ns, now_ns)) / NS_PER_MS) + 1;
+    return poller_timeout_ms(due_ns, now_ns);
 }

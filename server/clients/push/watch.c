@@ -6,6 +6,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "common/sockets.h"
 #include "common/value.h"
 
 enum {
@@ -417,7 +418,7 @@ static int timers_timeout_ms(const struct watches *watches, struct watch_clock c
     u64 due_ns = u64_min(clock.stale_from_ns, clock.now_ns + PROGRESS_NS);
     if (watches->progress_ns != 0)
         due_ns = u64_min(due_ns, watches->progress_ns);
-    return (int)((due_ns - u64_min(due_ns, clock.now_ns)) / NS_PER_MS) + 1;
+    return poller_timeout_ms(due_ns, clock.now_ns);
 }
 
 /* ---- the port's rounds ---- */

@@ -37,7 +37,7 @@ int readonly_timeout_ms(struct clients *clients)
     if (!is_enabled(clients) || clients->stalled)
         return -1;
     u64 due_ns = u64_max(clients->renewed_ns, clients->options.liveness->confirmed_ns) + RENEWAL_NS;
-    return (int)((due_ns - u64_min(due_ns, clients->now_ns) + NS_PER_MS - 1) / NS_PER_MS);
+    return poller_timeout_ms(due_ns, clients->now_ns);
 }
 
 void readonly_renew(struct clients *clients)
