@@ -35,7 +35,7 @@ struct input {
     u64 received;               /* bytes since the start */
     u64 heard_ns;               /* when bytes last came */
     u64 complete_ns;            /* no complete command in `bytes` was read before this */
-    u32 command_bytes_max;      /* of the longest command so far */
+    u32 string_bytes_max;       /* of any string that its commands so far can store */
     u8 guard;                   /* enum connection_guard */
     bool has_ended : 1;         /* nothing more is read */
     bool hung_up : 1;           /* the client has closed its side, after input that is not read */

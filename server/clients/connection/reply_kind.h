@@ -17,6 +17,18 @@ static inline enum reply_kind reply_kind_of(const struct kv_call *call)
     return kv_call_has(call, KV_POPS) ? REPLY_POPPED : REPLY_SHORT;
 }
 
+enum { STRING_BYTES_UNKNOWN = INT32_MAX };
+
+/* Whether it can store a string that is longer than both itself and all stored strings. */
+static inline bool command_may_lengthen_string(enum kv_command command)
+{
+    static const bool may[KV_COMMAND_END] = {
+        [KV_APPEND] = true,   [KV_SETRANGE] = true, [KV_SETBIT] = true,
+        [KV_BITFIELD] = true, [KV_PFADD] = true,    [KV_PFMERGE] = true,
+        [KV_EVAL] = true,     [KV_EVALSHA] = true,  [KV_RAFT_DO] = true};
+    return may[command];
+}
+
 /* About the largest size that the reply can have, if no string exceeds `string_bytes_max`.
  * 0: it is short. UINT32_MAX: there is no bound. */
 static inline u32 reply_size_bound(enum kv_command command, enum reply_kind kind,

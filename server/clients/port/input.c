@@ -143,8 +143,8 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
             done = size;
             break;
         }
-        if (parser->size > connection->input.command_bytes_max)
-            connection->input.command_bytes_max = (u32)parser->size;
+        if (parser->size > connection->input.string_bytes_max)
+            connection->input.string_bytes_max = (u32)parser->size;
         done += parser->size;
         resp_parser_reset(parser);
     }

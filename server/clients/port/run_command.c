@@ -396,6 +396,8 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
         return result;
     if (monitors_exist(&clients->feeds.monitors) && is_monitored(info, local, arguments, count))
         monitors_prepare(&clients->feeds.monitors, connection, arguments, count);
+    if (info != NULL && command_may_lengthen_string(info->command))
+        connection->input.string_bytes_max = STRING_BYTES_UNKNOWN;
     if (command_is_queued(connection, &arguments[0]))
         return dispatch_queued(clients, connection, arguments, count);
     if (name != NULL && is_restricted(connection, local, arity, count))

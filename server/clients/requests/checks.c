@@ -100,9 +100,9 @@ static u32 string_bytes_max(const struct clients *clients, const struct connecti
 {
     const struct kv_view *store = clients->options.store;
     if (store == NULL)
-        return INT32_MAX;
+        return STRING_BYTES_UNKNOWN;
     return (u32)u64_max(atomic_load_explicit(&store->string_bytes_max, memory_order_relaxed),
-                        connection->input.command_bytes_max);
+                        connection->input.string_bytes_max);
 }
 
 bool checks_may_submit(struct clients *clients, struct connection *connection, bool blocks,
