@@ -242,10 +242,11 @@ enum mailraft_result mailraft_rescue(const struct mailraft_options *options,
 /* Adds this server to a running key-value cluster. `through` lists client addresses of members.
  * `listen` is "HOST:PORT,HOST:PORT", the peer and client addresses; NULL selects this host's
  * address and the ports of the member that replies. `*id` receives options->id or, if that is 0, an
- * ID assigned by the cluster. options->config_file is created if absent, and this server's line is
- * added if missing; its passwords and certificates are used. The data directory is checked first;
- * create it afterwards with mailraft_make and MAILRAFT_JOIN. `told` may be NULL; it receives a
- * summary, and a warning on a second line if a voter is dead. Blocks. */
+ * ID assigned by the cluster. options->config_file is created if absent. This server's line is
+ * added if missing, as are the other members' if it lists none; its passwords and certificates are
+ * used. The data directory is checked first; create it afterwards with mailraft_make and
+ * MAILRAFT_JOIN. `told` may be NULL; it receives a summary, and a warning on a second line if a
+ * voter is dead. Blocks. */
 enum mailraft_result mailraft_join(const struct mailraft_options *options, const char *through,
                                    const char *listen, bool learner, uint32_t *id,
                                    struct mailraft_answer *told, struct mailraft_error *error);

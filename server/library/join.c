@@ -282,13 +282,18 @@ enum error_code join_write_config(const struct joining *joining, const char *pat
     return end_file(file, written, path, error);
 }
 
-enum error_code join_add_line(const struct joining *joining, const char *path, struct error *error)
+enum error_code join_add_lines(const struct joining *joining, const char *path, bool own,
+                               bool others, struct error *error)
 {
-    const struct member *own = configuration_member(&joining->configuration, joining->id);
+    const struct configuration *members = &joining->configuration;
     int file = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
     if (file < 0)
         return permissions_fail(error, ERROR_IO, "open", path);
     /* What stands before it may have no end of its own. */
-    bool written = write(file, "\n", 1) == 1 && write_line(file, own);
+    bool written = write(file, "\n", 1) == 1;
+    for (u32 i = 0; i < members->count && written; i++) {
+        if (members->members[i].id == joining->id ? own : others)
+            written = write_line(file, &members->members[i]);
+    }
     return end_file(file, written, path, error);
 }

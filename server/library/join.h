@@ -25,8 +25,8 @@ WARN_UNUSED enum error_code join_cluster(struct joining *joining, struct error *
 WARN_UNUSED enum error_code join_write_config(const struct joining *joining, const char *path,
                                               struct error *error);
 
-/* Adds this server's line to such a file. Errors: ERROR_IO. */
-WARN_UNUSED enum error_code join_add_line(const struct joining *joining, const char *path,
-                                          struct error *error);
+/* Adds this server's line, those of the other members, or both to such a file. Errors: ERROR_IO. */
+WARN_UNUSED enum error_code join_add_lines(const struct joining *joining, const char *path,
+                                           bool own, bool others, struct error *error);
 
 #endif

@@ -38,9 +38,10 @@ static enum error_code read_overrides(const char *given, struct joining *joining
 }
 
 /* Which cluster it is, who may ask it, and where this server is to be, if the file says so already.
- * `*has_line`: it does. */
+ * `*has_line`: it does. `*has_others`: it lists another server. */
 static enum error_code read_file(const struct mailraft_options *options, struct joining *joining,
-                                 char listen[2 * ADDRESS_SIZE], bool *has_line, struct error *error)
+                                 char listen[2 * ADDRESS_SIZE], bool *has_line, bool *has_others,
+                                 struct error *error)
 {
     struct settings settings;
     settings_init(&settings);
@@ -50,6 +51,7 @@ static enum error_code read_file(const struct mailraft_options *options, struct 
         const struct settings_values *values = &settings.values;
         const struct member *self = configuration_member(&values->configuration, options->id);
         *has_line = self != NULL;
+        *has_others = values->configuration.count > (self != NULL ? 1U : 0U);
         if (self != NULL) {
             (void)snprintf(listen, 2 * ADDRESS_SIZE, "%s,%s", self->peer_address,
                            self->client_address);
@@ -98,10 +100,11 @@ enum mailraft_result mailraft_join(const struct mailraft_options *options, const
     bool is_there =
         options->config_file == NULL || access(options->config_file, F_OK) == 0 || errno != ENOENT;
     bool has_line = false;
+    bool has_others = false;
     struct error failure = {0};
     enum error_code code = ERROR_NONE;
     if (is_there)
-        code = read_file(options, &joining, own_line, &has_line, &failure);
+        code = read_file(options, &joining, own_line, &has_line, &has_others, &failure);
     else
         code = read_overrides(options->config, &joining, &failure);
     if (code == ERROR_NONE && options->data != NULL)
@@ -117,7 +120,7 @@ enum mailraft_result mailraft_join(const struct mailraft_options *options, const
     }
     if (code == ERROR_NONE && !is_there)
         code = join_write_config(&joining, options->config_file, &failure);
-    else if (code == ERROR_NONE && !has_line)
-        code = join_add_line(&joining, options->config_file, &failure);
+    else if (code == ERROR_NONE && options->config_file != NULL && !(has_line && has_others))
+        code = join_add_lines(&joining, options->config_file, !has_line, !has_others, &failure);
     return error_give(error, code, &failure);
 }

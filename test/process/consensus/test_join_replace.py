@@ -2,6 +2,7 @@
 import os
 import shutil
 import signal
+from pathlib import Path
 
 import pytest
 
@@ -96,3 +97,16 @@ class JoinReplace(Advised):
         self.joins(0, "replaces server", learner, leader.address, old.number)
         learner.start()
         self.wait_for_voters([leader, follower, learner])
+
+    @pytest.mark.extended
+    def test_a_file_that_lists_no_other_server(self):
+        leader = self.start()
+        old, follower = self.servers.followers()
+        old.kill()
+        new = self.servers.add_server()
+        new.own_config = os.path.join(self.directory, "own.conf")
+        Path(new.own_config).write_text("cluster-id test\n" + new.config_line())
+        self.joins(0, "replaces server", new, leader.address, old.number)
+        self.assertIn(leader.config_line(), Path(new.own_config).read_text())
+        new.start()
+        self.wait_for_voters([leader, follower, new])

@@ -93,6 +93,8 @@ void port_chaos_prepare(struct cluster_config *config, struct chaos_plan *plan)
     if (rng_chance(&rng, 1, 3))
         config->options[config->option_count++] =
             (struct cluster_option){"readonly-reads", "local"};
+    if (rng_chance(&rng, 1, 4)) /* no fault of these runs changes a clock's rate */
+        config->options[config->option_count++] = (struct cluster_option){"read-lease", "100ms"};
 }
 
 static struct workload *workload_create(struct ports *ports, const struct chaos_options *options)
