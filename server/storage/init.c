@@ -35,6 +35,7 @@
 
 #include "common/crc32c.h"
 #include "common/memory.h"
+#include "server/storage/advice.h"
 #include "server/storage/data_files.h"
 #include "server/storage/known_peers.h"
 #include "server/storage/metadata.h"
@@ -82,16 +83,17 @@ static enum error_code refuse_unless_free(struct vfs *vfs, struct census *census
             error, ERROR_EXISTS,
             "%s: the directory is already initialised: start its server without this option",
             vfs->root);
+    /* A server adds files of other names. Among foreign files, one name may match by chance. */
+    if (census->ours > (census->other > 0 ? 1U : 0U) && !census->metadata_new)
+        return error_set(error, ERROR_EXISTS,
+                         "%s: the directory has a log or snapshots but no metadata, so its "
+                         "metadata was lost, and nothing was changed: " ADVICE_BEGIN_BLANK,
+                         vfs->root);
     if (census->other > 0)
         return error_set(error, ERROR_EXISTS,
                          "%s: the directory is not empty (it contains \"%s\"); a new data "
                          "directory must be empty",
                          vfs->root, census->name);
-    if (census->ours > 0 && !census->metadata_new)
-        return error_set(error, ERROR_EXISTS,
-                         "%s: the directory has a log or snapshots but no metadata, so its "
-                         "metadata was lost; nothing was changed",
-                         vfs->root);
     return ERROR_NONE;
 }
 

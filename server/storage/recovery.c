@@ -70,9 +70,9 @@ enum error_code recovery_list(struct vfs *vfs, u64 **ids, size_t *count, struct 
     enum error_code code = vfs_list(vfs, DATA_LOG, collect_id, &list, error);
     if (list.count > 1)
         qsort(list.ids, list.count, sizeof(list.ids[0]), compare_ids);
-    if (code == ERROR_NONE && list.count == 0)
-        code = error_set(error, ERROR_CORRUPT,
-                         "log: there is no segment in the directory. " ADVICE_LAST_COPY);
+    if (code == ERROR_MISSING || (code == ERROR_NONE && list.count == 0))
+        code = error_set(error, code == ERROR_NONE ? ERROR_CORRUPT : code,
+                         "log: there is no segment in the directory: " ADVICE_BEGIN_BLANK);
     if (code != ERROR_NONE) {
         memory_free(list.ids);
         list = (struct id_list){0};
@@ -160,13 +160,19 @@ static bool take_damage(struct recovery *recovery, struct scan *scan)
     return scan_skip(scan);
 }
 
-/* Whether nothing was ever written behind the header of a segment that cannot be read. */
+/* Whether nothing was ever written behind the header of a segment that cannot be read. A file that
+ * was emptied or zeroed whole may have held batches, even the newest: a spare need not exist. */
 static enum error_code is_blank(struct scan *scan, bool *blank, struct error *error)
 {
     u64 size = scan->window.file_size;
-    *blank = true;
+    const u8 *data;
+    *blank = false;
+    if (size <= SEGMENT_HEADER_SIZE)
+        return ERROR_NONE;
+    if (window_get(&scan->window, 0, SEGMENT_HEADER_SIZE, &data, error) != ERROR_NONE)
+        return error->code;
+    *blank = !bytes_are_zero(data, SEGMENT_HEADER_SIZE);
     for (u64 at = SEGMENT_HEADER_SIZE; at < size && *blank; at += WRITE_PIECE_SIZE) {
-        const u8 *data;
         size_t piece = (size_t)u64_min(WRITE_PIECE_SIZE, size - at);
         enum error_code code = window_get(&scan->window, at, piece, &data, error);
         if (code != ERROR_NONE)
@@ -185,9 +191,6 @@ static enum error_code pass_over(struct recovery *recovery, struct scan *scan, u
     recovery->out->unusable = id;
     error_clear(error);
     enum error_code code = is_blank(scan, &blank, error);
-    /* A file that ends before its first batch may have held some, unless it is the spare. */
-    if (scan->window.file_size <= SEGMENT_HEADER_SIZE && id != recovery->out->last_segment)
-        blank = false;
     if (code == ERROR_NONE && !blank)
         recovery->gap = true;
     return code;
@@ -424,7 +427,6 @@ static enum error_code run(struct recovery recovery, struct log_index *index, st
     size_t count = 0;
     rebuild_init(&recovery.rebuild, index);
     enum error_code code = recovery_list(recovery.vfs, &ids, &count, error);
-    recovered->last_segment = count > 0 ? ids[count - 1] : 0;
     for (size_t i = 0; i < count && code == ERROR_NONE; i++) {
         if (i > 0 && ids[i] != ids[i - 1] + 1) {
             char path[SEGMENT_PATH_SIZE];
@@ -437,6 +439,7 @@ static enum error_code run(struct recovery recovery, struct log_index *index, st
     }
     if (code == ERROR_NONE) {
         recovered->first_segment = ids[0];
+        recovered->last_segment = ids[count - 1];
         recovered->last_used = u64_max(recovered->last_used, recovered->unusable);
         code = settle(&recovery, ids, count, error);
         conclude(&recovery);

@@ -28,6 +28,7 @@ DAMAGE = {
     "cut in half": lambda data: data[:used(data) // 2],
     "extended": lambda data: data + bytes(1001),
     "garbage": lambda data: b"\xa7" * len(data),
+    "zeroed": lambda data: bytes(len(data)),
     "empty": lambda data: b"",
     "missing": lambda data: None,
 }
@@ -113,6 +114,15 @@ class Salvage(Case):
         for path, kind in [(first, "lost page"), (last, "unused end cut"), (last, "empty"),
                            (self.good / "metadata", "garbage")]:
             self.check(path, kind, started=True)
+
+    def test_a_refused_start_names_the_recovery(self):
+        self.prepare(snapshot=False)
+        for lost in "metadata", "log", "*.seg":
+            shutil.copytree(self.good, self.data, ignore=shutil.ignore_patterns(lost))
+            code, text = run(*self.server.words("--auto-init"))
+            self.assertNotEqual(code, 0)
+            self.assertRegex(text, "member readmit.*--force-new-cluster OLD --incomplete")
+            shutil.rmtree(self.data)
 
     @pytest.mark.nightly
     def test_every_file_and_damage_without_a_snapshot(self):

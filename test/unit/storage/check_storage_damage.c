@@ -317,6 +317,39 @@ START_TEST(damage__of_any_byte_of_a_segment_header)
 }
 END_TEST
 
+START_TEST(damage__that_empties_the_newest_segment_is_a_loss)
+{
+    for (int variant = 0; variant < 4; variant++) {
+        struct storage_recovery recovery;
+        struct error error;
+        u64 offsets[4];
+        struct memory_vfs *memory = three_batches(offsets);
+        struct storage *storage = open_image(memory, &recovery, NULL);
+        while (storage->segment.id == 1)
+            ck_assert_int_eq(story_append(storage, &before, before.count + 1, 1, 1, 900, &error),
+                             ERROR_NONE);
+        bool waited;
+        ck_assert_int_eq(preparer_ensure(&storage->preparer, 1, &waited, &error), ERROR_NONE);
+        storage_close(storage);
+        if (variant / 2 == 0) /* there is no spare yet */
+            ck_assert_int_eq(vfs_remove(&memory->vfs, "log/00000000000000000003.seg", &error),
+                             ERROR_NONE);
+        struct vfs_file *file;
+        ck_assert_int_eq(vfs_open(&memory->vfs, second_path, VFS_READ_WRITE, &file, &error),
+                         ERROR_NONE);
+        if (variant % 2 == 0)
+            ck_assert_int_eq(vfs_truncate(file, 0, &error), ERROR_NONE);
+        else
+            memset(bytes_of(memory, second_path), 0, SMALL_SEGMENT);
+        vfs_close(file);
+        storage_close(open_image(memory, &recovery, NULL));
+        ck_assert_uint_lt(found.count, before.count);
+        ck_assert_uint_ge(recovery.metadata.acked_through.index, before.count);
+        memory_destroy(memory);
+    }
+}
+END_TEST
+
 START_TEST(damage__bits_in_unused_space_are_wiped_and_said)
 {
     u64 offsets[4];
