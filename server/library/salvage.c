@@ -117,7 +117,8 @@ static const char *what_it_lacks(const struct salvage *salvage)
     const struct member *self = configuration_member(members, metadata->self);
     if (salvage->reached_index > salvage->head.last.index)
         return "its disk has lost entries that it had acknowledged";
-    if (salvage->end_unknown || metadata->acked_through.index != 0)
+    if (salvage->end_unknown ||
+        !entry_id_is_up_to_date(salvage->head.last, metadata->acked_through))
         return "its log is corrupt, and may have lost entries that it had acknowledged";
     if (salvage->metadata_lost)
         return "its metadata is lost, so it is unknown whether its server was a voter";

@@ -9,7 +9,7 @@ import pytest
 
 from advised import Advised
 from cluster import CALM, RAFTCTL, run, wait_until
-from damage import SMALL_SEGMENTS, fill, used_segments
+from damage import KEYS, SMALL_SEGMENTS, fill, used_segments
 
 
 def rename_over(path, data):
@@ -19,12 +19,17 @@ def rename_over(path, data):
 
 class Files(Advised):
     def take(self, step, findings):
-        if named := re.match(r"stop all servers, .* run raftd --id (\d+) --data DIR (.*), and start it", step):
-            server, config = self.servers[int(named[1])], Path(self.servers.config)
-            for one in self.servers.running():
-                one.kill()
-            os.rename(server.data, server.data + ".old")
-            code, text = run(*server.words(*named[2].replace("DIR", server.data).split()))
+        if named := re.match(r"stop each server, .* --data DIR (.*)\. Repeat that with --yes", step):
+            def force(server, *words):
+                return run(*server.words(*named[1].replace("DIR", server.data).split(), *words))
+
+            def recoverable(server):
+                server.kill()
+                os.rename(server.data, server.data + ".old")
+                end = re.search(r"ends with entry (\d+) of term (\d+)", force(server)[1])
+                return int(end[2]), int(end[1])
+            server, config = max(self.servers.running(), key=recoverable), Path(self.servers.config)
+            code, text = force(server, "--yes")
             self.assertEqual(code, 0, text)
             config.write_text(re.sub(r"(?m)^server .*\n", "", config.read_text()) + server.config_line())
             server.start()
@@ -36,34 +41,33 @@ class Files(Advised):
             server.start()
         super().take(step, findings)
 
-    def corrupt_logs(self, count, numbers):
+    def corrupt_logs(self, count, offsets):
         fill(self.start(count, CALM + SMALL_SEGMENTS), snapshot=False)
         self.servers.wait_until_equal()
         for server in self.servers.running():
             server.kill()
-        for number in numbers:
+        for number, offset in enumerate(offsets, 1):
             with used_segments(self.servers[number].data)[1].open("r+b") as segment:
-                segment.seek(50000 * number)
+                segment.seek(offset)
                 segment.write(bytes(4096))
             self.servers[number].start()
 
     def test_a_sole_server_with_a_corrupt_log(self):
-        self.corrupt_logs(1, [1])
+        self.corrupt_logs(1, [50000])
         self.assertNotIn("waiting for", self.says("waiting will not help", "why"))
         self.assertIn("--force-new-cluster OLD --incomplete", self.servers[1].log())
         self.follow_advice(tolerated=0)
 
     @pytest.mark.nightly
     def test_all_logs_are_corrupt(self):
-        self.corrupt_logs(3, [1, 2, 3])
-        chosen = int(re.search(r"raftd --id (\d)", self.says("--force-new-cluster", "why"))[1])
-        kept = {server.number: server.info()["raft_last_index"] for server in self.servers.running()}
-        self.assertEqual(kept[chosen], max(kept.values()))
+        self.corrupt_logs(3, [50000, 0, 150000])  # server 2 reports the shortest log, but has lost only a header
+        self.says("--force-new-cluster", "why")
         self.follow_advice(tolerated=0)
+        self.assertEqual(self.servers[2].client().exists(*range(KEYS)), KEYS)
 
     @pytest.mark.nightly
     def test_a_stopped_server_has_the_intact_log(self):
-        self.corrupt_logs(3, [1, 2])
+        self.corrupt_logs(3, [50000, 100000])
         self.assertNotIn("--force-new-cluster", self.says("(lost entries.*){2}", "why"))
         self.follow_advice(tolerated=1)
 

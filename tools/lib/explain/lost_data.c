@@ -36,21 +36,18 @@ bool lost_data_explain_election(const struct verdict *verdict, struct reasons *r
     /* An absent voter may have an intact log. */
     if (verdict->counted == 0 || verdict->counted != verdict->voters)
         return false;
-    const struct target *best = verdict->counted_voters[0];
     for (u32 i = 0; i < verdict->counted; i++) {
-        const struct target *voter = verdict->counted_voters[i];
-        if (can_win(verdict, voter))
+        if (can_win(verdict, verdict->counted_voters[i]))
             return false;
-        if (!entry_id_is_up_to_date(last_entry(best), last_entry(voter)))
-            best = voter;
     }
+    /* A running server reports less than a salvage recovers, so only previews can be compared. */
     reason_set_step(reasons_add(reasons, REASON_NO_INTACT_LOG, SERVER_NONE,
                                 "no voter is known to have an intact copy of the log, so none can "
                                 "be elected: waiting will not help"),
-                    "stop all servers, move server %u's data directory DIR to DIR.old, run raftd "
-                    "--id %u --data DIR --force-new-cluster DIR.old --incomplete --yes, and start "
-                    "it as the only server in cluster.conf; or restore a backup",
-                    best->answered_id, best->answered_id);
+                    "stop each server, move its data directory DIR to DIR.old, and run raftd --id "
+                    "N --data DIR --force-new-cluster DIR.old --incomplete. Repeat that with --yes "
+                    "where it recovers the most, and start that server as the only one in "
+                    "cluster.conf; or restore a backup");
     return true;
 }
 
