@@ -418,9 +418,9 @@ static void say_what_is_lost(const struct making *making, const struct salvage *
                          "), and ends with entry %" PRIu64 " of term %" PRIu64 ".\n",
                          making->from, salvage->metadata.self, salvage->metadata.cluster_id,
                          salvage->metadata.incarnation, head->last.index, head->last.term);
-    buffer_append_format(making->told,
-                         "- Lost: any writes acknowledged after that entry. Run raftdump DIR "
-                         "DIR... to find the newest of several directories.\n");
+    buffer_append_format(
+        making->told, "- Lost: any writes acknowledged after that entry. Of several directories, "
+                      "choose the highest term, then the highest entry.\n");
     if (salvage->reached_index > head->last.index)
         buffer_append_format(making->told,
                              "- Lost: entries %" PRIu64 " to %" PRIu64
@@ -453,10 +453,12 @@ static enum error_code check_consent(const struct making *making, const struct s
     if (salvage->lacks != NULL && !making->consent.incomplete)
         return error_set(error, ERROR_USAGE,
                          "nothing was created, because %s: use another directory, or add "
-                         "--incomplete if there is none",
+                         "--incomplete if there is none (MAILRAFT_MAY_LACK in options.consent)",
                          salvage->lacks);
     if (!making->consent.yes)
-        return error_set(error, ERROR_USAGE, "nothing was created: add --yes to confirm");
+        return error_set(
+            error, ERROR_USAGE,
+            "nothing was created: add --yes to confirm (MAILRAFT_MAY_LOSE in options.consent)");
     return ERROR_NONE;
 }
 

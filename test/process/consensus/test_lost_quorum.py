@@ -95,7 +95,7 @@ class LostQuorum(Case):
                                                          before["raft_current_term"]), text)
         self.assertIn("Lost: any writes acknowledged after that entry", text)
         self.assertIn("Never run its servers 1, 3 again", text)
-        self.assertIn("add --yes", text)
+        self.assertRegex(text, "add --yes.*MAILRAFT_MAY_LOSE in options.consent")
         self.assertFalse(os.path.exists(cluster[2].data))
         self.force(cluster[2], old, "--yes")
         cluster[2].start()
