@@ -70,3 +70,5 @@ class Plan(Migration):
         misnamed = self.home / "misnamed.rdb"
         misnamed.write_bytes(base.read_bytes() + tail.read_bytes())
         self.assert_result(self.run_import(url=str(misnamed)), 0, "source: AOF file", "4 keys are equal")
+        base.write_bytes(b"")
+        self.assert_result(self.run_import("--prune", url=str(directory)), 65, "base.rdb is empty")

@@ -148,7 +148,12 @@ static enum error_code copy_directory(struct file_server *server, const char *pa
         code = file_error(directory, error);
     for (const struct dirent *entry; code == ERROR_NONE && (entry = readdir(listing)) != NULL;) {
         struct stat status;
-        if (stat(join(from, path, entry->d_name), &status) == 0 && S_ISREG(status.st_mode))
+        if (stat(join(from, path, entry->d_name), &status) != 0 || !S_ISREG(status.st_mode))
+            continue;
+        /* A server would skip it. Unlike an AOF, even an RDB file without keys has a header. */
+        if (status.st_size == 0 && ends_with(from, ".base.rdb"))
+            code = error_set(error, ERROR_FORMAT, "%s is empty: copy the directory again", from);
+        else
             code = copy_file(from, join(to, directory, entry->d_name), error);
     }
     (void)closedir(listing);
