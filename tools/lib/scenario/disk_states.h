@@ -16,7 +16,8 @@ enum cluster_damage {
     CLUSTER_FLIP,       /* a bit is turned over */
     CLUSTER_UNREADABLE, /* reading the page fails with EIO, until it is written over as a whole */
     CLUSTER_TEAR,       /* snapshots: the second half is gone */
-    CLUSTER_REMOVE      /* snapshots: the file is */
+    CLUSTER_REMOVE,     /* snapshots: the file is */
+    CLUSTER_ZERO        /* the whole file reads as zeros */
 };
 
 /* And which bytes. */

@@ -14,8 +14,8 @@ static void damage_place(struct cluster *cluster, server_id id, enum cluster_dam
     (void)any;
 }
 
-/* One entry, often one of the last; or any byte. */
-static void damage_log(struct cluster *cluster, server_id id, struct rng *rng)
+/* One entry, often one of the last; or any byte; or, on a stopped server, an entry's segment. */
+static void damage_log(struct cluster *cluster, server_id id, bool runs_on, struct rng *rng)
 {
     enum cluster_damage damage = flip_or_unreadable(rng);
     u64 last = cluster_last_index(cluster, id);
@@ -24,7 +24,8 @@ static void damage_log(struct cluster *cluster, server_id id, struct rng *rng)
         count > 0 ? last - rng_range(rng, 0, (count - 1) / (rng_chance(rng, 1, 2) ? 1 : 8)) : 1;
     u64 bytes = cluster_log_used_bytes(cluster, id);
     if (rng_chance(rng, 1, 2) || bytes == 0)
-        damage_place(cluster, id, damage, CLUSTER_LOG, index);
+        damage_place(cluster, id, !runs_on && rng_chance(rng, 1, 3) ? CLUSTER_ZERO : damage,
+                     CLUSTER_LOG, index);
     else
         damage_place(cluster, id, damage, CLUSTER_LOG_BYTE, rng_range(rng, 0, bytes - 1));
 }
@@ -96,7 +97,7 @@ static void damage_begin(struct chaos_fault *fault)
     if (fault->kind == CHAOS_DAMAGE_SLOT)
         damage_place(cluster, id, flip_or_unreadable(rng), CLUSTER_SLOT, 0);
     else if (fault->kind == CHAOS_DAMAGE_LOG && chaos_may_damage(cluster, id))
-        damage_log(cluster, id, rng);
+        damage_log(cluster, id, runs_on, rng);
     else if (fault->kind == CHAOS_DAMAGE_SNAPSHOT && chaos_may_damage(cluster, id))
         damage_place(cluster, id, any[rng_range(rng, 0, ARRAY_LENGTH(any) - 1)], CLUSTER_SNAPSHOT,
                      0);

@@ -110,8 +110,21 @@ struct damaging {
     u64 index;
     u64 term;
     bool any;
+    bool saw_record;
     char spare[64]; /* the newest segment's path */
 };
+
+static void zero_file(struct disk *disk, const char *path)
+{
+    u8 sector[DISK_SECTOR_SIZE];
+    size_t got;
+    for (u64 at = 0; (got = disk_peek(disk, path, at, sector, sizeof(sector))) > 0; at += got) {
+        for (u32 i = 0; i < got; i++) {
+            for (u32 bits = sector[i]; bits != 0; bits &= bits - 1)
+                disk_flip(disk, path, at + i, (u32)__builtin_ctz(bits));
+        }
+    }
+}
 
 static void damage_byte(struct damaging *damaging, const char *path, u64 offset, u32 bit)
 {
@@ -120,7 +133,10 @@ static void damage_byte(struct damaging *damaging, const char *path, u64 offset,
         damaging->any |= disk_make_unreadable(disk, path, offset);
         return;
     }
-    disk_flip(disk, path, offset, bit);
+    if (damaging->damage == CLUSTER_ZERO)
+        zero_file(disk, path);
+    else
+        disk_flip(disk, path, offset, bit);
     damaging->any = true;
 }
 
@@ -138,10 +154,15 @@ static void damage_records(void *context, const char *path, u64 size)
         return;
     u8 *bytes = sim_alloc(size);
     size_t got = disk_peek(&damaging->server->disk, path, 0, bytes, size);
+    /* A server without any batch refuses to start, so the oldest segment in use is not zeroed. */
+    bool is_spared = damaging->damage == CLUSTER_ZERO && !damaging->saw_record;
     for (size_t at = 0; at + RECORD_HEADER_SIZE <= got; at++) {
         struct entry entry;
-        if (load_u64(bytes + at + 8) != damaging->index ||
+        if ((damaging->saw_record && load_u64(bytes + at + 8) != damaging->index) ||
             record_decode(bytes + at, got - at, &entry) == 0)
+            continue;
+        damaging->saw_record = true;
+        if (is_spared || entry.id.index != damaging->index)
             continue;
         bool live = damaging->term == 0 || entry.id.term == damaging->term;
         if (live != (damaging->place == CLUSTER_LOG))
@@ -247,7 +268,7 @@ bool cluster_disk_damage(struct cluster *cluster, server_id id, enum cluster_dam
     struct sim_server *server = &cluster->servers[id];
     struct disk *disk = &server->disk;
     struct damaging damaging = {.server = server, .damage = damage, .place = place, .index = index};
-    ASSERT(damage == CLUSTER_FLIP || damage == CLUSTER_UNREADABLE || place == CLUSTER_SNAPSHOT);
+    ASSERT((damage != CLUSTER_TEAR && damage != CLUSTER_REMOVE) || place == CLUSTER_SNAPSHOT);
     switch (place) {
     case CLUSTER_LOG:
     case CLUSTER_REPLACED:
