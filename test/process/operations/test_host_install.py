@@ -37,6 +37,15 @@ class Install(packaged_hosts.Hosts):
         self.admin(f"{FIRST}; raftctl status --wait=60s")
         self.assertEqual(self.redis(1, "get color"), "red")
 
+    def test_a_server_restarts_after_a_refused_change(self):
+        self.prepare(1)
+        shell(self.workstation, f"raftctl deploy create prod 10.0.0.1; prod/{FIRST}; cp prod/cluster.conf good.conf")
+        for edit, reason in (("$ a aclfile users.acl", "users.acl"), ("s/^cluster-id.*/cluster-id new/", "server-1")):
+            self.refused(f"sed '{edit}' ../good.conf >cluster.conf; raftctl deploy update .; {FIRST}", reason)
+            shell(self.hosts[1], "systemctl restart mailraft@1; raftctl status --wait=60s")
+        self.admin(f"cp ../good.conf cluster.conf; raftctl deploy update .; {FIRST}; raftctl status --wait=60s")
+        self.assertEqual(shell(self.hosts[1], "find /tmp -name password"), "")
+
     def test_mistakes_change_nothing_and_can_be_corrected(self):
         self.deploy()
         self.prepare(4)
