@@ -37,10 +37,15 @@ class Install(packaged_hosts.Hosts):
         self.admin(f"{FIRST}; raftctl status --wait=60s")
         self.assertEqual(self.redis(1, "get color"), "red")
 
-    def test_a_server_restarts_after_a_refused_change(self):
-        self.prepare(1)
-        shell(self.workstation, f"raftctl deploy create prod 10.0.0.1; prod/{FIRST}; cp prod/cluster.conf good.conf")
-        for edit, reason in (("$ a aclfile users.acl", "users.acl"), ("s/^cluster-id.*/cluster-id new/", "server-1")):
+    def test_a_mistyped_host_and_a_refused_change_can_be_corrected(self):
+        self.prepare(1, 2)
+        second = "server-2/install root@10.0.0.2"
+        shell(self.workstation, f"raftctl deploy create prod 10.0.0.1 10.0.0.22; prod/{FIRST}")
+        self.refused(second, "typo")
+        self.admin(f"sed -i s/22:/2:/g cluster.conf; raftctl deploy update .; {FIRST}; {second}")
+        self.admin("raftctl status --wait=60s; cp cluster.conf ../good.conf")
+
+        for edit, reason in (("$ a aclfile users.acl", "users.acl"), ("s/^cluster-id.*/cluster-id new/", "renamed")):
             self.refused(f"sed '{edit}' ../good.conf >cluster.conf; raftctl deploy update .; {FIRST}", reason)
             shell(self.hosts[1], "systemctl restart mailraft@1; raftctl status --wait=60s")
         self.admin(f"cp ../good.conf cluster.conf; raftctl deploy update .; {FIRST}; raftctl status --wait=60s")
