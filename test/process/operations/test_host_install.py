@@ -37,13 +37,19 @@ class Install(packaged_hosts.Hosts):
         self.admin(f"{FIRST}; raftctl status --wait=60s")
         self.assertEqual(self.redis(1, "get color"), "red")
 
-    def test_a_mistyped_host_and_a_refused_change_can_be_corrected(self):
-        self.prepare(1, 2)
-        second = "server-2/install root@10.0.0.2"
-        shell(self.workstation, f"raftctl deploy create prod 10.0.0.1 10.0.0.22; prod/{FIRST}")
-        self.refused(second, "typo")
-        self.admin(f"sed -i s/22:/2:/g cluster.conf; raftctl deploy update .; {FIRST}; {second}")
-        self.admin("raftctl status --wait=60s; cp cluster.conf ../good.conf")
+    def test_addresses_and_a_refused_change_can_be_corrected(self):
+        self.prepare(1, 2, 3)
+        install = "raftctl deploy update .; for n in 1 2 3; do server-$n/install root@10.0.0.$n; done\n"
+        verify = "raftctl status --wait=60s --with=1 --with=2 --with=3"
+        shell(self.workstation, "raftctl deploy create prod 10.0.0.1 10.0.0.2 10.0.0.33")
+        self.refused(install, "typo")
+        self.admin("sed -i s/33:/3:/g cluster.conf; " + install + verify)
+
+        shell(self.hosts[3], "ip address add 10.0.0.33/24 dev eth0")
+        self.refused("sed -i s/3:/33:/g cluster.conf; " + install, "stop it")
+        shell(self.hosts[3], "systemctl stop mailraft@3")
+        self.admin(install + verify + "; cp cluster.conf ../good.conf")
+        wait_for(self.workstation, "cd prod; raftctl member list | grep 10.0.0.33:7001")
 
         for edit, reason in (("$ a aclfile users.acl", "users.acl"), ("s/^cluster-id.*/cluster-id new/", "renamed")):
             self.refused(f"sed '{edit}' ../good.conf >cluster.conf; raftctl deploy update .; {FIRST}", reason)
