@@ -77,8 +77,9 @@ enum {
     "identity mismatch, its vote does not count: raftctl member readmit %" PRIu32 " restores it"
 #define HEALTH_DIVERGED    "its state has diverged from the majority: run raftctl repair %" PRIu32
 #define HEALTH_LOST_COMMIT "a majority has lost data, see \"Volume snapshots\" in runbooks.md"
-#define HEALTH_CORRUPT     "its snapshots fail verification, see \"Memory is corrupt\" in runbooks.md"
 #define HEALTH_DISPUTED    "replicas have diverged: state digests differ and no majority agrees"
+
+#define HEALTH_CORRUPT "its snapshots fail verification, see \"Memory is corrupt\" in runbooks.md"
 
 #define HEALTH_DELETED \
     "its log or metadata has been deleted or replaced: a restart may lose this server's data"
