@@ -180,7 +180,7 @@ static void print_unknown_writes(const struct later_writes *later)
         printf("later writes are known through entry %" PRIu64 "\n", later->last_index);
     if (later->keyless_writes > 0)
         printf("warning: %" PRIu64 " later scripts or flushes may have changed keys without naming "
-                                   "them; such keys are not listed\n",
+               "them; such keys are not listed\n",
                later->keyless_writes);
 }
 
