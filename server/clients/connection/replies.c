@@ -1,6 +1,10 @@
 /* replies.c - gives slots, and moves their replies to the output. See replies.h. */
 #include "common/memory.h"
+#include "common/sockets.h"
 #include "server/clients/connection/replies_inside.h"
+
+/* Smaller replies are cheap to copy. Larger ones would occupy the server thread for too long. */
+enum { DIRECT_SEND_MIN = 16 * 1024, DIRECT_SEND_MAX = 256 * 1024 };
 
 static const char overtaken_text[] =
     "-BUSY this command was refused for lack of a leader, but later ones may have run\r\n";
@@ -133,6 +137,25 @@ static void advance_locked(struct replies *replies)
     }
 }
 
+/* A large reply to a lone read is offered to the socket first, which saves a copy and a hand-off
+ * to the port. Returns the bytes sent. A flush still follows, and notices any error. */
+static size_t send_directly_locked(struct replies *replies, const struct slot *slot,
+                                   const u8 *reply, size_t size)
+{
+    if (size < DIRECT_SEND_MIN || size > DIRECT_SEND_MAX || replies->first + 1 != replies->end ||
+        !slot_is_unlogged_read(slot) || replies->output.size > 0)
+        return 0;
+    if (replies->tls != NULL || replies->leaving || replies->is_tracked || replies->loss != 0 ||
+        replies->refusals.reason != 0 || replies->closed)
+        return 0;
+    ssize_t sent = sockets_send(replies->fd, reply, size);
+    if (sent <= 0)
+        return 0;
+    replies->sent += (u64)sent;
+    atomic_fetch_add_explicit(&replies->account->output_bytes, (u64)sent, memory_order_relaxed);
+    return (size_t)sent;
+}
+
 static void count_if_error(const struct replies *replies, const struct slot_reply *reply)
 {
     if (reply->size > 0 && reply->value[0] == '-')
@@ -154,10 +177,12 @@ void replies_settle_locked(struct replies *replies, u64 number, const struct slo
     } else if (slot->command_bytes > 0 && slot->class == COMMAND_WRITE) {
         refusals->executed_end = u64_max(refusals->executed_end, number + 1);
     }
-    if (number == replies->first && !slot->refused && slot->revision == 0)
-        output_append(&replies->output, reply->value, size);
-    else
+    if (number == replies->first && !slot->refused && slot->revision == 0) {
+        size_t sent = send_directly_locked(replies, slot, reply->value, size);
+        output_append(&replies->output, reply->value + sent, size - sent);
+    } else {
         replies_store_locked(replies, slot, reply->value, size);
+    }
     advance_locked(replies);
 }
 

@@ -7,7 +7,7 @@
 #include "server/clients/connection/replies_inside.h"
 
 enum {
-    INLINE_SEND_MAX = 64 * 1024, /* the most output that the server thread sends */
+    INLINE_SEND_MAX = 64 * 1024, /* the most queued output that the server thread sends */
     TLS_WRITE_MAX = 32 * 1024,   /* each connection holds its own encrypted copy of this much */
     PUSH_SHARE_MIN = 16 * 1024,
     LINGER_READS = 16, /* that empty the socket of a client that is being closed */

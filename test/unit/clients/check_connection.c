@@ -349,4 +349,40 @@ START_TEST(connection__repeats_reads_around_a_local_read)
 }
 END_TEST
 
+/* The socket takes only part of the first reply. The second must not overtake the rest of it. */
+START_TEST(connection__a_large_reply_to_a_lone_read_starts_before_the_flush)
+{
+    enum { SIZE = 20000 };
+    static u8 replies[2 * SIZE];
+    begin(1);
+    now.account.output_max = MIB;
+    now.account.memory_max = 64 * MIB;
+    size_t received = 0;
+    for (size_t i = 0; i < 2; i++) {
+        u8 *reply = replies + i * SIZE;
+        for (size_t at = 0; at < SIZE; at++)
+            reply[at] = (u8)rng_range(&now.rng, 'a', 'z');
+        reply[0] = '+';
+        memcpy(reply + SIZE - 2, "\r\n", 2);
+        const struct command read = {.slot = give_slots(COMMAND_READ, 1)};
+        note(replies_deliver(&now.connection->replies, &read,
+                             &(struct slot_reply){.value = reply, .size = SIZE}));
+        connection_release(now.connection, 1);
+        ssize_t got = recv(now.client, now.partial + received, SIZE, MSG_DONTWAIT);
+        ck_assert(i == 0 ? got > 0 && got < SIZE : got < 0);
+        received += i == 0 ? (size_t)got : 0;
+    }
+    while (received < sizeof(replies)) {
+        port_sends();
+        ssize_t got = recv(now.client, now.partial + received, SIZE, MSG_DONTWAIT);
+        ck_assert_int_gt(got, 0);
+        received += (size_t)got;
+    }
+    ck_assert_mem_eq(now.partial, replies, sizeof(replies));
+    ck_assert_uint_eq(atomic_load(&now.account.output_bytes), sizeof(replies));
+    server_sends();
+    end();
+}
+END_TEST
+
 UNIT_MAIN("connection")
