@@ -7,6 +7,7 @@ STARTED = r" event=started| is up: peers at "
 CORRUPTION = r' event=corruption|room=storage msg=".*(?:damaged|is not used: what)'
 ENTRIES_LOST = r" event=entries_lost|room=storage msg=.*(?:lost entries|the log can be used through)"
 READ_FAILED = r" event=read_failed|room=server msg=.*cannot read .* from the disk"
+FILES_ALTERED = r" event=files_deleted"
 IDENTITY_MISMATCH = r" event=identity_mismatch|room=server msg=.*(?:not recognise|names another data directory)"
 EXIT_ON_STALLED_DISK = r" stalled_on=disk|ending without the server's thread, which waits for the disk"
 

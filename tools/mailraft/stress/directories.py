@@ -50,7 +50,7 @@ class OneDirectory(Nemesis):
 class Flip(OneDirectory):
     """Bit flips on one server's disk, repaired from the leader."""
     name = "flip"
-    explains = (log_events.CORRUPTION, log_events.ENTRIES_LOST, log_events.READ_FAILED)
+    explains = (log_events.CORRUPTION, log_events.ENTRIES_LOST, log_events.READ_FAILED, log_events.FILES_ALTERED)
     FOUND = re.compile(log_events.CORRUPTION)
     TRIES = 50
 
