@@ -202,8 +202,8 @@ enum error_code opening_directory(struct mailraft *server, struct error *error)
     if (code == ERROR_NONE)
         code = vfs_posix_create(server->data, &server->vfs, error);
     if (code == ERROR_MISSING)
-        return error_add(error, "no data directory (start with --auto-init, or create it once "
-                                "with --init or --bootstrap)");
+        return error_add(error, "no data directory (check that its volume is mounted; for a new "
+                                "server, start with --auto-init, or create it once with --init)");
     if (code == ERROR_NONE)
         say_who_may_read(server);
     return code;

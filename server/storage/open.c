@@ -53,8 +53,8 @@ static enum error_code check_initialised(struct vfs *vfs, struct error *error)
     vfs_close(file);
     if (code == ERROR_MISSING)
         error_set(error, code,
-                  "%s is not an initialised data directory: start with --auto-init, or create it "
-                  "once with raftd --init or raftd --bootstrap",
+                  "%s is not an initialised data directory: check that its volume is mounted; "
+                  "for a new server, start with --auto-init, or create it once with raftd --init",
                   vfs->root);
     return code;
 }

@@ -71,9 +71,9 @@ class Refusals(Case):
     def test_directories_that_are_not_this_servers(self):
         cluster = self.cluster()
         one, two = cluster[1], cluster[2]
-        self.assert_refused(one.words(), 66, "no data directory", "--init")
+        self.assert_refused(one.words(), 66, "no data directory", "volume is mounted", "--init")
         os.mkdir(one.data)
-        self.assert_refused(one.words(), 66, one.data, "--init")
+        self.assert_refused(one.words(), 66, one.data, "volume is mounted", "--init")
         one.bootstrap()
         self.assert_refused(one.words("--init"), 73, one.data, "already initialised")
         os.mkdir(two.data)
