@@ -63,6 +63,7 @@ class Verdict(Case):
             client.config_set("maxmemory", 10000)
             for command in "status", "why", "health":
                 self.assertNotIn("healthy", self.says(0, "-OOM.*runbooks.md#memory-is-full", command))
+            self.says(0, "runbooks.md#memory-is-full", "why", "refused", "OOM")
             self.says(0, "ok to stop", "ok-to-stop", 1)
             self.logs(leader, "level=warn.*-OOM.*event=quota_exceeded")
             status = json.loads(self.says(0, "", "status", "-w", "json"))

@@ -16,7 +16,10 @@ static const struct {
      "§8: clients send their requests to the leader"},
     {"BUSY", true,
      NOT_DONE ": a limit was reached (docs/specification.md); retry after a short wait", ""},
-    {"OOM", false, NOT_DONE ": the data exceeds maxmemory; delete keys or raise it", ""},
+    {"OOM", false,
+     NOT_DONE
+     ": the data exceeds maxmemory; delete keys or raise it (see runbooks.md#memory-is-full)",
+     ""},
     {"NOSPACE", true, NOT_DONE ": the leader's disk, or those of a majority, are full",
      "§5.3: an entry needs disk space on a majority"},
     {"TIMEOUT", true,
