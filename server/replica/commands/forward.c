@@ -528,17 +528,20 @@ struct command *forwarding_take_executed(struct forwarding *forwarding, u64 seri
     return command != NULL ? command : command_list_take_write(&forwarding->writes, serial);
 }
 
-/* The leader has not executed what it refuses, and says so of what else it has not and will not. */
+/* The leader has not executed what it refuses, and says so of what else it has not and will not.
+ * That holds for writes of a later attempt only if they follow a refused write of this batch. If
+ * the leader took the whole batch before it was resent, it may take those writes too. */
 static void refused_batch(struct forwarding *forwarding, struct forward_batch *batch,
                           const struct forward_reply *reply, struct command_list *again)
 {
     bool of_this_attempt = batch->attempt == forwarding->taker->attempt;
     u64 from = reply->refused_from;
-    if (batch->writes) {
+    if (batch->writes && from <= batch->commands.last->serial) {
         take_back_writes(forwarding, from != 0 ? from : batch->commands.first->serial, again);
         return;
     }
-    take_back_reads(forwarding, batch->call, again);
+    if (!batch->writes)
+        take_back_reads(forwarding, batch->call, again);
     if (from != 0 && of_this_attempt)
         take_back_writes(forwarding, from, again);
 }

@@ -163,13 +163,14 @@ END_TEST
 
 /* ---- taker and leader, and whatever may happen between them ---- */
 
-enum { WRITES = 120, WIRE_MAX = 4096, LOG_MAX = 4 * WRITES };
+enum { WRITES = 120, WIRE_MAX = 4096, LOG_MAX = 64 * WRITES, BACKLOG_MAX = 16, SESSION = 9 };
 
 enum fate { OPEN, ANSWERED, GIVEN_UP };
 
 struct game {
     struct rng rng;
-    bool orderly; /* the network neither loses, doubles nor overtakes */
+    bool orderly;     /* the network neither loses, doubles nor overtakes */
+    bool has_session; /* the taker resends writes whose replies it has lost */
     struct raft follower;
     struct raft leader;
     struct outbox outbox;
@@ -183,7 +184,9 @@ struct game {
     struct command_list appended; /* and not answered */
     u64 log[LOG_MAX];             /* slots of the writes, as they were appended */
     u32 log_count;
+    u32 applied_count;           /* at the taker */
     enum fate fates[WRITES + 1]; /* by slot */
+    bool rejected[WRITES + 1];   /* by slot: the client was told that it was not executed */
     u64 newest_seen;             /* by a read, of what was appended */
 };
 
@@ -193,10 +196,10 @@ static struct command_sink nobody;
 static void game_answer(void *context, struct command *command, const u8 *answer, size_t size)
 {
     (void)context;
-    (void)answer;
-    (void)size;
-    if (command->class == COMMAND_WRITE)
+    if (command->class == COMMAND_WRITE) {
         game.fates[command->slot] = ANSWERED;
+        game.rejected[command->slot] = size > 0 && answer[0] == '-';
+    }
     command_destroy(command);
 }
 
@@ -281,7 +284,7 @@ static void leader_takes(struct command *command)
     }
     if (game.held.first != NULL || game.closed)
         command_list_put(&game.held, command);
-    else if (chance(5))
+    else if (chance(game.has_session ? 30 : 5))
         command_fail(command, COMMAND_BUSY);
     else if (chance(5))
         command_list_put(&game.held, command);
@@ -375,24 +378,54 @@ static void taker_hears(void)
     message_release(&reply);
 }
 
+/* The taker replies from its own log, and the network delivers what resending has queued. */
+static void catch_up(void)
+{
+    while (game.applied_count < game.log_count && chance(20)) {
+        u64 serial = game.log[game.applied_count++];
+        struct command *command = forwarding_take_executed(&game.forwarding, serial);
+        if (command == NULL)
+            command = command_list_take_write(&game.parked, serial);
+        if (command != NULL)
+            game_answer(NULL, command, (const u8 *)"+w", 2);
+    }
+    while (game.wire_count[0] + game.wire_count[1] > BACKLOG_MAX) {
+        leader_hears();
+        leader_speaks();
+        taker_hears();
+    }
+}
+
 /* ---- what must hold ---- */
 
 static void judge(u64 seed)
 {
+    for (u32 i = 0; i < game.log_count; i++)
+        ck_assert_msg(!game.rejected[game.log[i]], "seed %u: write %u was rejected and appended",
+                      (unsigned)seed, (unsigned)game.log[i]);
+    if (game.has_session)
+        return; /* the log may hold a write twice; the session executes it once */
     for (u32 i = 1; i < game.log_count; i++)
         ck_assert_msg(game.log[i] > game.log[i - 1], "seed %u: write %u behind write %u",
                       (unsigned)seed, (unsigned)game.log[i], (unsigned)game.log[i - 1]);
 }
 
-static void play(u64 seed, bool orderly)
+static void play(u64 seed, bool orderly, bool has_session)
 {
     memset(&game, 0, sizeof(game));
     rng_init(&game.rng, seed);
     game.orderly = orderly;
+    game.has_session = has_session;
     raft_of(&game.follower, 3, 2, "1 1");
     raft_of(&game.leader, 3, 1, "1 1");
     game.follower.leader = 1;
     game.leader.leader = 1;
+    if (has_session) {
+        game.follower.trust.own.starts[0] = 77;
+        game.follower.sessions = (struct sessions){
+            .count = 1, .items = {{.number = SESSION, .start_id = 77, .taker = 2}}};
+        ck_assert_uint_eq(raft_own_session(&game.follower), SESSION);
+    }
     streams_begin(&game.leader.streams, game.leader.current_term);
     game.taker.start = 1;
     outbox_init(&game.outbox);
@@ -403,7 +436,7 @@ static void play(u64 seed, bool orderly)
         while (sent-- > 0 && write_serial < WRITES)
             client_sends(chance(70) ? COMMAND_WRITE : COMMAND_READ, &write_serial);
         forwarding_expire(&game.forwarding, now_ns, &game_outcome);
-        if (!orderly && chance(1))
+        if (!orderly && chance(has_session ? 10 : 1))
             forwarding_lost(&game.forwarding, &game_outcome);
         if (chance(60))
             taker_speaks(now_ns);
@@ -411,6 +444,8 @@ static void play(u64 seed, bool orderly)
         leader_moves();
         leader_speaks();
         taker_hears();
+        if (has_session)
+            catch_up();
     }
     judge(seed);
     ck_assert_uint_eq(write_serial, WRITES);
@@ -444,7 +479,16 @@ static void end_play(void)
 START_TEST(stream__whatever_happens_writes_are_appended_once_and_in_order)
 {
     for (u64 seed = 1; seed <= 400; seed++) {
-        play(seed, false);
+        play(seed, false, false);
+        end_play();
+    }
+}
+END_TEST
+
+START_TEST(stream__a_resent_write_is_never_both_rejected_and_appended)
+{
+    for (u64 seed = 1; seed <= 80; seed++) {
+        play(seed, false, true);
         end_play();
     }
 }
@@ -453,7 +497,7 @@ END_TEST
 START_TEST(stream__where_nothing_is_lost_nothing_is_given_up)
 {
     for (u64 seed = 1; seed <= 200; seed++) {
-        play(seed, true);
+        play(seed, true, false);
         for (u64 slot = 1; slot <= WRITES; slot++)
             ck_assert_msg(game.fates[slot] == ANSWERED, "seed %u: write %u", (unsigned)seed,
                           (unsigned)slot);
