@@ -56,15 +56,17 @@ void checks_campaign(struct cluster *cluster, const struct sim_server *server,
 {
     const struct raft *raft = &server->server->raft;
     bool may_campaign = judged->may_campaign;
+    bool became_candidate =
+        server->server->state == RAFT_CANDIDATE && server->last_state != RAFT_CANDIDATE;
+    judged->timer.became_candidate |= became_candidate;
     if (has_read_all(server)) {
         judged->may_campaign = false;
         election_timer_check(&judged->timer, server);
     }
     u64 shortest_ns = u64_min(judged->heard_timeout_ns, raft->election_timeout_ns_min);
     u64 now_ns = local_ns(cluster, server);
-    if (server->server->state != RAFT_CANDIDATE || server->last_state == RAFT_CANDIDATE ||
-        may_campaign || judged->heard_ns == 0 || raft->current_term != judged->heard_term ||
-        now_ns >= judged->heard_ns + shortest_ns)
+    if (!became_candidate || may_campaign || judged->heard_ns == 0 ||
+        raft->current_term != judged->heard_term || now_ns >= judged->heard_ns + shortest_ns)
         return;
     cluster_fail(cluster, "no early election timeout", cluster_set_of(server->id),
                  "server %u campaigns, but had contact with its leader of term " U64 " " U64

@@ -30,7 +30,8 @@ static bool may_restart(const struct election_timer *timer, const struct sim_ser
     bool has_withdrawn = timer->was_candidate && server->server->state == RAFT_FOLLOWER &&
                          raft->current_term == timer->term;
     return timer->process != server->incarnation || now_ns >= timer->deadline_ns ||
-           raft->elections != timer->elections || has_withdrawn || mail_allows_restart(timer, raft);
+           raft->elections != timer->elections || timer->became_candidate || has_withdrawn ||
+           mail_allows_restart(timer, raft);
 }
 
 /* In the dispatch design, a reader can hold mail for which no round has begun yet. */

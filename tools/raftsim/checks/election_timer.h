@@ -19,6 +19,8 @@ struct election_timer {
     u64 elections; /* that it had begun */
     bool was_candidate;
 
+    bool became_candidate; /* since then: a fast failover can end a timer before its deadline */
+
     /* The mail since then, and the latest of it. */
     u32 mail_count;
     enum mail_kind kind;
