@@ -23,21 +23,31 @@ static bool is_quarantined(struct cluster *cluster, server_id id)
     return cluster_verdict(cluster, id) == DIGEST_DIVERGED && leader != SERVER_NONE && leader != id;
 }
 
-/* A voter that has installed a disputed snapshot is no witness. Without a majority of other
- * witnesses only an operator settles the dispute. */
+/* A voter that has installed a disputed snapshot is no witness. */
+static cluster_set witnesses_of(struct cluster *cluster)
+{
+    cluster_set witnesses = 0;
+    for (cluster_set rest = cluster_voters(cluster); rest != 0; rest &= rest - 1) {
+        server_id voter = cluster_set_first(rest);
+        if (!cluster_is_live(cluster, voter) ||
+            !cluster->servers[voter].server->raft.divergence.own.copied)
+            witnesses |= cluster_set_of(voter);
+    }
+    return witnesses;
+}
+
+static bool is_majority(struct cluster *cluster, cluster_set voters)
+{
+    return cluster_set_count(voters) * 2 > cluster_set_count(cluster_voters(cluster));
+}
+
+/* Without a majority of other witnesses only an operator settles the dispute. */
 static bool is_undecidable(struct cluster *cluster, server_id id)
 {
     server_id leader = cluster_leader(cluster);
     if (leader == SERVER_NONE || !is_disputed(cluster, leader) || !is_disputed(cluster, id))
         return false;
-    cluster_set voters = cluster_voters(cluster);
-    u32 witnesses = 0;
-    for (cluster_set rest = voters & ~cluster_set_of(id); rest != 0; rest &= rest - 1) {
-        server_id voter = cluster_set_first(rest);
-        witnesses += !cluster_is_live(cluster, voter) ||
-                     !cluster->servers[voter].server->raft.divergence.own.copied;
-    }
-    return witnesses * 2 <= cluster_set_count(voters);
+    return !is_majority(cluster, witnesses_of(cluster) & ~cluster_set_of(id));
 }
 
 static bool is_decided(struct cluster *cluster, server_id id)
@@ -266,7 +276,8 @@ static void fall_behind_in_dispute(struct cluster *cluster, server_id id)
 }
 
 /* The checks report a dispute that the copies end in favour of a corrupt leader. Under an intact
- * leader, the forced repair of the corrupt voter ends it. */
+ * leader, forced repairs end it: of the corrupt voter, and of copies until a majority are
+ * witnesses. */
 static void settle_by_force(struct cluster *cluster, server_id id)
 {
     if (id != cluster_leader(cluster) && draws(cluster, "falls behind in a dispute", 2))
@@ -278,6 +289,14 @@ static void settle_by_force(struct cluster *cluster, server_id id)
         return;
     add_space_for_repair(cluster, id);
     cluster_repair(cluster, id);
+    cluster_set witnesses = witnesses_of(cluster) | cluster_set_of(id);
+    cluster_set copies = cluster_voters(cluster) & ~witnesses & ~cluster_set_of(leader);
+    for (; copies != 0 && !is_majority(cluster, witnesses); copies &= copies - 1) {
+        server_id copy = cluster_set_first(copies);
+        add_space_for_repair(cluster, copy);
+        cluster_repair(cluster, copy);
+        witnesses |= cluster_set_of(copy);
+    }
     chaos_await(cluster, id, is_settled, property, "out of dispute after a forced repair");
 }
 
