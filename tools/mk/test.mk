@@ -177,6 +177,8 @@ build/simcov/raftsim: private LINK += --coverage
 sim-coverage: ## list the branches of the consensus code that chaos never takes; fail below 90%
 	@$(MAKE) --no-print-directory VARIANT=simcov build/simcov/raftsim
 	@$(CC) -shared -fPIC -Iserver/include tools/examples/library/accounts.c -o build/simcov/accounts.so
+	@sed 's/= restore};/= restore, .version = 1, .sync = (void *)abort, .reopen = (void *)abort};/' tools/examples/library/accounts.c | \
+	    $(CC) -shared -fPIC -Iserver/include -xc - -o build/simcov/accounts-on-disk.so
 	@test/sim-coverage --seeds $(COVERAGE_SEEDS) --jobs $(JOBS) build/simcov
 
 PLANTED ?=
