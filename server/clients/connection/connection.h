@@ -17,7 +17,7 @@ struct connection;
 
 enum {
     SOCKET_NAME_SIZE = 64,   /* an IPv6 address in brackets, and a port */
-    SCRATCH_SIZE = 64 * 1024 /* a read of a connection that holds no input */
+    SCRATCH_SIZE = 64 * 1024 /* a read of a connection that holds little input */
 };
 
 /* What stands between the socket and the commands (secure.c). */

@@ -230,6 +230,13 @@ void input_read(struct clients *clients, struct connection *connection)
             if (done < size && !connection->replies.closed)
                 buffer_append(&connection->input.bytes, clients->port->scratch + done, size - done);
         }
+    } else if (connection->input.bytes.capacity < SCRATCH_SIZE) {
+        /* Room for a whole read would let a client with a few small commands be evicted. */
+        got = receive(clients, connection, clients->port->scratch, SCRATCH_SIZE, &size);
+        if (got == GOT_BYTES) {
+            buffer_append(&connection->input.bytes, clients->port->scratch, size);
+            input_parse_held(clients, connection);
+        }
     } else {
         size_t room = 0;
         u8 *to = reserve_input(connection, &room);

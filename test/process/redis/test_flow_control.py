@@ -42,6 +42,20 @@ class Memory(Case):
         wire = Wire(self, server)
         self.assertEqual(set(wire.pipeline(*[("SET", "key", VALUE[:200000])] * 500)), {"+OK"})
 
+    def test_a_small_command_in_pieces_holds_too_little_to_be_evicted(self):
+        server = self.start()
+        wire, observer = Wire(self, server), server.client()
+        number = str(wire("CLIENT ID"))
+
+        def field(name):
+            return int(observer.client_list(client_id=[number])[0][name])
+        for sent, piece in enumerate((b"ECHO", b" hel"), 1):
+            wire.socket.sendall(piece)
+            wait_until("the server has read the piece", lambda: field("qbuf") == 4 * sent)
+        self.assertLess(field("tot-mem"), 16 * 1024)
+        wire.socket.sendall(b"lo\r\n")
+        self.assertEqual(wire.read(), "hello")
+
     def test_many_connections_write_read_and_pop_a_large_value_each(self):
         server = self.start(3)
         wires = [Wire(self, server) for _ in range(60)]
