@@ -113,7 +113,7 @@ class Members(Case):
         retired.start("--auto-init")
         wait_until("it is refused", lambda: retired.log().count("a never-used ID and an empty data directory") >= 2)
         self.assertNotIn("raftctl member", retired.log())
-        self.assertEqual(retired.info()["raft_blank"], 1)
+        wait_until("it reports that it is empty", lambda: retired.info().get("raft_blank") == 1)
         cluster.add_server().start("--auto-init")
         code, text = run(RAFTCTL, "member", "-c", cluster.config, "add", "4")
         self.assertEqual(code, 0, text)
