@@ -17,6 +17,7 @@ pytestmark = pytest.mark.nightly
 
 NUMBER = re.compile(rb"-?[0-9.]+(e[-+]?[0-9]+)?")
 BIT_RANGE = re.compile(rb"( (0|-?[1-9][0-9]{0,17})){2}( bit| byte)?|", re.I)
+LAST_ID_ERROR = re.compile(rb"The \+ ID is meaningless in the context of XREADGROUP: .* an empty result set\.")
 OTHER_FIELDS = (b"idmp-duration", b"idmp-maxsize", b"pids-tracked", b"iids-tracked", b"iids-added", b"iids-duplicates",
                 b"nacked-count", b"entries-read", b"lag")
 
@@ -36,6 +37,9 @@ def is_avoided(words):
         return not BIT_RANGE.fullmatch(b"".join(b" " + word for word in limits))
     if words[0] == b"XSETID":  # Redis 8 rejects an ID below the largest deleted one.
         return True
+    if words[0] == b"XCLAIM":  # Redis 8 stops a delivery count at the largest integer.
+        return any(option == b"RETRYCOUNT" and re.fullmatch(rb"92233720368547758..", count)
+                   for option, count in zip(words, words[1:]))
     if words[0] == b"LSET":  # Redis 8.8 truncates the index of a small list to 32 bits.
         return any(NUMBER.fullmatch(word) and len(word) > 9 for word in words[2:3])
     return b"Z" in words[0][:2] and any(word.endswith((b"2e-324", b"1e-400", b"1e-5000")) for word in words)
@@ -72,6 +76,8 @@ class Current(redis_comparison.Comparison):
         name, (kind, content) = called(words)[0], reply
         if kind == "-" and content.startswith(b"ERR Unbalanced"):
             return "unbalanced"
+        if kind == "-":
+            reply = kind, LAST_ID_ERROR.sub(b"Invalid stream ID specified as stream command argument", content)
         if name == b"XINFO":
             return group_comparison.comparable_xinfo(words, reply, OTHER_FIELDS)
         if kind != "-" and b"Z" in name[:2]:
