@@ -1,4 +1,4 @@
-"""Under each fault of raftstress: "healthy" implies that a write succeeds at every server, "ready" that a read does,
+"""Under each fault of raftstress: "healthy" implies that a write succeeds at every member, "ready" that a read does,
 and ok-to-stop that the cluster serves after the stop. After the fault, the cluster is healthy again."""
 import os
 import sys

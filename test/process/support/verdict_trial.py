@@ -62,12 +62,18 @@ class Trial:
         time.sleep((10 if self.cluster.network.name == "netns" else 1.5) * SLOW)
         self.cluster.look_for_ends()
 
+    def is_outside(self, server):
+        """Whether the leader's configuration lacks the server, as after a replacement."""
+        infos = self.cluster.ask()
+        leader = self.cluster.leader(infos)
+        return leader is not None and "raft_member_%d" % server.number not in infos[leader.number]
+
     def check_claims(self, server):
         """A command may be retried, since a fault that loses messages at random never settles."""
         wait_until("server %d is unready, or serves a read" % server.number,
                    lambda: run(RAFTCTL, "health", "-s", server.address)[0] != 0 or succeeds(server, "exists", "key"))
         wait_until("the cluster is unhealthy, or server %d serves a write" % server.number,
-                   lambda: not self.assessment()["healthy"] or writes(server))
+                   lambda: not self.assessment()["healthy"] or writes(server) or self.is_outside(server))
 
     def may_stop(self, server):
         """On a lossy network, one approval can be luck."""
