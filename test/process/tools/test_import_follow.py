@@ -220,7 +220,8 @@ class Changes(Follow):
         steps = [(3, "SET k brief"), (4, "DEL k")]
 
         def passes(data):
-            if steps and pack(f"SELECT {steps[0][0]}") in data:
+            # The preview scans the cluster too, before the copy begins.
+            if steps and pack(f"SELECT {steps[0][0]}") in data and "Copying from" in self.shown():
                 connect(self.redis_port, 3).execute_command(*steps.pop(0)[1].split())
             return True
         self.follow_through_a_relay(passes, "--prune")
