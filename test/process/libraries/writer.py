@@ -10,9 +10,15 @@ import redis
 SCRIPT = "return redis.call('HINCRBY', KEYS[1], ARGV[1], 1)"
 
 
-def record(number):
-    with open(os.environ["JOBS_DONE"], "a") as done:
+def record(number, suffix=""):
+    with open(os.environ["JOBS_DONE"] + suffix, "a") as done:
         done.write(f"{number}\n")
+
+
+def record_delivery(task, number):
+    if task.request.delivery_info["redelivered"]:
+        record(number, ".requeued")
+    record(number)
 
 
 class Application:
@@ -46,7 +52,7 @@ class Application:
         app = celery.Celery(self.name, broker=self.url)
         if self.uses_sentinel:
             app.conf.broker_transport_options = {"master_name": "test"}
-        return app.task(record, name="record", lazy=False)
+        return app.task(record_delivery, name="record", bind=True, lazy=False)
 
     def celery(self):
         task = self.celery_task()

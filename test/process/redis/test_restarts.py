@@ -109,9 +109,10 @@ class Short(Trial):
 @pytest.mark.nightly
 class Long(Trial):
     def restart(self, access, resenders=("redis-py",)):
-        """Celery records a job after it has popped it, and drops the job if that command meets a close."""
+        """Celery records a job after it has popped it, and drops the job if that command meets a close. If the
+        command that removes the record meets one, Celery runs the job and also requeues it."""
         accounts = self.measure(access, all_libraries(), signal.SIGTERM, FAULTS)
-        self.expect_none(accounts, "refusals unanswered duplicates exits")
+        self.expect_none(accounts, "refusals unanswered written_twice exits")
         self.expect_none(accounts, "errors", among=("ioredis", "BullMQ", "Celery", "Sidekiq", *resenders))
         for label, account in accounts.items():
             self.assertLessEqual(account["lost"], math.ceil(FAULTS / 20) if label.startswith("Celery") else 0, label)

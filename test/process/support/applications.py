@@ -2,7 +2,8 @@
 
 The programs are libraries/writer.*. Each input line "KIND ID COUNT" starts one operation, concurrently with earlier
 ones, and the program prints "ID ok" or "ID ERROR" when the library returns. A client increments the field ID of its
-hash COUNT times, in the way that KIND names. A producer enqueues a job, whose worker appends ID to $JOBS_DONE."""
+hash COUNT times, in the way that KIND names. A producer enqueues a job, whose worker appends ID to $JOBS_DONE.
+Celery also appends it to $JOBS_DONE.requeued if a worker had put the job back into the queue."""
 import collections
 import contextlib
 import itertools
@@ -93,11 +94,12 @@ class Client:
         errors = collections.Counter(result for result in self.results.values() if result != "ok")
         lines = [*errors.elements(), *self.log.read_text(errors="replace").splitlines()]
         kinds = {OPERATIONS[number % len(OPERATIONS)][0] for number, result in self.results.items() if result != "ok"}
+        duplicates = sum(count > 1 for count in executions.values())
         return {"operations": len(self.counts), "errors": errors.total(), "texts": dict(errors.most_common(3)),
                 "failed_kinds": sorted(kinds),
                 "refusals": sum(bool(REFUSAL.search(line)) for line in lines),
                 "unanswered": len(self.counts) - len(self.results),
-                "duplicates": sum(count > 1 for count in executions.values()),
+                "duplicates": duplicates, "written_twice": duplicates,
                 "lost": sum(executions.get(number, 0) < 1 for number in self.acknowledged()), "exits": 0}
 
 
@@ -106,6 +108,8 @@ class Queue(Client):
 
     def start(self, case, access):
         super().start(case, access)
+        self.requeued = Path(f"{self.done}.requeued")
+        self.requeued.touch()
         self.exits = 0
         self.start_worker()
 
@@ -135,7 +139,9 @@ class Queue(Client):
         return collections.Counter(self.finished())
 
     def account(self, store):
-        return {**super().account(store), "exits": self.exits}
+        first_deliveries = self.executions(store) - collections.Counter(map(int, self.requeued.read_text().split()))
+        return {**super().account(store), "exits": self.exits,
+                "written_twice": sum(count > 1 for count in first_deliveries.values())}
 
 
 def release(version):
