@@ -72,7 +72,10 @@ class Archives(Case):
         return index, digest
 
     def has_entry(self, index):
-        data = self.logs()[-1].read_bytes() if self.logs() else b""
+        try:
+            data = self.logs()[-1].read_bytes()
+        except (IndexError, FileNotFoundError):  # no file yet, or the archiver has just renamed a corrupt one
+            data = b""
         at, last = 64, 0
         while at + 16 <= len(data) and at + (size := int.from_bytes(data[at + 4:at + 8], "little")) <= len(data):
             at, last = at + max(size, 16), int.from_bytes(data[at + 8:at + 16], "little")
