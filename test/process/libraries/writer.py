@@ -1,13 +1,21 @@
-"""Usage: writer.py redis-py|celery|celery-worker|rq|rq-worker single|sentinel NAME HOST:PORT...
+"""Usage: writer.py ROLE single|sentinel NAME HOST:PORT...
 
-Applications for support/applications.py, which describes their input and output. All options are the defaults."""
+Applications for support/applications.py, which describes their input and output. A ROLE is a method of Application.
+Apart from the password and TLS, all options are the defaults."""
 import os
+import ssl
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import redis
 
+from go_redis_imitation import GoRedis
+
 SCRIPT = "return redis.call('HINCRBY', KEYS[1], ARGV[1], 1)"
+THINKING = 0.03  # seconds between a watched read and its transaction
+PASSWORD, TLS = os.environ["REDIS_PASSWORD"], bool(os.environ["REDIS_TLS"])
+LOGIN = {"password": PASSWORD, "ssl": TLS}
 
 
 def record(number, suffix=""):
@@ -25,12 +33,13 @@ class Application:
     def __init__(self, mode, name, *words):
         self.name, self.uses_sentinel = name, mode == "sentinel"
         self.addresses = [(host, int(port)) for host, port in (word.split(":") for word in words)]
-        self.url = ";".join(f"{'sentinel' if self.uses_sentinel else 'redis'}://{word}/0" for word in words)
+        scheme = "sentinel" if self.uses_sentinel else "rediss" if TLS else "redis"
+        self.url = ";".join(f"{scheme}://:{PASSWORD}@{word}/0" for word in words)
 
     def connect(self):
         if self.uses_sentinel:
-            return redis.Sentinel(self.addresses).master_for("test")
-        return redis.Redis(*self.addresses[0])
+            return redis.Sentinel(self.addresses, sentinel_kwargs=LOGIN).master_for("test", **LOGIN)
+        return redis.Redis(*self.addresses[0], **LOGIN)
 
     def redis_py(self):
         client = self.connect()
@@ -47,11 +56,43 @@ class Application:
                 batch.execute()
         serve(write)
 
+    def redis_py_watch(self):
+        client = self.connect()
+
+        def append(transaction, number):
+            length = transaction.llen(self.name)
+            time.sleep(THINKING)
+            transaction.multi()
+            transaction.rpush(self.name, f"{number} {length}")
+        serve(lambda kind, number, count: client.transaction(lambda each: append(each, number), self.name))
+
+    def redis_py_pubsub(self):
+        client = self.connect()
+        serve(lambda kind, number, count: client.publish(self.name, number))
+
+    def redis_py_pubsub_worker(self):
+        subscriber = self.connect().pubsub(ignore_subscribe_messages=True)
+        subscriber.subscribe(self.name)
+        for message in subscriber.listen():
+            record(int(message["data"]))
+
+    def go_redis(self):
+        client = GoRedis(self.addresses, "test" if self.uses_sentinel else None, PASSWORD, TLS)
+
+        def write(kind, number, count):
+            commands = [["HINCRBY", self.name, number, "1"]] * int(count)
+            if kind == "script":
+                commands = [["EVAL", SCRIPT, "1", self.name, number]]
+            client.execute(commands, kind == "transaction")
+        serve(write)
+
     def celery_task(self):
         import celery
         app = celery.Celery(self.name, broker=self.url)
+        if TLS:
+            app.conf.broker_use_ssl = {"ssl_cert_reqs": ssl.CERT_REQUIRED}
         if self.uses_sentinel:
-            app.conf.broker_transport_options = {"master_name": "test"}
+            app.conf.broker_transport_options = {"master_name": "test", "sentinel_kwargs": LOGIN}
         return app.task(record_delivery, name="record", bind=True, lazy=False)
 
     def celery(self):
@@ -71,7 +112,8 @@ class Application:
         options = ["--url", self.url]
         if self.uses_sentinel:
             sys.modules["settings"] = settings = type(sys)("settings")
-            settings.SENTINEL = {"INSTANCES": self.addresses, "MASTER_NAME": "test"}
+            settings.SENTINEL = {"INSTANCES": self.addresses, "MASTER_NAME": "test", "PASSWORD": PASSWORD, "SSL": TLS,
+                                 "SENTINEL_KWARGS": LOGIN}
             options = ["--config", "settings"]
         rq.cli.main(["worker", "--quiet", *options])
 

@@ -1,5 +1,6 @@
 # Usage: ruby writer.rb sidekiq|sidekiq-worker single|sentinel NAME HOST:PORT...
-# A Sidekiq application for support/applications.py, which describes its input and output. All options are the defaults.
+# A Sidekiq application for support/applications.py, which describes its input and output.
+# Apart from the password and TLS, all options are the defaults.
 require "sidekiq"
 
 class Record
@@ -11,10 +12,11 @@ class Record
 end
 
 role, mode, _name, *words = ARGV
-sentinels = words.map { |word| word.split(":") }.map { |host, port| {host: host, port: Integer(port)} }
+login = {password: ENV.fetch("REDIS_PASSWORD"), ssl: !ENV.fetch("REDIS_TLS").empty?}
+sentinels = words.map { |word| word.split(":") }.map { |host, port| {host: host, port: Integer(port), **login} }
 options = mode == "sentinel" ? {url: "redis://test", sentinels: sentinels} : {url: "redis://#{words[0]}"}
 require "sidekiq/cli" if role == "sidekiq-worker"
-Sidekiq.redis = options
+Sidekiq.redis = options.merge(login)
 
 if Sidekiq.server?
   Sidekiq::CLI.instance.parse(["--require", File::NULL])

@@ -1,16 +1,25 @@
-"""The ways in which applications reach a cluster. Each class starts its servers."""
-import subprocess
+"""The ways in which applications reach a cluster that `raftctl deploy` has set up. Each class starts its servers."""
+import os
 from pathlib import Path
 
-from balancer import SETTINGS, Balancer
-from cluster import RAFTCTL, RAFTD, consecutive_ports, free_ports, run, wait_until
-
-STANDALONE = "redis-mode standalone\n"
+from balancer import count_servers_in_use
+from cluster import RAFTCTL, run, wait_until
+from deployed_cluster import BALANCER, DeployedCluster, create_network
+from mailraft.harness import launcher
+from mailraft.stress import hosts
 
 
 class Access:
     mode = "single"
     prefix = ()  # of the applications' commands
+    balancer = hosts.address(BALANCER)
+
+    def __init__(self, case, settings="", tls=True, round_trip_ms=0):
+        self.host = create_network(case, round_trip_ms)
+        self.members = DeployedCluster(case, settings, tls, self.balancer).start()
+        self.environment = {"REDIS_PASSWORD": self.members.password, "REDIS_TLS": "yes" * tls,
+                            "SSL_CERT_FILE": self.members.ca, "NODE_EXTRA_CA_CERTS": self.members.ca}
+        self.addresses = self.open(case)
 
     def control(self, *words):
         wait_until(f"raftctl {words}", lambda: run(RAFTCTL, "-c", self.members.config, *map(str, words))[0] == 0)
@@ -24,26 +33,28 @@ class Access:
 
 
 class Haproxy(Access):
-    def __init__(self, case, settings, replacements=()):
-        self.members = case.cluster(3, SETTINGS + settings)
-        self.balancer = Balancer(case, self.members, replacements)
-        self.addresses = [f"127.0.0.1:{self.balancer.port}"]
+    def open(self, case):
+        self.statistics = os.path.join(case.directory, "haproxy.socket")
+        own = Path(case.directory, "haproxy.cfg")
+        own.write_text(f"global\n    stats socket {self.statistics}\n")
+        deployed = os.path.join(self.members.directory, "balancer/etc/haproxy/mailraft.cfg")
+        haproxy = launcher.Process(["/usr/sbin/haproxy", "-db", "-n", "500", "-f", str(own), "-f", deployed],
+                                   f"{own}.log", 6379)
+        haproxy.host = self.balancer
+        case.addCleanup(haproxy.kill)
+        haproxy.start()
+        return [haproxy.address]
 
     def start_again(self, server):
-        server.start(*self.balancer.options[server])
-        self.control("health", "--voter", server.number)
-        wait_until("HAProxy uses all servers", self.balancer.uses_all_servers)
+        super().start_again(server)
+        wait_until("HAProxy uses all servers", lambda: count_servers_in_use(self.statistics) == 3)
 
 
 class Sentinel(Access):
     mode = "sentinel"
 
-    def __init__(self, case, settings):
-        self.members = case.cluster(3, STANDALONE + "sentinel-port +3\n" + settings)
-        ports = consecutive_ports(6)
-        move_client_ports(self.members, [("127.0.0.1", port) for port in ports[:3]])
-        self.members.start()
-        self.addresses = [f"127.0.0.1:{port}" for port in ports[3:]]
+    def open(self, case):
+        return [f"{server.host}:{server.port + 20000}" for server in self.members.servers]
 
     def choose_victim(self, step):
         return self.members.wait_for_leader()
@@ -51,18 +62,14 @@ class Sentinel(Access):
 
 class Name(Access):
     """One name resolves to all servers, in a mount namespace with its own /etc/hosts."""
+    balancer = "mailraft.test"
 
-    def __init__(self, case, settings):
-        if subprocess.run(["unshare", "-m", "true"], capture_output=True).returncode != 0:
-            case.skipTest("needs root")
-        self.members = case.cluster(3, STANDALONE + settings)
-        port, = free_ports(1)
-        move_client_ports(self.members, [(f"127.0.0.{number}", port) for number in (1, 2, 3)])
-        self.members.start()
-        hosts = Path(case.directory, "hosts")
-        hosts.write_text(Path("/etc/hosts").read_text() + "".join(f"\n127.0.0.{n} mailraft.test" for n in (1, 2, 3)))
-        self.prefix = ("unshare", "-m", "sh", "-c", 'mount --bind "$0" /etc/hosts && RESOLV_MULTI=on exec "$@"', hosts)
-        self.addresses = [f"mailraft.test:{port}"]
+    def open(self, case):
+        names = Path(case.directory, "hosts")
+        names.write_text(Path("/etc/hosts").read_text() +
+                         "".join(f"\n{server.host} {self.balancer}" for server in self.members.servers))
+        self.prefix = ("unshare", "-m", "sh", "-c", 'mount --bind "$0" /etc/hosts && RESOLV_MULTI=on exec "$@"', names)
+        return [f"{self.balancer}:{self.members[1].port}"]
 
     def choose_victim(self, step):
         """Libraries prefer the first address, so most connections are on one server."""
@@ -72,14 +79,10 @@ class Name(Access):
 class Learner(Access):
     """The recipe of docs/failures.md."""
 
-    def __init__(self, case, settings):
-        self.members = case.cluster(3, STANDALONE + settings).start()
-        learner = self.members.add_server()
-        code, text = run(RAFTD, *learner.words("--init", "--join", self.members[1].address, "--learner")[1:])
-        case.assertEqual(code, 0, text)
-        learner.start()
+    def open(self, case):
+        learner = self.members.add_learner()
         self.control("health", learner.number)
-        self.addresses = [learner.address]
+        return [learner.address]
 
     def choose_victim(self, step):
         """Each voter in turn, as the leader in every other step."""
@@ -87,11 +90,3 @@ class Learner(Access):
         if step % 2 == 0 and self.members.wait_for_leader() is not victim:
             self.control("transfer", victim.number)
         return victim
-
-
-def move_client_ports(members, addresses):
-    config = Path(members.config)
-    for server, (host, port) in zip(members.servers, addresses):
-        before = server.config_line()
-        server.host, server.port = host, port
-        config.write_text(config.read_text().replace(before, server.config_line()))

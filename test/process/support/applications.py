@@ -3,7 +3,8 @@
 The programs are libraries/writer.*. Each input line "KIND ID COUNT" starts one operation, concurrently with earlier
 ones, and the program prints "ID ok" or "ID ERROR" when the library returns. A client increments the field ID of its
 hash COUNT times, in the way that KIND names. A producer enqueues a job, whose worker appends ID to $JOBS_DONE.
-Celery also appends it to $JOBS_DONE.requeued if a worker had put the job back into the queue."""
+Celery also appends it to $JOBS_DONE.requeued if a worker had put the job back into the queue. A publisher's worker is
+a subscriber. A client with WATCH reads the length of its list, and appends "ID LENGTH" in a transaction."""
 import collections
 import contextlib
 import itertools
@@ -14,10 +15,11 @@ import signal
 import subprocess
 import sys
 import threading
+import time
 from pathlib import Path
 
 from cluster import TOP, die_with_parent
-from line_program import INSTALLED, SOURCES
+from line_program import SOURCES
 
 NODE_PATH = Path(TOP, "build/node/node_modules")
 CURRENT_PYTHON = Path(TOP, "build/queues/bin/python")
@@ -36,6 +38,7 @@ class Client:
         self.name = re.sub(r"\W+", "-", label)
         self.counts = []  # by ID
         self.results = {}
+        self.has_stopped = False  # it made no progress after a fault
         self.operations = itertools.cycle(OPERATIONS)
 
     def start(self, case, access):
@@ -51,9 +54,10 @@ class Client:
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
             process.wait()
-        environment = {**os.environ, "JOBS_DONE": str(self.done), "NODE_PATH": str(NODE_PATH)}
+        environment = {**os.environ, **self.access.environment, "JOBS_DONE": str(self.done),
+                       "NODE_PATH": str(NODE_PATH), "PYTHONPATH": os.path.join(TOP, "tools")}
         words = [*self.access.prefix, *command, self.access.mode, self.name, *self.access.addresses]
-        with self.log.open("a") as log:
+        with self.log.open("a") as log, self.access.host.inside():
             process = subprocess.Popen(words, **{"stdin": subprocess.DEVNULL, "stdout": log, **streams}, stderr=log,
                                        env=environment, text=True, start_new_session=True, preexec_fn=die_with_parent)
         self.case.addCleanup(end)
@@ -93,14 +97,27 @@ class Client:
         executions = self.executions(store)
         errors = collections.Counter(result for result in self.results.values() if result != "ok")
         lines = [*errors.elements(), *self.log.read_text(errors="replace").splitlines()]
-        kinds = {OPERATIONS[number % len(OPERATIONS)][0] for number, result in self.results.items() if result != "ok"}
         duplicates = sum(count > 1 for count in executions.values())
         return {"operations": len(self.counts), "errors": errors.total(), "texts": dict(errors.most_common(3)),
-                "failed_kinds": sorted(kinds),
                 "refusals": sum(bool(REFUSAL.search(line)) for line in lines),
-                "unanswered": len(self.counts) - len(self.results),
+                "unanswered": len(self.counts) - len(self.results), "stopped": int(self.has_stopped),
                 "duplicates": duplicates, "written_twice": duplicates,
-                "lost": sum(executions.get(number, 0) < 1 for number in self.acknowledged()), "exits": 0}
+                "lost": sum(executions.get(number, 0) < 1 for number in self.acknowledged())}
+
+
+class Watcher(Client):
+    """A lost update is a transaction that ran although another one had changed the list since it was read."""
+
+    def entries(self, store):
+        return [tuple(map(int, entry.split())) for entry in store.lrange(self.name, 0, -1)]
+
+    def executions(self, store):
+        return collections.Counter(number for number, _ in self.entries(store))
+
+    def account(self, store):
+        entries = self.entries(store)
+        unseen = ({other for other, _ in entries[length:at]} - {number} for at, (number, length) in enumerate(entries))
+        return {**super().account(store), "lost_updates": sum(map(bool, unseen))}
 
 
 class Queue(Client):
@@ -133,7 +150,8 @@ class Queue(Client):
         return len(self.finished())
 
     def has_finished(self):
-        return super().has_finished() and self.acknowledged() <= set(self.finished())
+        """Jobs start in order, so one that is still missing after the last one is not on its way."""
+        return super().has_finished() and max(self.acknowledged()) in self.finished()
 
     def executions(self, store):
         return collections.Counter(self.finished())
@@ -144,34 +162,70 @@ class Queue(Client):
                 "written_twice": sum(count > 1 for count in first_deliveries.values())}
 
 
+class RecoveringQueue(Queue):
+    """It delivers a job again if its worker has not finished it after some time."""
+
+    def has_finished(self):
+        return super().has_finished() and self.acknowledged() <= set(self.finished())
+
+
+class Subscription(Queue):
+    """A publisher and a subscriber. Messages count once the subscriber has received one."""
+
+    def start(self, case, access):
+        super().start(case, access)
+        self.sent_at = []  # by ID
+        self.first_counted = 0
+
+    def tick(self, number):
+        super().tick(number)
+        if self.done.stat().st_size == 0:
+            self.first_counted = len(self.counts)
+        self.sent_at += [time.monotonic()] * (len(self.counts) - len(self.sent_at))
+
+    def has_room(self):
+        return Client.has_room(self)
+
+    def account(self, store):
+        received, acknowledged = sorted(set(self.finished())), self.acknowledged()
+        missed = {number for number in acknowledged.difference(received) if number >= self.first_counted}
+        gaps = [self.sent_at[after] - self.sent_at[before] for before, after in zip(received, received[1:])
+                if not missed.isdisjoint(range(before, after))]
+        return {**super().account(store), "lost": 0, "missed": len(missed), "gap": round(max(gaps, default=0), 2)}
+
+
 def release(version):
     return ".".join(version.strip().split(".")[:2])
 
 
-def node_library(kind, label, package, **options):
-    version = json.loads((NODE_PATH / package / "package.json").read_text())["version"]
-    return kind(f"{label} {release(version)}", "node", SOURCES + "/writer.js", label.lower(), **options)
+def node_label(name, package):
+    return f"{name} {release(json.loads((NODE_PATH / package / 'package.json').read_text())['version'])}"
 
 
-def python_library(kind, label, package, python, **options):
-    version = subprocess.check_output(
-        [python, "-c", f"import importlib.metadata as m; print(m.version('{package}'))"], text=True)
-    return kind(f"{label} {release(version)}", python, SOURCES + "/writer.py", label.lower(), **options)
+def python_label(name, package, python):
+    code = f"import importlib.metadata as m; print(m.version('{package}'))"
+    return f"{name} {release(subprocess.check_output([python, '-c', code], text=True))}"
 
 
 def common_libraries(python=sys.executable):
     """Those of `tools/setup extended`."""
-    return [python_library(Client, "redis-py", "redis", python), node_library(Client, "ioredis", "ioredis"),
-            node_library(Client, "node-redis", "@redis/client"), node_library(Queue, "BullMQ", "bullmq", period=3)]
+    in_python, in_node = (python, SOURCES + "/writer.py"), ("node", SOURCES + "/writer.js")
+    clients = [(python_label("redis-py", "redis", python), in_python, "redis-py"),
+               (node_label("ioredis", "ioredis"), in_node, "ioredis"),
+               (node_label("node-redis", "@redis/client"), in_node, "node-redis")]
+    return [*(Client(label, *program, role) for label, program, role in clients),
+            Client("go-redis 9 (imitation)", *in_python, "go-redis"),
+            *(Watcher(f"WATCH in {role}", *program, role + "-watch", period=3) for _, program, role in clients),
+            *(Subscription(f"Pub/sub in {role}", *program, role + "-pubsub") for _, program, role in clients),
+            RecoveringQueue(node_label("BullMQ", "bullmq"), *in_node, "bullmq", period=3)]
 
 
 def all_libraries():
     assert CURRENT_PYTHON.exists(), "run tools/setup extended and tools/setup libraries"
-    go, sidekiq = (release(subprocess.check_output(["dpkg-query", "-Wf", "${Version}", package], text=True))
-                   for package in ("golang-gopkg-redis.v5-dev", "ruby-sidekiq"))
-    libraries = [Client(f"go-redis {go}", INSTALLED + "/go-writer", "default"),
-                 Client(f"go-redis {go}, MaxRetries 3", INSTALLED + "/go-writer", "retries"),
-                 python_library(Queue, "Celery", "celery", CURRENT_PYTHON, period=3),
-                 python_library(Queue, "RQ", "rq", CURRENT_PYTHON, period=10),
-                 Queue(f"Sidekiq {sidekiq}", "ruby", SOURCES + "/writer.rb", "sidekiq", period=3)]
-    return sorted(common_libraries(CURRENT_PYTHON) + libraries, key=lambda each: isinstance(each, Queue))
+    in_python = CURRENT_PYTHON, SOURCES + "/writer.py"
+    sidekiq = release(subprocess.check_output(["dpkg-query", "-Wf", "${Version}", "ruby-sidekiq"], text=True))
+    queues = [Queue(python_label("Celery", "celery", CURRENT_PYTHON), *in_python, "celery", period=3),
+              Queue(python_label("RQ", "rq", CURRENT_PYTHON), *in_python, "rq", period=10),
+              Queue(f"Sidekiq {sidekiq}", "ruby", SOURCES + "/writer.rb", "sidekiq", period=3)]
+    order = Client, RecoveringQueue, Queue, Watcher, Subscription
+    return sorted(common_libraries(CURRENT_PYTHON) + queues, key=lambda each: order.index(type(each)))

@@ -38,8 +38,12 @@ class Balancer:
         haproxy.start()
 
     def uses_all_servers(self):
-        with socket.socket(socket.AF_UNIX) as link:
-            link.connect(self.statistics)
-            link.sendall(b"show stat\n")
-            with link.makefile() as rows:
-                return sum(row.startswith("mailraft,s") and row.split(",")[17] == "UP" for row in rows) == 3
+        return count_servers_in_use(self.statistics) == 3
+
+
+def count_servers_in_use(statistics_socket):
+    with socket.socket(socket.AF_UNIX) as link:
+        link.connect(statistics_socket)
+        link.sendall(b"show stat\n")
+        with link.makefile() as rows:
+            return sum(row.startswith("mailraft,s") and row.split(",")[17] == "UP" for row in rows)
