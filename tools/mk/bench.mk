@@ -39,7 +39,7 @@ bench-release: all bound ## compare speed with the previous release; fail below 
 	tools/raftbench --build $(B) --only regression --rounds 15 --seconds 0.3 --changelog docs/CHANGELOG.md \
 	    --versus build/previous/$(lastword $(RELEASE))-optimised/build/release
 FIGURES ?=
-figures: all bound ## measure the results in docs/performance.md and README.md (30 minutes; root; tools/setup bench; FIGURES=--only PART|--resume|--smoke)
+figures: all bound ## measure the results in docs/performance.md and README.md (35 minutes; root; tools/setup bench; FIGURES=--only PART|--resume|--smoke)
 	tools/mailraft/bench/figures.py --build $(B) $(FIGURES)
 BENCH ?= 4000000 256
 bench-kv: $(B)/test/unit/bench_kv ## measure pauses and speed of a large store (BENCH="4000000 256" needs 5 GB)

@@ -51,6 +51,13 @@ class Results(Case):
             Path(self.directory, f"{place}-{name}", "run.json").write_text(json.dumps(one))
         return {"fault_seconds": 10, "systems": faults.read_results(self.directory)}
 
+    def without_power(self, title, lost=0, setting="", effect=checks.KEPT):
+        facts = stress_facts(title, lost)
+        facts["faults"] *= faults.POWER_CUTS
+        facts["verdicts"].append([checks.EFFECTIVE, effect, ""])
+        Path(self.directory, "run.json").write_text(json.dumps(facts))
+        return faults.read_power_result(self.directory, setting)
+
     def results(self):
         everybody = "bound", "Redis", "per-state", "etcd"
         return {
@@ -73,6 +80,7 @@ class Results(Case):
                             for pipeline in data_types.PIPELINES],
             "recovery": {"keys": 1000, **dict.fromkeys(recovery.MEASURES, [1, 2])},
             "memory": {"keys": 1000, "rows": [{"value_size": 16, "mailraft": [90], "Redis": [100]}]},
+            "power": {"systems": [self.without_power("mailraft"), self.without_power("Redis", 9, "sync no")]},
             "faults": self.compared(stress_facts("mailraft"), stress_facts("etcd"), stress_facts("Sentinel", 500))}
 
 
@@ -183,6 +191,13 @@ class Blocks(Results):
             with self.assertRaisesRegex(clusters.Failed, message):
                 self.compared(good, bad, good)
 
+    def test_power_loss_needs_an_effect_and_a_control_that_fails(self):
+        self.assertIn("| mailraft 1.2.3 | 0 of 2,000 | none |\n| Redis 1.2.3, `sync no` | 9 of 2,000 | not linear",
+                      blocks.power_loss(self.results()))
+        self.assertEqual(len(blocks.violations({"power": {"systems": [self.without_power("etcd", 1)]}})), 1)
+        for options in ({"setting": "sync no"}, {"effect": checks.UNCLEAR}):
+            self.assertRaises(clusters.Failed, self.without_power, "Redis", **options)
+
     def test_a_missing_part_leaves_the_other_blocks(self):
         results = self.results()
         self.assertEqual(set(results) - {"run"}, set(figures.PLAN))
@@ -238,9 +253,9 @@ class Measuring(Results):
                 contextlib.redirect_stderr(io.StringIO()):
             figures.measure(results, Path(self.directory, "figures.json"), [])
 
-    def test_the_plan_has_nine_headline_rounds_and_fits_30_minutes(self):
+    def test_the_plan_has_nine_headline_rounds_and_fits_35_minutes(self):
         self.assertGreaterEqual(int(re.search(r"--rounds (\d+)", figures.PLAN["headline"].options)[1]), 9)
-        self.assertLess(sum(part.seconds for part in figures.PLAN.values()), 30 * 60)
+        self.assertLess(sum(part.seconds for part in figures.PLAN.values()), 35 * 60)
 
     def test_other_parts_keep_their_figures_and_their_commit(self):
         published = self.results()
@@ -253,7 +268,7 @@ class Measuring(Results):
             self.assertEqual(results, {**published, **fresh, "run": mock.ANY})
             published = results
         text = blocks.render(published)["run"]
-        for words in ("commit third: `kills`.", "commit second: `locks`.", "commit abcdef0: `faults`, `headline`"):
+        for words in ("commit third: `kills`.", "commit second: `locks`.", "commit abcdef0: `faults`, `power`"):
             self.assertIn(words, text)
         self.assertEqual(text.count("`kills`"), 1)
 

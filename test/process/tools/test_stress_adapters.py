@@ -26,16 +26,22 @@ pytestmark = pytest.mark.extended
 RAFTSTRESS = [sys.executable, os.path.join(TOP, "tools", "raftstress")]
 LENIENT = ["--build", BUILD, "--least", "1", "--progress", f"{PATIENCE}s"]
 SHORT = [*LENIENT, "--nemesis", "pause:one", "--rounds", "1", "--interval", "0.5s", "--clients", "3", "--keys", "2"]
-# The servers do nothing. The store is a directory that they share, which is linearizable.
-TARGET = "adapter adapter.py\nstart echo server {id} runs; exec sleep 9999\n"
+# The servers do nothing. The store is a directory that they share, which is linearizable. It works while they sleep.
+IDLE = "echo $$ >{data}/pid; exec sleep 9999"
+TARGET = f"adapter adapter.py\nstart echo server {{id}} runs; {IDLE}\n"
 ADAPTER = '''\
 import os, pathlib, time
 def connect(node):
     node.store = pathlib.Path(node.data).parent
     return node
+def check(node):
+    pid = pathlib.Path(node.data, "pid").read_text().strip()
+    if pathlib.Path(f"/proc/{pid}/stat").read_text().split()[2] in "TZ": raise OSError("stopped")
 def read(node, key):
+    check(node)
     return (node.store / key).read_text() if (node.store / key).exists() else None
 def write(node, key, value):
+    check(node)
     (node.store / f"new{os.getpid()}").write_text(value)
     (node.store / f"new{os.getpid()}").rename(node.store / key)
 get, set = read, write
@@ -47,7 +53,7 @@ def set(node, key, value):
     write(node, key, value)
 def not_executed(error): return isinstance(error, PermissionError)
 def leads(node): return node.id == 1
-def get(node, key): return read(node, key) if key.startswith("trial") else None
+def get(node, key): return read(node, key) if key.startswith("trial") else check(node)
 strong_get = read
 '''
 
@@ -75,8 +81,8 @@ class WithAdapter(Case):
 class Loading(WithAdapter):
     def test_mistakes_in_the_adapter(self):
         for adapter, status, pattern in (
-                (ADAPTER + "def leads(node)\n", 65, r'(?s)adapter.py", line 11.*SyntaxError'),
-                (ADAPTER + "1 / 0", 65, r"(?s)cannot be imported.*line 11.*ZeroDivisionError"),
+                (ADAPTER + "def leads(node)\n", 65, r'(?s)adapter.py", line 16.*SyntaxError'),
+                (ADAPTER + "1 / 0", 65, r"(?s)cannot be imported.*line 16.*ZeroDivisionError"),
                 (ADAPTER + "del set", 65, r'set is missing; add "def set\(client, key, value\)"'),
                 (ADAPTER + "def get(key): pass", 65, r'of the form "def get\(client, key\)"'),
                 (ADAPTER + "leads = True", 65, "leads must be a function"),
@@ -139,6 +145,7 @@ class Running(WithAdapter):
         code, text = self.raftstress("run", "--target", "my system/system.target", *SHORT, "--nemesis", "kill:leader")
         self.assertEqual(code, 0, text)
         self.assertRegex(text, r"no acknowledged write is lost \| kept \| [1-9]")
+        self.assertRegex(text, r"only one compare-and-set replaces a value \| kept")
 
     def test_bootstrap_config_setup_and_user(self):
         Path(self.directory, "node.conf").write_text("id={id} {shard}\r\n  {others}\r\nall={peers}\r\n")
@@ -155,8 +162,8 @@ async def setup(node, nodes):
     print("members:", read(node, "members"))
 def ready(node): return read(node, "members") is not None
 ''', """adapter adapter.py\nconfig node.conf\nuser nobody\npeer {id}@{host}
-bootstrap sleep 1; echo founder $(id -un); touch {data}/up; exec sleep 9999
-start test -e {data}/../1/up && echo joiner {id} && cat {data}/node.conf && touch {data}/up && exec sleep 9999""")
+bootstrap sleep 1; echo founder $(id -un); touch {data}/up; echo $$ >{data}/pid; exec sleep 9999
+start test -e {data}/../1/up && echo joiner {id} && cat {data}/node.conf && touch {data}/up || exit; """ + IDLE)
         with tempfile.TemporaryDirectory(dir="/tmp") as reachable:
             os.chmod(reachable, 0o755)
             self.check(0, [], "--nemesis", "kill:all", "--out", "out", TMPDIR=reachable)
@@ -174,7 +181,7 @@ def set(node, key, value):
 ''')
         self.check(0, [r"set\(\), unknown: timeout: ended after 1 s", r"set\(\), unknown: OSError: the reply was lost"],
                    "--out", "out")
-        self.assertIn('adapter.py", line 14 in set', Path(self.directory, "out/logs.txt").read_text())
+        self.assertIn('adapter.py", line 19 in set', Path(self.directory, "out/logs.txt").read_text())
 
     def test_mistakes_that_show_in_a_call(self):
         for code, pattern in (
@@ -183,7 +190,7 @@ def set(node, key, value):
                 ("def set(node, key, value): return False", "it must raise an exception"),
                 ("def set(node, key, value): os._exit(1)", r"process exited in set\(\)"),
                 ("def get(node, key): return nod if key.startswith('key') else read(node, key)",
-                 r"""(?s)get\(\) raised NameError.*adapter.py", line 11""")):
+                 r"""(?s)get\(\) raised NameError.*adapter.py", line 16""")):
             self.write(ADAPTER + code)
             self.check(2, [r"the adapter works \| unclear", pattern, r"log of server 3\s+(server 3 runs|\(empty\))"])
 
@@ -196,6 +203,40 @@ def not_executed(error): return True
 ''')
         self.check(2, [r"not_executed\(\) returned True for a write whose value was read later .*timed out"])
 
+    def test_setup_finds_the_leader_and_the_name_stays_text(self):
+        self.write(ADAPTER + '''
+def setup(node, nodes):
+    if node.id != 3: raise PermissionError("not the leader")
+''', TARGET + "name Store<K,V> </title><img src=x>")
+        self.check(0, [], "--out", "out")
+        self.assertNotIn("<img", Path(self.directory, "out/report.html").read_text())
+        self.assertNotRegex(Path(self.directory, "out/report.md").read_text(), r"(?m)^\S.*[^\\]<img")
+
+    def test_no_verdict_if_a_stopped_server_serves(self):
+        """The reads are stale too, which must not count as a violation."""
+        self.write(ADAPTER + STALE_FOLLOWERS + "def check(node): pass")
+        text = self.check(2, [r"had an effect \| unclear \| server \d acknowledged .* while it was (paused|killed)"],
+                          "--nemesis", "pause:all,kill:all", "--interval", "1s")
+        self.assertRegex(text, r"no acknowledged write is lost \| unclear")
+
+    def test_no_verdict_if_values_cross_a_partition(self):
+        self.write(ADAPTER)
+        self.check(2, [r"had an effect \| unclear \| a value went from server"], "--nemesis", "partition:all",
+                   "--interval", "2s")
+
+    def test_a_cas_that_reads_and_then_writes_is_caught(self):
+        self.write(ADAPTER + '''
+def cas(node, key, old, new):
+    found = read(node, key) == old
+    time.sleep(0.02)
+    if found: write(node, key, new)
+    return found
+''')
+        self.check(1, [r"only one compare-and-set replaces a value \| BROKEN", r"is linearizable \| BROKEN"])
+
+    def test_a_cas_that_never_compares_is_a_mistake(self):
+        self.check_never_works("def cas(node, key, old, new): return True", "returned True for a key that does not")
+
     def test_a_long_report_ends_with_its_verdict(self):
         self.write(ADAPTER)
         text = self.check(2, ["--least requires 9999", r"inconclusive\n  the load was sufficient: unclear\n$"],
@@ -203,7 +244,11 @@ def not_executed(error): return True
         self.assertNotIn("End of the log", text)
 
     def test_a_partition_that_drops_nothing_is_no_pass(self):
-        self.write(ADAPTER)
+        self.write(ADAPTER + STALE_FOLLOWERS + '''
+def get(node, key):
+    if node.id != 1: raise PermissionError("not the leader")
+    return read(node, key)
+''')
         code, text = self.raftstress("partitions", "--target", "my.target", "3/1-2,1-3", "--interval", "2s",
                                      "--build", BUILD)
         self.assertEqual(code, 2, text)
@@ -233,7 +278,7 @@ def not_executed(error): return True
     def test_a_server_that_does_not_restart_is_no_violation(self):
         self.write(ADAPTER + "def ready(node): return not os.path.exists(node.data + '/again')",
                    "adapter adapter.py\nstart cd {data}; test -e lock && touch again && echo locked && exit 1; "
-                   "touch lock; exec sleep 9999")
+                   "touch lock; " + IDLE)
         self.check(2, [r"serve after healing \| unclear \| server \d exited .*locked"], "--nemesis", "kill:one")
 
     def test_a_sweep_finds_stale_reads_where_followers_refuse_writes(self):
@@ -257,3 +302,11 @@ def not_executed(error): return True
         self.assertEqual(code, 0, text)
         self.assertEqual(re.findall(r"\| ZooKeeper[^|]*\| (\d+) of [^|]*\| (0|[1-9])", text)[1], ("0", "0"))
         self.assertRegex(text, r"plain reads \| 0 of [\d,]+ \| [1-9].*fails, as it must")
+
+    @pytest.mark.nightly
+    def test_zookeeper_needs_versions_for_compare_and_set(self):
+        for name, status, state in (("quorum-reads", 0, "kept"), ("read-then-write", 1, "BROKEN")):
+            code, text = self.raftstress("run", "--target", f"{TOP}/tools/examples/zookeeper/{name}.target", *LENIENT,
+                                         "--nemesis", "pause:one", "--rounds", "1", "--interval", "5s")
+            self.assertEqual(code, status, text)
+            self.assertIn(f"only one compare-and-set replaces a value | {state}", text)

@@ -104,6 +104,7 @@ class Descriptions(WithFiles):
         for words, status, sentence in ((["--target", "etdc"], 66, "expected mailraft, etcd"),
                                         (["--target", self.file("x")], 65, "mine.target:1: unknown key"),
                                         (["--target", "etcd", "--nemesis", "disk"], 64, "not available with --target"),
+                                        (["--nemesis", "power"], 64, "power needs --target"),
                                         (["--election-timeout", "1s"], 64, "requires --target"),
                                         (["--target", "etcd", "--election-timeout", "1ms"], 64, "100ms to 20s"),
                                         (["--target", "etcd", "--network", "inside"], 64, "only netns")):
@@ -191,7 +192,7 @@ class Clusters(WithFiles):
                                    stderr=subprocess.PIPE, env=dict(os.environ, TMPDIR=self.directory))
         self.addCleanup(process.kill)
         self.assertIn("3 servers run", process.stderr.readline())
-        self.assertEqual(len(self.writers()), 6)
+        self.assertEqual(len(self.writers()), 9)  # a reaper, a shell and a server on each host
         process.kill()
         wait_until("no server is left", lambda: not self.writers())
 

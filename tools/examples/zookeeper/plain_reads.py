@@ -4,7 +4,7 @@ It has no not_executed: kazoo raises the same errors for requests that it has se
 from typing import Any
 
 from kazoo.client import KazooClient
-from kazoo.exceptions import NodeExistsError, NoNodeError
+from kazoo.exceptions import BadVersionError, NodeExistsError, NoNodeError
 
 
 def connect(node: Any) -> Any:
@@ -40,6 +40,19 @@ def set(client: Any, key: str, value: str) -> None:
             client.create("/" + key, value.encode())
         except NodeExistsError:
             client.set("/" + key, value.encode())
+
+
+def cas(client: Any, key: str, old: str, new: str) -> bool:
+    """ZooKeeper compares versions, not values. The barrier keeps a stale read from causing a wrong False."""
+    client.set("/barrier", b"")
+    try:
+        value, status = client.get("/" + key)
+        if value == old.encode():
+            client.set("/" + key, new.encode(), version=status.version)
+            return True
+    except (NoNodeError, BadVersionError):
+        pass
+    return False
 
 
 def leads(client: Any) -> bool:

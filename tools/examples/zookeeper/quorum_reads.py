@@ -1,5 +1,5 @@
 """The adapter of plain_reads.py, with a write before every read."""
-from plain_reads import connect, leads, set, setup, strong_get
+from plain_reads import cas, connect, leads, set, setup, strong_get
 
-__all__ = ["connect", "get", "leads", "set", "setup"]
+__all__ = ["cas", "connect", "get", "leads", "set", "setup"]
 get = strong_get

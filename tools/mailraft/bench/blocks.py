@@ -236,7 +236,7 @@ def other_findings(system: dict[str, Any]) -> list[str]:
 def violations(results: Results) -> list[str]:
     """Redis with Sentinel does not claim the guarantees that raftstress checks."""
     return [f"{system['title']} broke a guarantee; see the reports in raftbench-faults"
-            for system in results.get("faults", {}).get("systems", [])
+            for part in ("faults", "power") for system in results.get(part, {}).get("systems", [])
             if system["state"] == checks.BROKEN and not system["is_control"]]
 
 
@@ -256,6 +256,18 @@ def faults(results: Results) -> str:
         if findings := other_findings(system):
             lines[-1] += f". **Checks that did not pass:** {'; '.join(findings)}"
     return "\n".join([outcomes, "", *lines])
+
+
+def power_loss(results: Results) -> str:
+    systems = results["power"]["systems"]
+    return table(["System", f"Acknowledged writes lost in {len(systems[0]['faults'])} power cuts", "Other findings"],
+                 ([system_name(system) + (f", `{system['setting']}`" if system["setting"] else ""), losses(system)[1],
+                   "; ".join(["not linearizable"] * (system["verdicts"].get(checks.LINEARIZABLE) == checks.BROKEN)
+                             + other_findings(system)) or "none"] for system in systems))
+
+
+def show_power(found: dict[str, Any]) -> None:
+    print(power_loss({"power": found}) + "\n")
 
 
 def failover(results: Results) -> str:
@@ -380,7 +392,7 @@ def readme_speed(results: Results) -> str:
 # The name in the page's marker: the part that the block needs, and its text.
 BLOCKS: dict[str, tuple[str, Callable[[Results], str]]] = {
     "faults": ("faults", faults), "loads": ("headline", loads), "pipelines": ("multiplexed", pipelines),
-    "designs": ("designs", designs), "failover": ("kills", failover),
+    "designs": ("designs", designs), "failover": ("kills", failover), "power": ("power", power_loss),
     "slow-disks": ("disks", slow_disks), "failing-disks": ("disk-targets", failing_disks),
     "restart": ("recovery", restart), "memory": ("memory", memory_per_key), "ratios": ("run", other_ratios),
     "readme-faults": ("faults", readme_faults), "readme-speed": ("run", readme_speed),

@@ -53,6 +53,7 @@ PARTS = {
     "recovery": (recovery.measure, recovery.show, False),
     "memory": (memory.measure, memory.show, False),
     "faults": (faults.measure, faults.show, False),
+    "power": (faults.measure_power, blocks.show_power, False),
     "multiplexed": (applications.measure_multiplexed, applications.show, False),
     "leader": (applications.measure_leader, applications.show, False),
     "bound": (loads.bounds, loads.show, False),
@@ -113,7 +114,8 @@ def read_options():
                         help="data directory, on the disk to measure (default: build; if installed: .)")
     target.add_argument("--only", choices=list(PARTS), action="append",
                         help="run only this part; repeatable. headline: SET and GET against Redis and etcd; faults: "
-                             "writes lost here, in etcd and in Redis with Sentinel (needs root); recovery: restart, "
+                             "writes lost here, in etcd and in Redis with Sentinel (needs root); power: the same, when "
+                             "all hosts lose power; recovery: restart, "
                              "catch-up and snapshots; memory: bytes per key; everyday: messages, jobs, scripts and "
                              "large replies; replicated: against Redis with two replicas and WAITAOF; zones: the "
                              "same, 1 ms apart; sustained, sustained-zones: the same, through snapshots; "

@@ -195,7 +195,7 @@ def missing(build, parts):
         needs.append("redis-benchmark")
     if "secure" in parts:
         needs.append("openssl")
-    if set(parts) & {"loads", "headline", "disks", "faults", "replicated"}:
+    if set(parts) & {"loads", "headline", "disks", "faults", "power", "replicated"}:
         needs.append("etcd")
     if "disks" in parts:
         needs.append("strace")
@@ -206,7 +206,7 @@ def missing(build, parts):
         own.append("proxy")
     if "everyday" in parts:
         needs.append("node")
-    if "faults" in parts:
+    if set(parts) & {"faults", "power"}:
         own += ["raftcheck", "raftdump", "proxy", "switch"]
     return [name for name in needs if shutil.which(name) is None] + [
         path for path in (os.path.join(build, name) for name in own) if not os.path.exists(path)]

@@ -1,4 +1,4 @@
-"""Acknowledged writes lost under one fault schedule by mailraft, etcd and Redis with Sentinel: `raftstress compare`."""
+"""Acknowledged writes lost by mailraft, etcd and Redis with Sentinel, under one fault schedule and under power loss."""
 import os
 import subprocess
 import sys
@@ -10,6 +10,9 @@ from mailraft.harness.patience import Stuck
 from mailraft.stress import checks, systems
 
 SYSTEMS = ("mailraft", "etcd", "redis-sentinel")
+# Each target with its settings. The last one must lose writes, or the others' results would mean nothing.
+WITHOUT_POWER = (*((name, "") for name in SYSTEMS), ("redis-sentinel", "appendfsync everysec"))
+POWER_CUTS = 5
 HAS_VERDICT = (0, 1, 2)  # exit statuses of raftstress
 
 
@@ -37,20 +40,50 @@ def read_results(out: str) -> list[dict[str, Any]]:
     return results
 
 
-def measure(bench: Any) -> dict[str, Any]:
-    """The reports stay in raftbench-faults, in --directory: they are the evidence for a lost write."""
-    options = bench.options
-    out = os.path.join(options.directory, "raftbench-faults")
-    bench.note("faults: the reports are in " + out)
-    status = subprocess.run([sys.executable, os.path.join(TOP, "tools", "raftstress"), "compare", "--out", out,
-                             "--build", options.build, "--interval", str(options.fault_seconds),
-                             *(word for name in SYSTEMS for word in ("--target", name))],
+def raftstress(bench: Any, command: str, out: str, *words: str) -> int:
+    status = subprocess.run([sys.executable, os.path.join(TOP, "tools", "raftstress"), command, "--out", out,
+                             "--build", bench.options.build, *words],
                             stdout=subprocess.DEVNULL, preexec_fn=launcher.die_with_parent).returncode
     if status not in HAS_VERDICT:
-        raise Stuck(f"raftstress compare exited with status {status}")
+        raise Stuck(f"raftstress {command} exited with status {status}")
+    return status
+
+
+def reports(bench: Any) -> str:
+    """The reports stay in raftbench-faults, in --directory: they are the evidence for a lost write."""
+    out = os.path.join(bench.options.directory, "raftbench-faults")
+    bench.note("faults: the reports are in " + out)
+    return out
+
+
+def measure(bench: Any) -> dict[str, Any]:
+    out = reports(bench)
+    status = raftstress(bench, "compare", out, "--interval", str(bench.options.fault_seconds),
+                        *(word for name in SYSTEMS for word in ("--target", name)))
     results = read_results(out)
     bench.failed |= status == 1
-    return {"fault_seconds": options.fault_seconds, "systems": results}
+    return {"fault_seconds": bench.options.fault_seconds, "systems": results}
+
+
+def read_power_result(directory: str, setting: str) -> dict[str, Any]:
+    result: dict[str, Any] = {**read_result(directory), "setting": setting, "is_control": bool(setting)}
+    if len(result["faults"]) != POWER_CUTS or result["verdicts"].get(checks.EFFECTIVE) != checks.KEPT:
+        raise Stuck(f"not every power cut of {result['title']} had an effect")
+    if setting and not result["lost"]:
+        raise Stuck(f"{result['title']} lost no write with {setting}, so the power cuts prove nothing")
+    return result
+
+
+def measure_power(bench: Any) -> dict[str, Any]:
+    """A run of its own, because Redis loses writes in the schedule's failovers however it syncs."""
+    out, results = reports(bench), []
+    for place, (name, setting) in enumerate(WITHOUT_POWER, 1):
+        directory = os.path.join(out, f"power-{place}-{name}")
+        status = raftstress(bench, "run", directory, "--target", name, "--nemesis", "power:all", "--interval", "4s",
+                            "--rounds", str(POWER_CUTS), *(["--set", setting] if setting else []))
+        results.append(read_power_result(directory, setting))
+        bench.failed |= status == 1 and not setting
+    return {"systems": results}
 
 
 def show(found: dict[str, Any]) -> None:

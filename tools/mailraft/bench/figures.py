@@ -31,6 +31,7 @@ class Part(NamedTuple):
 # With short loads, the rounds are a multiple of the number of systems, so that each takes each position equally often.
 PLAN = {
     "faults": Part("--fault-seconds 10", 275),
+    "power": Part("", 240),
     "headline": Part("--rounds 12 --seconds 0.5", 275),
     "per-machine": Part("--rounds 6 --seconds 0.5", 52),
     "round-trips": Part("--rounds 15 --seconds 0.3", 65),

@@ -22,8 +22,8 @@ import traceback
 from pathlib import Path
 
 from mailraft.harness import BUILD, inputs, open_standard_streams, release
-from mailraft.stress import (attach, compare, hosts, nemeses, network, pauses, play, report, run, servers, summary,
-                             systems, target_run, workloads)
+from mailraft.stress import (attach, compare, hosts, loop_disk, nemeses, network, pauses, play, report, run, servers,
+                             summary, systems, target_run, workloads)
 from mailraft.stress.adapters import new_target, processes, target as adapted
 from mailraft.stress.adapters.run import AdapterRun
 from mailraft.stress.overload import command as overload, plan as overload_plan
@@ -40,14 +40,14 @@ TARGET_HELP = "%s, or a target file (see raftstress new-target)" % ", ".join(sys
 EVIDENCE_BYTES_MAX = 16 << 20  # of a file of a system with an adapter: some preallocate gigabytes
 
 EPILOG = """Each fault lasts one interval and is followed by half an interval of rest. Select faults with --nemesis,
-such as "kill,pause:leader". By default all are used in turn:
+such as "kill,pause:leader". By default all but power are used in turn:
 %s
 A partition's target may also be a pattern's name from "raftstress partitions --list", such as partition:3/1-2,1-3.
 
 Exit status: 0 all guarantees held; 1 a violation was found, and the evidence is kept; 2 inconclusive (a fault
 could not be set up or had no effect, a check could not be decided, or the cluster did not work before the
-faults, or an adapter failed); 64 usage error; 65 invalid input file; 66 missing program, file or network support;
-69 the --cluster is unhealthy; 70 internal error; 73 no violation, but the report could not be saved."""
+faults, or an adapter failed); 64 usage error; 65 invalid input file; 66 missing program, file, network support or
+loop device; 69 the --cluster is unhealthy; 70 internal error; 73 no violation, but the report could not be saved."""
 
 
 class Parser(argparse.ArgumentParser):
@@ -127,7 +127,7 @@ def add_run(commands):
     add("--allow-kill", action="store_true",
         help="with --cluster: also kill, pause and restart servers; all must run on this host")
     add("--target", metavar="NAME|FILE",
-        help="test this system with GET and SET only: " + TARGET_HELP + ". Needs root. Changes these defaults: "
+        help="test this system with reads and writes of single keys: " + TARGET_HELP + ". Needs root. Changes these defaults: "
              "--servers 3 --network netns --interval 10s --rate 200 --least 20 --progress 30s --nemesis "
              + TARGET_FAULTS)
     add("--election-timeout", type=election_timeout, metavar="TIME",
@@ -408,6 +408,8 @@ def parse():
     options.has_patterns = False
     if options.command == "run":
         for name in options.nemesis or []:
+            if name.partition(":")[0] == "power" and not options.target:
+                kinds["run"].error("argument --nemesis: power needs --target, such as --target mailraft")
             problem = nemeses.check(name, options.network, options.build)
             if problem:
                 kinds["run"].error("argument --nemesis: " + problem)
@@ -656,6 +658,9 @@ def launch():
         sys.exit(main())
     except hosts.Missing as problem:
         print("raftstress: --network netns: %s" % problem, file=sys.stderr)
+        sys.exit(EXIT_MISSING)
+    except loop_disk.Missing as problem:
+        print("raftstress: %s" % problem, file=sys.stderr)
         sys.exit(EXIT_MISSING)
     except (play.Unplayable, inputs.BadInput) as problem:
         print("raftstress: %s" % problem, file=sys.stderr)

@@ -97,7 +97,7 @@ class Comparison:
         parts = [f"# {self.title()}", self.method(),
                  *("\n".join(summary.markdown_table(*table)) for table in self.tables()), NOTES]
         for result in self.results:
-            parts += [f"Settings of {result.title()}:",
+            parts += [f"Settings of {summary.text(result.title())}:",
                       "\n".join("    " + line for line in result.facts["system"]["settings"].splitlines())]
         return "\n\n".join([*parts, f"Repeat it: `{self.command}`"])
 

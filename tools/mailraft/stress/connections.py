@@ -21,7 +21,7 @@ class Reset(OnNetwork):
 
 
 class Vanish(OnNetwork):
-    """Hosts that disappear silently through link or power failure."""
+    """Hosts that disappear silently because their links go down or they crash."""
     name = "vanish"
     networks = ("netns",)
     layer = 8
@@ -36,7 +36,7 @@ class Vanish(OnNetwork):
         self.cluster.end(victims, signal.SIGKILL)
         for victim in victims:
             self.cluster.network.restart_host(victim)
-        return "power cut of %s (%s)" % (target, numbers(victims))
+        return "silent crash of %s (%s)" % (target, numbers(victims))
 
     def end(self):
         proof = super().end()

@@ -4,7 +4,6 @@ Waits until its standard input is closed, which happens when the run is over, an
 killed. Then it ends every process that was started with a path below DIRECTORY, leaves the cluster as it was
 that the run was attached to, if any, and removes DIRECTORY."""
 import contextlib
-import glob
 import os
 import shutil
 import signal
@@ -12,22 +11,23 @@ import sys
 import time
 
 ATTACHED = "attached.json"  # in DIRECTORY: what must be undone (attach.py)
-GROUPS = "groups"  # in DIRECTORY: a file for each process group of a target, whose command lines may be anything
+REAPER = "reaper"  # DIRECTORY/REAPER is in the command line of each reaper.py, whose descendants may have any
+KILL_SECONDS = 60
 
 
-def processes_of(directory):
+def processes_of(directory, name=""):
     """Those that have a path below the directory as a word of their command line."""
-    beginning = os.fsencode(directory) + b"/"
-    for name in os.listdir("/proc"):
-        if not name.isdigit() or int(name) == os.getpid():
+    beginning = os.fsencode(os.path.join(directory, name))
+    for pid in os.listdir("/proc"):
+        if not pid.isdigit() or int(pid) == os.getpid():
             continue
         try:
-            with open("/proc/%s/cmdline" % name, "rb") as file:
+            with open("/proc/%s/cmdline" % pid, "rb") as file:
                 words = file.read().split(b"\0")
         except OSError:
             continue  # it has ended meanwhile
         if any(word.startswith(beginning) for word in words):
-            yield int(name)
+            yield int(pid)
 
 
 def main():
@@ -36,9 +36,12 @@ def main():
         signal.signal(number, lambda *_: None)  # ignored, but not by what is started here
     print("ready", flush=True)
     sys.stdin.buffer.read()
-    for path in glob.glob(os.path.join(glob.escape(directory), GROUPS, "*")):
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(int(os.path.basename(path)), signal.SIGKILL)
+    deadline = time.monotonic() + KILL_SECONDS
+    while (reapers := list(processes_of(directory, REAPER))) and time.monotonic() < deadline:
+        for pid in reapers:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGTERM)
+        time.sleep(0.02)
     left = list(processes_of(directory))
     while left:
         for pid in left:

@@ -10,7 +10,7 @@ import os
 import socket
 import struct
 
-CLONE_NEWNET = 0x40000000
+CLONE_NEWNET, CLONE_NEWIPC = 0x40000000, 0x08000000
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454ca, 0x0001, 0x1000
 SIOCGIFFLAGS, SIOCSIFFLAGS, SIOCSIFADDR, SIOCSIFNETMASK = 0x8913, 0x8914, 0x8916, 0x891c
 IFF_UP = 1
@@ -55,6 +55,12 @@ def leave_for_new():
         raise Missing("no network namespace for this user: %s. It needs root (sudo), or a user namespace "
                       "(unshare --map-root-user)" % error.strerror) from None
     _set_up("lo", True)
+
+
+def leave_shared_memory() -> None:
+    """Enters a new IPC namespace, so that the System V segments of killed servers disappear with the run."""
+    with contextlib.suppress(OSError):
+        _call(_libc.unshare, CLONE_NEWIPC)
 
 
 def add_interface(number):

@@ -7,13 +7,15 @@ from mailraft.stress.nemesis import (Corrupt, Crashes, Delay, Disk, Duplicate, F
                               Restart, Stutter)
 from mailraft.stress.partitions import patterns
 from mailraft.stress.partitions.fault import PatternPartition
+from mailraft.stress.power import Power
 from mailraft.stress.rolling import Rolling
 from mailraft.stress.shortages import Descriptors, Full, Memory, Processor, Sink
 from mailraft.stress.stalls import Stall
 
 ALL = {nemesis.name: nemesis for nemesis in (
     Kill, Crashes, Pause, Stutter, Restart, Rolling, Clock, Descriptors, Memory, Processor, Sink, Disk, Full,
-    Flip, SetBack, Wipe, Members, Partition, Flap, Stall, Delay, Loss, Duplicate, Reorder, Corrupt, Reset, Vanish)}
+    Flip, SetBack, Wipe, Members, Partition, Flap, Stall, Delay, Loss, Duplicate, Reorder, Corrupt, Reset, Vanish,
+    Power)}
 
 
 def is_pattern(name, target):
@@ -27,7 +29,7 @@ def kind(name, target):
 def usual(network, build):
     """The names of all that can be done with this network, to servers of this build."""
     return [name for name, nemesis in ALL.items()
-            if network in nemesis.networks and nemesis.why_not(build) is None]
+            if network in nemesis.networks and not nemesis.is_opt_in and nemesis.why_not(build) is None]
 
 
 class Plan:

@@ -39,12 +39,14 @@ def choose(target, cluster, dice):
 class Nemesis:
     name = ""
     targets = ("leader", "one", "minority", "majority", "all")
-    networks = ("inside", "proxy", "netns")  # with which it can be done
+    networks: tuple[str, ...] = ("inside", "proxy", "netns")  # with which it can be done
     takes = None  # what only one fault at a time may have: the network's rules, or servers' memory
     # Of several faults the lowest begins first and ends last. Those that make a server unresponsive are above 5,
     # because the others need its cooperation to begin and to end.
     layer = 4
     explains = ()  # patterns of lines at level error that servers may write because of it
+    is_opt_in = False  # injected only into a target, and only if --nemesis names it
+    excuse = ""  # why it had no effect, if it knows
 
     def __init__(self, cluster, dice):
         self.cluster, self.dice = cluster, dice
@@ -97,7 +99,9 @@ class Kill(Nemesis):
         for one in disks:
             one.order(slow_ms=BUSY_DISK_MS)  # or there would rarely be anything to lose
         time.sleep(3 * BUSY_DISK_MS / 1000)
-        self.ended = self.cluster.end(victims, signal.SIGKILL)
+        processes = {victim.number: victim.count_processes() for victim in victims}
+        ended = self.cluster.end(victims, signal.SIGKILL)
+        self.killed = sum(processes[number] for number, status in ended.items() if status == -signal.SIGKILL)
         for one in disks:
             one.order()
         lost = sum(victim.disk.unsynced() for victim in victims if victim.disk)
@@ -106,8 +110,7 @@ class Kill(Nemesis):
 
     def end(self):
         self.cluster.start_all()
-        killed = [number for number, status in self.ended.items() if status == -signal.SIGKILL]
-        return "%d processes killed by signal 9%s" % (len(killed), self.lost) if killed else None
+        return "%d processes killed by signal 9%s" % (self.killed, self.lost) if self.killed else None
 
 
 class Crashes(Kill):
@@ -123,7 +126,8 @@ class Crashes(Kill):
         if time.monotonic() < self.until:
             return
         target = self.dice.choice(self.targets[:3]) if self.target == "random" else self.target
-        self.count += len(self.kill(target))
+        self.kill(target)
+        self.count += self.killed
         self.cluster.start_all()
         self.until = time.monotonic() + self.dice.uniform(0.2, 1.2) * self.cluster.slow
 
@@ -143,10 +147,11 @@ class Pause(Nemesis):
         return "pause of %s (%s)" % (target, numbers(self.victims))
 
     def end(self):
-        stopped = [v for v in self.victims if v.process is not None and v.is_stopped()]
-        for victim in stopped:
+        alive = [victim for victim in self.victims if victim.process is not None]
+        stopped = sum(victim.count_processes() for victim in alive if victim.is_stopped())
+        for victim in alive:
             victim.signal(signal.SIGCONT)
-        return "%d processes paused" % len(stopped) if stopped else None
+        return "%d processes paused" % stopped if stopped else None
 
 
 class Stutter(Nemesis):
@@ -169,11 +174,11 @@ class Stutter(Nemesis):
         for victim in self.victims:
             victim.signal(signal.SIGSTOP)
         self.until = time.monotonic() + self.dice.uniform(0.2, 1.2)
-        self.count += 1
 
     def resume(self):
         for victim in self.victims:
             if victim.process is not None:
+                self.count += victim.is_stopped()
                 victim.signal(signal.SIGCONT)
         self.victims = []
 

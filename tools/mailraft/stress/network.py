@@ -15,6 +15,7 @@ import subprocess
 from mailraft.harness import log_events
 from mailraft.harness.patience import free_ports
 from mailraft.stress import hosts
+from mailraft.stress.evidence import Barriers, Timeline
 
 # What becomes of what one server sends to another one: the parts that are lost (1: all), damaged,
 # sent twice and overtaken; the delay in seconds; and whether nothing arrives before the rule changes.
@@ -156,6 +157,7 @@ class Netns(Network):
         with theirs:
             self.process = subprocess.Popen([build + "/switch"], stdin=theirs, start_new_session=True)
         self.hosts, self.rules, self.unplugged = {}, {}, set()
+        self.barriers = Timeline()
         self.tell("host %d" % self.OUTSIDE, outside)
 
     def tell(self, command, packets=None):
@@ -184,10 +186,16 @@ class Netns(Network):
         for pair in self.pairs:
             rule = rules.get(pair, GOOD)
             if rule != self.rules.get(pair, GOOD):
+                self.barriers.end()
                 self.rules[pair] = rule
                 self.tell("rule %d %d %d %d %d %d %d %d %d %d" % (
                     *pair, rule.loss * 1e6, rule.delay[0] * 1e6, rule.delay[1] * 1e6,
                     rule.corrupt * 1e6, rule.duplicate * 1e6, rule.reorder * 1e6, rule.hold, rule.mtu))
+        self.note_barriers()
+
+    def note_barriers(self) -> None:
+        links = frozenset(pair for pair, rule in self.rules.items() if rule.hold or rule.loss == 1)
+        self.barriers.begin(Barriers(links, frozenset(server.number for server in self.unplugged)))
 
     def reset(self, pair, both):
         """The next connection that says something that way ends at once; for who is spoken to alone, or for
@@ -198,6 +206,7 @@ class Netns(Network):
         """Until all is healed, its link is down."""
         self.hosts[server].set_link(False)
         self.unplugged.add(server)
+        self.note_barriers()
 
     def restart_host(self, server):
         """Its processes have ended; its kernel forgets all connections. An unplugged one stays so."""
@@ -206,6 +215,7 @@ class Netns(Network):
         self.hosts[server].set_link(server not in self.unplugged)
 
     def heal(self):
+        self.barriers.end()
         for server in self.unplugged:
             self.hosts[server].set_link(True)
         self.unplugged.clear()

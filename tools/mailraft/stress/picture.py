@@ -169,7 +169,7 @@ def silences(found, designs):
         for design, seconds in by_design.items():
             colour = TERMS[designs.index(design) % len(TERMS)]
             parts += ['<circle cx="%.1f" cy="%d" r="4" fill="%s" fill-opacity=".6"><title>%s, %s: %.2f s'
-                      '</title></circle>' % (x(second), y, colour, html.escape(kind), design, second)
+                      '</title></circle>' % (x(second), y, colour, html.escape(kind), html.escape(design), second)
                       for second in seconds]
     bottom = 30 + LANE * len(found)
     parts.append('<text class="dim" x="%d" y="12" text-anchor="end">Each dot is one fault, placed at its longest time '

@@ -16,7 +16,7 @@ class Phase:
     def __init__(self, began_ns, ended_ns, done):
         """`done`: the operations that were answered well, in the order of their answers."""
         inside = [o for o in done if began_ns <= o["t1"] < ended_ns]
-        writes = [began_ns] + [o["t1"] for o in inside if o["op"] in WRITES] + [ended_ns]
+        writes = [began_ns] + [o["t1"] for o in inside if o["op"] in WRITES and o.get("ok", True)] + [ended_ns]
         times = sorted(o["t1"] - o["t0"] for o in inside)
         self.silence = max(b - a for a, b in zip(writes, writes[1:])) / 1e9  # s without a write
         self.rate = len(inside) / max((ended_ns - began_ns) / 1e9, 1e-3)  # operations a second
@@ -108,11 +108,11 @@ class Report:
         return "%.2f s" % phase.silence, "%d" % phase.rate, latency
 
     def markdown(self):
-        lines = ["# " + self.title(), "", self.summary()]
+        lines = ["# " + self.title(), "", summary.text(self.summary())]
         for table in (*self.tables(), *self.counterexamples.tables()):
             lines += ["", *summary.markdown_table(*table)]
         for title, words in self.evidence():
-            lines += ["", title, "", *("    " + line for line in words.split("\n"))]
+            lines += ["", summary.text(title), "", *("    " + line for line in words.split("\n"))]
         return "\n".join(lines + ["", "Repeat it: `%s`" % self.command])
 
     def page(self):

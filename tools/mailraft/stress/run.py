@@ -106,6 +106,7 @@ class Fault:
         """`first`: of those that begin together."""
         self.name, self.target, self.first = name, target, first
         self.words, self.proof = "", None
+        self.excuse = ""  # why there is no proof
         self.hit = set()  # IDs of the affected servers
         self.service = None  # what a partition pattern has measured
         self.began_ns, self.ended_ns = history.now_ns(), None
@@ -283,7 +284,7 @@ class Run:
                     self.undecided.append(str(problem))
                 except Stuck as problem:
                     self.wrong.append(str(problem))  # the others must end all the same
-                fault.hit = one.hit
+                fault.hit, fault.excuse = one.hit, one.excuse
                 fault.ended_ns = history.now_ns()
             self.well()
             self.clients.tell(self.cluster.servers)
@@ -504,8 +505,8 @@ class Run:
         for fault in over:
             rounds += [[]] if fault.first else []
             rounds[-1].append(fault)
-        idle = [" + ".join(fault.words for fault in faults) for faults in rounds
-                if all(fault.proof is None for fault in faults)]
+        idle = [" + ".join(fault.words + (fault.excuse and ": " + fault.excuse) for fault in faults)
+                for faults in rounds if all(fault.proof is None for fault in faults) or any(f.excuse for f in faults)]
         promise = checks.EFFECTIVE
         if idle or not over:
             return Verdict(promise, UNCLEAR, "; ".join(idle) or "there was none")

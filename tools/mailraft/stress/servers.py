@@ -139,6 +139,9 @@ class Server(launcher.Server):
         if self.process.poll() is None:
             super().signal(number)
 
+    def count_processes(self) -> int:
+        return 1
+
     def wait_for_threads(self):
         """Until it has threads: what has only just been started ends at SIGTERM as any process does, and
         not with status 0."""

@@ -3,6 +3,7 @@ fault and design."""
 import collections
 import html
 import os
+import re
 import statistics
 
 from mailraft.harness import inputs
@@ -83,12 +84,17 @@ def worst(states):
     return next(state for state in ("BROKEN", "unclear", "kept") if state in states)
 
 
-def cell(text):
-    return text.replace("|", "\\|").replace("\n", "<br>")
+def text(words: str) -> str:
+    """Escapes what Markdown would take for markup. The report is also read in a terminal, so nothing else."""
+    return re.sub(r"[`*]|<(?=[A-Za-z/!?])|&(?=#?\w+;)|\](?=[(\[])|(?<![^\W_])_|~(?=~)|\\(?=\W|$)", r"\\\g<0>", words)
+
+
+def cell(words):
+    return text(words).replace("|", "\\|").replace("\n", "<br>")
 
 
 def markdown_table(columns, rows):
-    return ["| %s |" % " | ".join(columns), "|---" * len(columns) + "|",
+    return ["| %s |" % " | ".join(map(cell, columns)), "|---" * len(columns) + "|",
             *("| %s |" % " | ".join(map(cell, row)) for row in rows)]
 
 

@@ -51,6 +51,7 @@ class Target:
     directory: str | None = None  # where its commands run; None: in the node's data directory
     user = ""  # runs its commands; "": this process's user
     knows_leader = True  # otherwise every node that accepts a write counts as a leader
+    has_cas = False  # whether its stores have cas(key, old, new), which returns whether it wrote
     start_seconds = 60  # the limit for starting the cluster
     call_seconds = 1  # the timeout of a client's operation
     retry_seconds = 0.05  # a client's pause after an error

@@ -1,11 +1,14 @@
-"""The cluster of a target. Each node is a network namespace with one or more process groups, which faults hit together.
+"""The cluster of a target. Each node is a network namespace with a reaper for each command; faults hit all of
+the reapers' descendants.
 
 Thread: that of the run, plus one for each node that polls whether the node leads."""
 import contextlib
+import json
 import os
 import pwd
 import signal
 import subprocess
+import sys
 import threading
 import time
 from pathlib import Path
@@ -13,7 +16,8 @@ from typing import Any, Callable
 
 from mailraft.harness import resp
 from mailraft.harness.patience import ANSWER_SECONDS, NotSetUp, Patience, Stuck
-from mailraft.stress import guard, hosts
+from mailraft.stress import guard, hosts, interrupts, loop_disk, process_tree
+from mailraft.stress.evidence import Timeline
 from mailraft.stress.servers import Cluster, Server
 from mailraft.stress.systems import Mailraft
 from mailraft.stress.target import Target
@@ -21,15 +25,8 @@ from mailraft.stress.target import Target
 POLL_SECONDS = 0.2
 HEALTHY_SECONDS = 180  # longer than Sentinel's pause after a failed failover
 INIT_SECONDS = 600  # may include a build
-
-
-def signal_group(process: subprocess.Popen[bytes], number: int) -> bool:
-    """Returns whether the group still exists."""
-    try:
-        os.killpg(process.pid, number)
-    except ProcessLookupError:
-        return False
-    return True
+REAPER = str(Path(__file__).with_name("reaper.py"))
+IN_TURN = 'for command; do /bin/sh -c "$command" || exit; done'
 
 
 class Node(Server):
@@ -39,23 +36,40 @@ class Node(Server):
         self.host = hosts.address(number)
         super().__init__(cluster, number, None, f"{self.host}:{cluster.target.port}")
         os.mkdir(self.data)
-        self.disk = None  # the simulated power failure works only for raftd
+        self.disk = None  # the preloaded library works only for raftd
+        self.loop_disk = loop_disk.LoopDisk(f"{cluster.images}/{number}", self.data) if cluster.images else None
         self.environment = {"no_proxy": "*", "NO_PROXY": "*",
                             "PATH": os.environ.get("PATH", os.defpath) + os.pathsep + cluster.build}
         self.identity: dict[str, Any] = {}  # options of Popen
-        self.groups: list[subprocess.Popen[bytes]] = []
+        self.reapers: list[subprocess.Popen[bytes]] = []
+        self.downtime: Timeline[str] = Timeline()
         self.term: int | None = None  # while it claims to lead
 
-    def launch(self, command: str) -> subprocess.Popen[bytes]:
-        with self.cluster.network.place(self):
-            self.spawn(["/bin/sh", "-c", command], cwd=self.cluster.target.directory or self.data,
-                       start_new_session=True, preexec_fn=None, **self.identity)
-        self.group_file(self.popen).touch()
-        self.groups.append(self.popen)
+    def launch(self, *shell_words: str, may_daemonise: bool = True) -> subprocess.Popen[bytes]:
+        """Returns the reaper once the command runs, so that no fault can miss the command."""
+        ours, theirs = os.pipe()
+        order = {"words": ["/bin/sh", "-c", *shell_words], "identity": self.identity, "may_daemonise": may_daemonise,
+                 "started": theirs}
+        with open(ours, "rb") as started, interrupts.deferred():
+            with open(theirs, "wb"), self.cluster.network.place(self):
+                self.spawn([sys.executable, "-IBS", REAPER, self.cluster.mark, json.dumps(order)], pass_fds=[theirs],
+                           cwd=self.cluster.target.directory or self.data, start_new_session=True, preexec_fn=None)
+            self.reapers.append(self.popen)
+            started.read()
         return self.popen
 
-    def group_file(self, process: subprocess.Popen[bytes]) -> Path:
-        return self.cluster.groups / str(process.pid)
+    def roots(self) -> list[int]:
+        return [reaper.pid for reaper in self.reapers if reaper.poll() is None]
+
+    def pids(self) -> list[int]:
+        return process_tree.descendants(self.roots())
+
+    def count_processes(self) -> int:
+        return len(self.pids())
+
+    def is_stopped(self) -> bool:
+        pids = self.pids()
+        return bool(pids) and not any(map(process_tree.is_running, pids))
 
     def hand_over(self, user: str) -> None:
         """Lets the user reach and own the node's files, and run its commands."""
@@ -76,50 +90,71 @@ class Node(Server):
         commands = self.cluster.target.prepare(self, self.cluster.servers)
         if self.cluster.target.user:
             self.hand_over(self.cluster.target.user)
-        for command in commands:
-            try:
-                status = self.launch(command).wait(INIT_SECONDS)
-            except subprocess.TimeoutExpired:
-                raise NotSetUp(f"the init command of server {self.number} does not exit") from None
-            self.kill()
-            if status != 0:
-                raise NotSetUp(f"initialising server {self.number} failed with status {status}: {self.last_words()}")
+        if not commands:
+            return
+        try:
+            status = self.launch(IN_TURN, "init", *commands, may_daemonise=False).wait(INIT_SECONDS * len(commands))
+        except subprocess.TimeoutExpired:
+            raise NotSetUp(f"the init command of server {self.number} does not exit") from None
+        self.kill()
+        if status != 0:
+            raise NotSetUp(f"initialising server {self.number} failed with status {status}: {self.last_words()}")
 
     def start(self) -> None:
         self.run(self.cluster.target.commands(self, self.cluster.servers))
 
     def run(self, commands: list[str]) -> None:
         self.kill()
+        if self.loop_disk and not self.loop_disk.is_usable:
+            raise NotSetUp(f"server {self.number} has no disk")
         self.is_paused = False
-        self.process = [self.launch(command) for command in commands][0]
+        self.downtime.end()
+        with interrupts.deferred():
+            self.process = [self.launch(command) for command in commands][0]
 
     def signal(self, number: int) -> None:
-        for process in self.groups:
-            signal_group(process, number)
-        super().signal(number)
+        """SIGSTOP, SIGCONT or SIGKILL, for all of the node's processes. Returns when it has taken effect."""
+        self.is_paused = number == signal.SIGSTOP
+        if number == signal.SIGSTOP:
+            self.cluster.freeze([self])
+            self.downtime.begin("paused")
+        elif number == signal.SIGCONT:
+            self.downtime.end()
+            process_tree.signal_all(self.roots(), number)
+        else:
+            self.end_reapers()
+            self.downtime.begin("killed")
 
     def spoil(self, what: str, words: str) -> None:
         """Faults are injected only from outside."""
 
+    def end_reapers(self) -> None:
+        """A reaper exits after the last of its processes."""
+        for reaper in self.reapers:
+            reaper.terminate()
+        patience = Patience(guard.KILL_SECONDS)
+        while self.roots():
+            if not patience.is_left():
+                raise NotSetUp(f"a process of server {self.number} has not exited after SIGKILL")
+
     def kill(self) -> None:
-        for process in self.groups:
-            signal_group(process, signal.SIGKILL)
-            process.wait()
-            patience = Patience(2)  # children may hold the port a little longer
-            while signal_group(process, 0) and patience.is_left():
-                pass
-            self.group_file(process).unlink()
-        self.groups, self.process = [], None
+        self.end_reapers()
+        self.reapers, self.process = [], None
 
 
 class TargetCluster(Cluster):
-    def __init__(self, directory: str, build: str, count: int, target: Target) -> None:
+    def __init__(self, directory: str, build: str, count: int, target: Target, can_lose_power: bool) -> None:
         self.target = target
-        self.groups = Path(directory, guard.GROUPS)
-        self.groups.mkdir()
+        self.mark = os.path.join(directory, guard.REAPER)
+        self.images = os.path.join(directory, "disks") if can_lose_power else ""
+        self.doubts: list[str] = []  # failures of a fault after which no verdict can be trusted
+        if can_lose_power:
+            os.mkdir(self.images)
+            loop_disk.enter_mount_namespace()
         self.changes: list[tuple[int, Node, int, bool]] = []
         self.over = threading.Event()
         super().__init__(os.path.join(directory, "cluster"), build, count, "", [], "netns")
+        hosts.leave_shared_memory()
         self.slow = 1
         self.is_mailraft, self.knows_leader = isinstance(target, Mailraft), target.knows_leader
         self.call_seconds, self.retry_seconds = target.call_seconds, target.retry_seconds
@@ -151,6 +186,23 @@ class TargetCluster(Cluster):
             threading.Thread(target=self.poll, args=(node,), daemon=True).start()
         leader = self.wait_for_leader(target.start_seconds)
         self.insist("reading and writing do not work", lambda: target.try_out(self.leader() or leader))
+        for node in self.everybody:
+            if node.loop_disk:
+                node.loop_disk.sync()  # an installation is on the disk long before the first power loss
+
+    def freeze(self, nodes: list[Node]) -> None:
+        """Stops the processes of all these nodes together."""
+        if not process_tree.freeze([root for node in nodes for root in node.roots()]):
+            raise NotSetUp(f"a process has not stopped {process_tree.FREEZE_SECONDS} s after SIGSTOP")
+
+    def end(self, servers: list[Node], number: int) -> Any:
+        """No victim may see another die."""
+        with interrupts.deferred():
+            self.freeze(servers)
+            statuses = super().end(servers, number)
+            for node in servers:
+                node.end_reapers()  # if its first command had exited already
+            return statuses
 
     def insist(self, problem: str, step: Callable[[], Any], seconds: float = 0) -> Any:
         """Repeats the step until it raises no error of a client, and returns its result."""

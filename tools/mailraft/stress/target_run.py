@@ -1,4 +1,4 @@
-"""A run against a target, with the same clients for every system. They use only GET and SET.
+"""A run against a target, with the same clients for every system. They use GET and SET, and an adapter's cas.
 
 Each client stays with one node. It reads and overwrites shared registers, and inserts keys that are never overwritten.
 An inserted key that no server returns at the end is a lost write. Each node also has a client that only reads: on a
@@ -15,15 +15,15 @@ from typing import Any
 
 from mailraft.harness import history, resp
 from mailraft.harness.patience import ANSWER_SECONDS, Patience, Stuck
-from mailraft.stress import checks
+from mailraft.stress import checks, contention, evidence, power
 from mailraft.stress.adapters.processes import tail
-from mailraft.stress.counterexample import finding
+from mailraft.stress.counterexample import Finding, finding, steps_of
 from mailraft.stress.run import OPERATIONS_A_KEY, Run
 from mailraft.stress.target import Store
 from mailraft.stress.target_cluster import TargetCluster
 
 FAULTS = ("kill", "crashes", "pause", "stutter", "partition", "flap", "stall", "delay", "loss", "duplicate", "reorder",
-          "reset", "vanish")
+          "reset", "vanish", "power")
 REPLICA_SECONDS = 10
 INSERTED = "insert"  # the prefix of keys
 Operation = dict[str, Any]
@@ -56,7 +56,7 @@ def stale_reads(operations: list[Operation]) -> tuple[list[Example], int]:
     """The register reads whose value had certainly been overwritten before they began, each with the write that
     replaced the value and the one that wrote it. Also returns the number of all register reads."""
     writes = collections.defaultdict(list)
-    for write in acknowledged(operations, "set"):
+    for write in acknowledged(operations, "set") + [cas for cas in acknowledged(operations, "cas") if cas["ok"]]:
         writes[write["k"]].append(write)
     reads = sorted((read for read in acknowledged(operations, "get") if not read["k"].startswith(INSERTED)),
                    key=operator.itemgetter("t0"))
@@ -80,7 +80,10 @@ class Clients:
         self.options, self.cluster, self.directory = options, cluster, directory
         self.began = time.monotonic()
         self.over = threading.Event()
-        numbers = range(options.clients + len(cluster.servers))  # the last ones only read
+        self.first_contender = options.clients + len(cluster.servers)  # the last ones before it only read
+        self.contenders = contention.CONTENDERS_A_NODE * len(cluster.servers) * cluster.target.has_cas
+        self.rate = options.rate * (1 - contention.SHARE * cluster.target.has_cas)  # of the other clients
+        numbers = range(self.first_contender + self.contenders)
         self.counts = [dict.fromkeys((resp.DONE, resp.UNKNOWN, resp.REFUSED), 0) for _ in numbers]
         self.finished: list[int] = []
         self.threads = [threading.Thread(target=self.work, args=(number,), daemon=True) for number in numbers]
@@ -113,46 +116,55 @@ class Clients:
         dice = random.Random(f"{self.options.seed} {number}")
         store: Store | None = None
         serial, client = 0, number + 1
+        contender = None if number < self.first_contender else contention.Contender(
+            self.began, self.contenders / (contention.SHARE * self.options.rate))
+        pause = contender.pause if contender else lambda: dice.uniform(0, 2 * self.first_contender / self.rate)
         with contextlib.closing(history.Recorder(os.path.join(self.directory, f"{client}.history"))) as recorder:
-            while not self.over.wait(dice.uniform(0, 2 * len(self.threads) / self.options.rate)):
+            while not self.over.wait(pause()):
                 try:
                     store = store or target.connect(node, target.call_seconds)
                 except (OSError, resp.Refusal):
                     time.sleep(target.retry_seconds)
                     continue
                 serial += 1
-                operation = self.choose(dice, f"{number + 1}.{serial}", number >= self.options.clients)
-                status = self.execute(store, operation, recorder, client)
+                unique = f"{number + 1}.{serial}"
+                operation = (contender.choose(unique) if contender else
+                             self.choose(dice, unique, number >= self.options.clients))
+                status, reply = self.execute(store, operation, recorder, client)
                 self.counts[number][status] += 1
                 if status != resp.DONE:
                     client += len(self.threads) if status == resp.UNKNOWN else 0  # the old one may still be active
                     store.close()
                     store = None
                     time.sleep(target.retry_seconds)
+                elif contender:
+                    contender.learn(operation, reply)
         if store:
             store.close()
         self.finished.append(number)
 
-    def execute(self, store: Store, operation: tuple[str, ...], recorder: Any, client: int) -> str:
+    def execute(self, store: Store, operation: tuple[str, ...], recorder: Any, client: int) -> tuple[str, object]:
+        """Returns the status and the reply."""
         t0, value = history.now_ns(), None
         recorder.via = store.address
         status: str = resp.DONE
         try:
-            if operation[0] == "get":
-                value = store.get(operation[1])
-            else:
-                store.set(*operation[1:])
+            value = getattr(store, operation[0])(*operation[1:])
         except resp.Refusal as refusal:
             status = resp.REFUSED if refusal.args[0].startswith(self.cluster.target.rejections) else resp.UNKNOWN
         except OSError:
             status = resp.UNKNOWN
         recorder.add(client, operation, t0, status, value)
-        return status
+        return status, value
 
 
 class TargetRun(Run):
     def make_cluster(self) -> TargetCluster:
-        return TargetCluster(self.directory, self.options.build, self.options.servers, self.options.system)
+        return TargetCluster(self.directory, self.options.build, self.options.servers, self.options.system,
+                             self.cuts_power())
+
+    def cuts_power(self) -> bool:
+        return any(name.partition(":")[0] == power.Power.name for name in self.options.nemesis)
 
     def start_cluster(self) -> None:
         self.cluster.found()
@@ -214,7 +226,21 @@ class TargetRun(Run):
 
     def conclude(self) -> None:
         self.cluster.stop()  # a cluster that did not start is not judged, and still runs
+        self.doubts = self.cluster.doubts + evidence.contradictions(self.operations, self.cluster.servers,
+                                                                    self.cluster.network.barriers)
         super().conclude()
+        if self.doubts:
+            self.verdicts.sort(key=lambda verdict: bool(verdict.promise != checks.EFFECTIVE))  # the cause comes first
+            self.verdicts = [verdict._replace(state=checks.UNCLEAR, words="not judged, because a fault did not hold")
+                             if verdict.state == checks.BROKEN or verdict.promise in checks.SAFETY else verdict
+                             for verdict in self.verdicts]
+            self.measures = {}
+
+    def effects(self) -> Any:
+        if self.doubts:
+            return checks.Verdict(checks.EFFECTIVE, checks.UNCLEAR,
+                                  Finding("; ".join(self.doubts), steps_of(*self.doubts)))
+        return super().effects()
 
     def check_servers(self) -> None:
         self.check([self.progress])
@@ -229,7 +255,8 @@ class TargetRun(Run):
                 checks.decided(checks.NONE_STALE,
                                first_of(stale, f"{reads} reads, such as one of")
                                + first_of(partial, f"{inserts} inserted keys are missing on some servers, such as"),
-                               reads, f"{reads} reads")]
+                               reads, f"{reads} reads"),
+                *([contention.one_winner(self.operations)] if self.cluster.target.has_cas else [])]
 
     def complaints(self) -> list[Any]:
         return []
@@ -238,10 +265,11 @@ class TargetRun(Run):
         self.outages.append((fault, "No server claimed to lead."))
 
     def notes(self) -> list[tuple[str, str]]:
+        limits = [power.LIMITS] if self.cuts_power() else []
         if all(state == checks.KEPT or promise in (*checks.SAFETY, checks.LOADED)
                for promise, state, _ in self.verdicts):
-            return []
-        return [(f"End of the log of {whose}", tail(text) or "(empty)") for whose, text in self.logs()]
+            return limits
+        return limits + [(f"End of the log of {whose}", tail(text) or "(empty)") for whose, text in self.logs()]
 
     def why(self) -> str:
         return ""

@@ -20,7 +20,7 @@ from typing import Any
 
 REQUIRED = {"connect": ("node",), "get": ("client", "key"), "set": ("client", "key", "value")}
 OPTIONAL = {"setup": ("client", "nodes"), "ready": ("client",), "leads": ("client",), "strong_get": ("client", "key"),
-            "not_executed": ("error",)}
+            "not_executed": ("error",), "cas": ("client", "key", "old", "new")}
 # If the adapter's own code raises one of these, the system under test is not to blame.
 MISTAKES = (NameError, UnboundLocalError, AttributeError, TypeError, KeyError, IndexError, ZeroDivisionError,
             AssertionError, NotImplementedError, ImportError, ModuleNotFoundError)
@@ -72,7 +72,7 @@ def checked(name: str, value: object) -> object:
         if not (value is None or isinstance(value, (bytes, bytearray, memoryview))):
             raise Mistake(f"{name}() returned {value!r:.100}; it must return str or bytes, or None for a missing key")
         return None if value is None else bytes(value).decode("latin-1")
-    if name in ("ready", "leads", "not_executed"):
+    if name in ("ready", "leads", "not_executed", "cas"):
         if not isinstance(value, bool):
             raise Mistake(f"{name}() returned {value!r:.100}; it must return True or False")
         return value
@@ -117,7 +117,7 @@ class Session:
                 if self.is_mistake(error):
                     raise
                 failure, text = error, trace(error)
-            is_asked = name in ("get", "strong_get", "set") and "not_executed" in self.functions
+            is_asked = name in ("get", "strong_get", "set", "cas") and "not_executed" in self.functions
             name = "not_executed"
             return {"error": summary(failure), "trace": text,
                     "not_executed": is_asked and checked(name, self.invoke(name, failure))}

@@ -5,6 +5,8 @@ from mailraft.harness.patience import NotSetUp
 from mailraft.stress import checks
 from mailraft.stress.target_run import TargetRun, acknowledged
 
+OPERATIONS = ("get", "set", "strong_get", "cas")
+
 
 class AdapterRun(TargetRun):
     def show(self, words: str) -> None:
@@ -41,7 +43,7 @@ class AdapterRun(TargetRun):
 
     def notes(self) -> list[tuple[str, str]]:
         errors: list[Any] = sorted(self.cluster.target.host.errors.copy().items())
-        lines = [f"{count:6} {function}(), {outcome}: {message}" if function in ("get", "set", "strong_get") else
+        lines = [f"{count:6} {function}(), {outcome}: {message}" if function in OPERATIONS else
                  f"{count:6} {function}(): {message}" for (function, _, outcome), (count, message) in errors]
         return [*([("Errors of the adapter's calls: count, outcome and first message", "\n".join(lines))]
                   if lines else []), *super().notes()]

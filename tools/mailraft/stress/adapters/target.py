@@ -41,10 +41,16 @@ class AdapterStore:
         return None if value is None else str(value).encode("latin-1")
 
     def set(self, key: str, value: str) -> None:
+        self.write("set", key, value)
+
+    def cas(self, key: str, old: str, new: str) -> bool:
+        return bool(self.write("cas", key, old, new))
+
+    def write(self, function: str, key: str, *values: str) -> object:
         try:
-            self.connection.call("set", self.seconds, key, value)
+            return self.connection.call(function, self.seconds, key, *values)
         except NotExecuted as refusal:
-            self.target.refused[key, value] = str(refusal).removeprefix(NOT_EXECUTED.decode())
+            self.target.refused[key, values[-1]] = str(refusal).removeprefix(NOT_EXECUTED.decode())
             raise
 
     def close(self) -> None:
@@ -72,6 +78,7 @@ class Adapted(description.Described):
             self.open(directory)
             self.close()
         self.knows_leader = "leads" in self.host.functions
+        self.has_cas = "cas" in self.host.functions
         self.source = inputs.read_text(self.adapter, 1)
 
     def open(self, directory: str) -> None:
@@ -113,9 +120,19 @@ class Adapted(description.Described):
         self.new_connection(node).close()
 
     def set_up(self, nodes: list[Any]) -> None:
-        if "setup" in self.host.functions:
-            with contextlib.closing(self.new_connection(nodes[0])) as connection:
-                connection.call("setup", self.start_seconds, [self.describe(node) for node in nodes])
+        """Tries each server, because only the leader may be able to do it."""
+        errors = []
+        for node in nodes if "setup" in self.host.functions else []:
+            try:
+                with contextlib.closing(self.new_connection(node)) as connection:
+                    connection.call("setup", self.start_seconds, [self.describe(each) for each in nodes])
+                return
+            except OSError as error:
+                if self.mistake():
+                    raise
+                errors.append(f"server {node.number}: {error}")
+        if errors:
+            raise ConnectionError("; ".join(errors))
 
     def try_out(self, node: Any) -> None:
         """Without this, a set() that never commits would look like a system that loses writes."""
@@ -136,6 +153,18 @@ class Adapted(description.Described):
                         raise ConnectionError(f"{error}, for a key {what}") from None
                     if found != expected:
                         raise ConnectionError(f"{read}() returned {found!r} instead of {expected!r} for a key {what}")
+        if self.has_cas:
+            self.try_out_cas(node, seconds, first, missing)
+
+    def try_out_cas(self, node: Any, seconds: float, key: str, missing: str) -> None:
+        """`key` holds 2.20. Each call has a new connection, to show that the previous one has committed."""
+        for *arguments, expected, what in ((missing, "1.10", "4.40", False, "does not exist"),
+                                           (key, "1.10", "4.40", False, "has another value"),
+                                           (key, "2.20", "5.50", True, "has the old value"),
+                                           (key, "5.50", "6.60", True, "cas() has just given the old value")):
+            with contextlib.closing(self.new_connection(node)) as connection:
+                if connection.call("cas", seconds, *arguments) != expected:
+                    raise ConnectionError(f"cas() returned {not expected} for a key that {what}")
 
     def leads(self, node: Any) -> int | None:
         if not self.knows_leader:

@@ -31,8 +31,13 @@ def set(client: Any, key: str, value: str) -> None:
     client.set(key, value)
 
 
+def cas(client: Any, key: str, old: str, new: str) -> bool:
+    """Atomically writes `new` if the key holds `old`, and returns whether it did. Delete it if the system cannot."""
+    return bool(client.execute_command("SET", key, new, "IFEQ", old))
+
+
 def not_executed(error: Exception) -> bool:
-    """Whether the system guarantees that the failed get or set had no effect. If in doubt, return False."""
+    """Whether the system guarantees that the failed get, set or cas had no effect. If in doubt, return False."""
     return isinstance(error, redis.exceptions.ClusterDownError) or (
         isinstance(error, redis.ResponseError) and str(error).startswith(("CLUSTERDOWN", "BUSY", "TRYAGAIN")))
 
@@ -48,7 +53,7 @@ def ready(client: Any) -> bool:
 
 
 def setup(client: Any, nodes: list[Any]) -> None:
-    """Runs on server 1 after all servers have started, and again if it raises. Form the cluster or create a table."""
+    """Forms the cluster or creates a table. Once all servers run, it is tried on each until it raises nothing."""
 
 
 def strong_get(client: Any, key: str) -> Any:

@@ -1,0 +1,76 @@
+"""Power loss as a fault, for a target in any language: its hosts' disks keep only what was synced."""
+import contextlib
+import glob
+import os
+import signal
+import stat
+from typing import Any
+
+from mailraft.harness.patience import NotSetUp
+from mailraft.stress import interrupts
+from mailraft.stress.nemesis import Nemesis, numbers
+
+LIMITS = ("What power loss cannot show",
+          "Each {data} is an ext4 file system, which is shut down without a flush. Three mistakes survive that:\n"
+          "- a missing sync of a directory, because ext4 commits a new name along with the file;\n"
+          "- direct I/O without a sync, because the device has no volatile cache;\n"
+          "- relying on atomic writes, because no sector is torn.\n"
+          "Files outside {data} lose nothing.")
+VOLATILE = ("/proc/", "/sys/", "/dev/", "/tmp/hsperfdata_")  # the last has the counters of every Java process
+
+
+def files_outside(node: Any) -> set[str]:
+    """The files off its disk that the node has open for writing, and that have changed since the setup."""
+    paths = set()
+    for link in (link for pid in node.pids() for link in glob.glob(f"/proc/{pid}/fd/*")):
+        with contextlib.suppress(OSError):
+            file = os.stat(link)
+            if (stat.S_ISREG(file.st_mode) and file.st_nlink and os.lstat(link).st_mode & stat.S_IWUSR
+                    and file.st_mtime_ns > node.loop_disk.synced_ns
+                    and file.st_dev != os.stat(node.data).st_dev):
+                paths.add(os.readlink(link))
+    return {path for path in paths - {node.log_path} if not path.startswith(VOLATILE)}
+
+
+class Power(Nemesis):
+    """Power loss: hosts die, and their disks lose what was not synced. Only with --target, and only on request."""
+    name = "power"
+    networks = ("netns",)
+    is_opt_in = True
+
+    def begin(self, target: str) -> str:
+        victims = self.choose(target)
+        with interrupts.deferred():  # a server must never resume on a disk that was shut down
+            self.cluster.freeze(victims)
+            try:
+                self.proof = self.cut(victims)
+            except OSError as error:
+                self.cluster.doubts.append(f"the power cut failed: {error}")
+                raise NotSetUp(self.cluster.doubts[-1]) from None
+        return f"power loss of {target} ({numbers(victims)})"
+
+    def cut(self, victims: list[Any]) -> str | None:
+        """The victims are frozen, so none can acknowledge a write or see an error of its disk."""
+        disks = [victim.loop_disk for victim in victims]
+        before = [disk.files() for disk in disks]
+        outside = sorted(path for victim in victims for path in files_outside(victim))
+        processes = sum(victim.count_processes() for victim in victims)
+        try:
+            for disk in disks:
+                disk.shut_down()
+        finally:
+            self.cluster.end(victims, signal.SIGKILL)
+        for disk in disks:
+            disk.remount()
+        if outside:
+            self.excuse = f"a server writes to {outside[0]}, which is outside {{data}} and so loses nothing"
+        elif victims and before == [disk.synced for disk in disks]:
+            self.excuse = "no file in {data} has changed since the setup, so there was nothing to lose"
+        after = {path: size for disk in disks for path, (size, _) in disk.files().items()}
+        shorter = sum(after.get(path, -1) < size for files in before for path, (size, _) in files.items())
+        losses = f", {shorter} files shortened or gone" if shorter else ""  # a preallocated log keeps its size
+        return f"{processes} processes killed, {len(disks)} disks cut{losses}" if victims and not self.excuse else None
+
+    def end(self) -> str | None:
+        self.cluster.start_all()
+        return self.proof
