@@ -23,6 +23,7 @@ static enum mailraft_result result_of_failure(enum command_failure why)
     case COMMAND_STALLED:
     case COMMAND_NO_DESCRIPTORS:
     case COMMAND_BEHIND:
+    case COMMAND_EXPIRING:
         return MAILRAFT_BUSY;
     case COMMAND_NO_SPACE:
     case COMMAND_OVER_QUOTA:
@@ -38,6 +39,7 @@ static enum mailraft_result result_of_failure(enum command_failure why)
     case COMMAND_ORDER_FAILED:
         return MAILRAFT_REFUSED;
     case COMMAND_UNKNOWN_OUTCOME:
+    case COMMAND_EXPIRING_UNKNOWN:
     case COMMAND_ANSWER_LOST:
         return MAILRAFT_UNKNOWN;
     }

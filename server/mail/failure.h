@@ -40,9 +40,13 @@
       "ERR cannot read the snapshot file, see the server log; nothing was executed")              \
     X(COMMAND_BEHIND, true,                                                                       \
       "BUSY this server has not caught up with the leader; nothing was executed")                 \
+    X(COMMAND_EXPIRING, true,                                                                     \
+      "BUSY the leader is expiring overdue keys after an outage; nothing was executed")           \
     X(COMMAND_ORDER_FAILED, true, "ERR the admin request failed; nothing was executed")           \
     X(COMMAND_UNKNOWN_OUTCOME, false,                                                             \
       "TIMEOUT outcome unknown: the command may or may not have been executed")                   \
+    X(COMMAND_EXPIRING_UNKNOWN, false,                                                            \
+      "TIMEOUT outcome unknown: the leader is expiring overdue keys, and may execute it later")   \
     X(COMMAND_ANSWER_LOST, false,                                                                 \
       "TIMEOUT the command was executed or rejected; its reply was lost in a snapshot install")
 

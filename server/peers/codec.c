@@ -99,6 +99,7 @@ static mailraft_AppendRequest append_to_wire(const struct append_request *reques
         .lacking = id_to_wire(request->lacking),
         .busy_ns = request->busy_ns,
         .lacks_space = request->lacks_space,
+        .hold = request->hold,
         .clock_ahead_ms = request->offset.ahead_ms,
         .clock_behind_ms = request->offset.behind_ms,
     };
@@ -227,7 +228,8 @@ static void body_to_wire(const struct message *message, mailraft_Message *wire)
                                                           .earlier_count = told->earlier.count,
                                                           .earlier_id = told->earlier.id};
         break;
-    default: /* TIMEOUT_NOW: the kind says it all */
+    default: /* TIMEOUT_NOW */
+        wire->serving_date_ms = message->as.serving_date_ms;
         break;
     }
 }
@@ -331,6 +333,7 @@ static enum error_code append_from_wire(const mailraft_AppendRequest *wire,
         .lacking = id_from_wire(&wire->lacking),
         .busy_ns = wire->busy_ns,
         .lacks_space = wire->lacks_space,
+        .hold = (enum command_hold)u64_min(wire->hold, HOLD_EXPIRING),
         .offset = {wire->clock_ahead_ms, wire->clock_behind_ms},
     };
     if (!id_is_sound(request->prev) || request->prev.term > message->term)
@@ -567,6 +570,7 @@ static enum error_code message_from_wire(const mailraft_Message *wire,
     case mailraft_Message_unrecognised_tag:
         return unrecognised_from_wire(&wire->body.unrecognised, message, error);
     default: /* TIMEOUT_NOW */
+        message->as.serving_date_ms = wire->serving_date_ms;
         return ERROR_NONE;
     }
 }

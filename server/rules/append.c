@@ -186,6 +186,7 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     raft->heard_commit_index = u64_max(raft->heard_commit_index, append->leader_commit);
     raft->clock_offset = append->offset;
     raft->leader_lacks_space = append->lacks_space;
+    raft->leader_hold = append->hold;
 
     raft_message(raft, MESSAGE_APPEND_ENTRIES_REPLY, request->from, request, reply);
     struct append_reply *answer = &reply->as.append_reply;

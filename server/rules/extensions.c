@@ -32,11 +32,14 @@ struct next_state role_campaign(const struct raft *raft, const struct role *role
     return role->state == RAFT_FOLLOWER && raft_may_campaign(raft) ? request : STAY;
 }
 
-bool role_accepts_transfer(const struct raft *raft, const struct role *role,
-                           const struct message *order)
+bool role_accepts_transfer(struct raft *raft, const struct role *role, const struct message *order)
 {
     bool is_from_leader = raft->leader == SERVER_NONE || order->from == raft->leader;
-    return role->state == RAFT_FOLLOWER && is_from_leader && raft_may_campaign(raft);
+    if (role->state != RAFT_FOLLOWER || !is_from_leader || !raft_may_campaign(raft))
+        return false;
+    raft->transfer_term = order->term;
+    raft->transfer_date_ms = u64_min(order->as.serving_date_ms, raft->date_ms);
+    return true;
 }
 
 /* ---- forwarding ---- */

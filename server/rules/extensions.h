@@ -34,9 +34,9 @@ struct next_state unless_log_is_full(const struct raft *raft, struct next_state 
 struct next_state role_campaign(const struct raft *raft, const struct role *role,
                                 struct next_state request);
 
-/* Whether this server obeys a TimeoutNow message of the current term (thesis §3.10). */
-bool role_accepts_transfer(const struct raft *raft, const struct role *role,
-                           const struct message *order);
+/* Whether this server obeys a TimeoutNow message of the current term (thesis §3.10). If so, notes
+ * whether its sender was serving commands (overdue.h). */
+bool role_accepts_transfer(struct raft *raft, const struct role *role, const struct message *order);
 
 /* ---- forwarding ---- */
 

@@ -58,6 +58,13 @@ struct clock_offset {
     u64 behind_ms;
 };
 
+/* Why a leader makes all commands wait (overdue.h). The numbers are on the wire. */
+enum command_hold {
+    HOLD_NONE = 0,
+    HOLD_CHECKING = 1, /* it has yet to learn whether anything is overdue */
+    HOLD_EXPIRING = 2  /* more is overdue than one tick expires */
+};
+
 /* APPEND_ENTRIES [AppendEntries arguments, §5.3]. The leader is message.from; the records are in
  * message.spans, in the form of entry.h, `count` of them with indexes prev.index + 1 and up. */
 struct append_request {
@@ -71,6 +78,7 @@ struct append_request {
     enum digest_verdict verdict; /* on the receiver's state */
     bool checks_commit;          /* the sender compares append_reply.committed (lost_commit.h) */
     bool lacks_space;            /* the sender refuses growing writes (reserve.h) */
+    enum command_hold hold;      /* the sender's */
     struct entry_id lacking;     /* such an entry that its log lacks; {0, 0}: none */
     u64 busy_ns;                 /* not 0: a keep-alive, or one relayed (keep_alive.h) */
     struct clock_offset offset;  /* of the receiver's wall clock (dates.h) */
@@ -214,6 +222,7 @@ struct message {
         struct install_request install_request;
         struct install_reply install_reply;
         struct unrecognised unrecognised;
+        u64 serving_date_ms; /* TIMEOUT_NOW: as overdue_serving_date_ms */
     } as;
     u32 span_count;
     struct span spans[MESSAGE_SPANS_MAX]; /* the first span_count hold references */

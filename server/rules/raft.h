@@ -122,10 +122,13 @@ struct raft {
     server_id leader;        /* of current_term; SERVER_NONE: not known */
     u64 leader_heard_ns;     /* when the leader was last heard; 0: never, or its connection ended */
     bool leader_lacks_space; /* as its latest AppendEntries said */
-    server_id gone_leader;   /* the last leader whose connection to us ended */
-    u64 leader_gone_ns;      /* when it did; 0: a leader was heard since then */
-    u64 promised_until_ns;   /* before that it votes for nobody but its leader (read_lease.h) */
-    u64 relieved_ns;         /* leader_heard_ns of the leader whose term the current one ended */
+    enum command_hold leader_hold; /* likewise */
+    u64 transfer_term;             /* of the latest TimeoutNow that it has obeyed; 0: none */
+    u64 transfer_date_ms;  /* when its sender was serving commands (overdue.h); 0: it was not */
+    server_id gone_leader; /* the last leader whose connection to us ended */
+    u64 leader_gone_ns;    /* when it did; 0: a leader was heard since then */
+    u64 promised_until_ns; /* before that it votes for nobody but its leader (read_lease.h) */
+    u64 relieved_ns;       /* leader_heard_ns of the leader whose term the current one ended */
     struct clock_rate clock_rate; /* of this server's clock beside the leader's */
     u64 next_call;                /* number for the next request; 1 and up */
     u64 newest_order;             /* number of the newest order to a job; 0: none yet */

@@ -10,6 +10,7 @@
 #include "server/rules/safeguards/keep_alive.h"
 #include "server/rules/safeguards/reserve.h"
 #include "server/rules/time/dates.h"
+#include "server/rules/time/overdue.h"
 
 /* What replicate() wants from the disk. */
 static struct fetch_order order_of(const struct raft *raft, const struct progress *progress,
@@ -32,6 +33,7 @@ void replicate_to_peers(struct raft *raft, struct leadership *leadership, u64 no
                         struct outbox *outbox, struct fetch_orders *orders)
 {
     leadership->lacks_space = reserve_stops_growth(raft, leadership);
+    leadership->hold = overdue_hold(raft, leadership);
     orders->count = 0;
     read_lease_renew(raft, leadership, now_ns);
     leadership_begin_round(raft, leadership);

@@ -69,7 +69,11 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->stamp_us = 0;
     leadership->date_mark = (struct date_mark){0};
     leadership->outage = (struct outage){.may_skip = true};
-    leadership->overdue = (struct overdue){.polled_ms = raft->date_ms};
+    bool inherits = raft->transfer_term + 1 == raft->current_term && raft->transfer_date_ms != 0 &&
+                    raft->date_ms < raft->transfer_date_ms + OUTAGE_MS_MIN;
+    leadership->overdue = (struct overdue){
+        .is_expired = inherits, .is_inherited = inherits, .polled_ms = raft->date_ms};
+    leadership->hold = HOLD_NONE;
     leadership->next_mark_ms = raft_date_ms(raft, now_ns); /* no peer has reported yet */
     leadership->quota_index = 0;
     leadership->version_index = 0;
@@ -222,6 +226,7 @@ static void begin_append(struct raft *raft, struct leadership *leadership,
     append->round = leadership->round;
     append->checks_commit = true;
     append->lacks_space = leadership->lacks_space;
+    append->hold = leadership->hold;
     append->lacking = progress->ahead;
     append->offset = progress->clock.offset;
     append->busy_ns = progress->relay_ns;

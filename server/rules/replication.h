@@ -158,11 +158,18 @@ struct outage {
     u64 end_ns;       /* that tick's time; 0 once everything due by then has expired */
 };
 
+/* A longer gap in a leader's service is an outage. While any date is stored, a running leader polls
+ * at least once a second. */
+enum { OUTAGE_MS_MIN = 2000 };
+
 /* The expiry dates that passed before this leadership, or in a pause of it (overdue.h). */
 struct overdue {
-    bool is_expired; /* none of them is left */
-    u64 date_ms;     /* the first majority's date since then; 0: unknown */
-    u64 polled_ms;   /* this server's own date at the latest poll */
+    bool is_expired;   /* none of them is left, or none has to be waited for */
+    bool is_inherited; /* the previous leader was serving until it handed over */
+    u32 burst;         /* ticks that the hold last appended together (ticks.h); 0: none */
+    u64 date_ms;       /* the first majority's date since then; 0: unknown */
+    u64 polled_ms;     /* this server's own date at the latest poll */
+    u64 expiring_ns;   /* time spent in HOLD_EXPIRING */
 };
 
 struct leadership {
@@ -175,22 +182,23 @@ struct leadership {
     struct date_mark date_mark;
     struct outage outage;
     struct overdue overdue;
-    u64 next_mark_ms;      /* the date for the no-op that is about to be appended */
-    u64 quota_index;       /* of the newest quota entry (quota.h); 0: none */
-    u64 version_index;     /* of the newest version entry (version.h); 0: none */
-    u64 uncommitted_bytes; /* of the records behind commit_index */
-    u64 first_index;       /* of this term's first entry; reads wait until it is committed */
-    u64 registered_index;  /* of the newest registration that it has appended; 0: none */
-    u64 round;             /* newest confirming round that was begun */
-    u64 lease_renewed_ns;  /* when read_lease_renew last asked for a round */
-    bool round_due;        /* reads came: the next messages carry a new round */
-    bool hands_over;       /* a successor was told to campaign: from then on there is no lease */
-    bool lacks_space;      /* growing writes were refused when it last replicated (reserve.h) */
-    u64 awake_ns;          /* when it last looked into its mail; its clock */
-    u64 slept_ns;          /* since when it had not, when it last slept; 0: it never slept */
-    u64 woke_ns;           /* when that sleep ended */
-    u64 woke_call;         /* answers to calls before this one are of before that sleep */
-    u64 keep_alives;       /* sent since the last poll (keep_alive.h) */
+    u64 next_mark_ms;       /* the date for the no-op that is about to be appended */
+    u64 quota_index;        /* of the newest quota entry (quota.h); 0: none */
+    u64 version_index;      /* of the newest version entry (version.h); 0: none */
+    u64 uncommitted_bytes;  /* of the records behind commit_index */
+    u64 first_index;        /* of this term's first entry; reads wait until it is committed */
+    u64 registered_index;   /* of the newest registration that it has appended; 0: none */
+    u64 round;              /* newest confirming round that was begun */
+    u64 lease_renewed_ns;   /* when read_lease_renew last asked for a round */
+    bool round_due;         /* reads came: the next messages carry a new round */
+    bool hands_over;        /* a successor was told to campaign: from then on there is no lease */
+    bool lacks_space;       /* growing writes were refused when it last replicated (reserve.h) */
+    enum command_hold hold; /* at the same time */
+    u64 awake_ns;           /* when it last looked into its mail; its clock */
+    u64 slept_ns;           /* since when it had not, when it last slept; 0: it never slept */
+    u64 woke_ns;            /* when that sleep ended */
+    u64 woke_call;          /* answers to calls before this one are of before that sleep */
+    u64 keep_alives;        /* sent since the last poll (keep_alive.h) */
     struct checkpoints checkpoints;
     /* By position in the newest configuration, the own one unused but for its id; behind the
      * members come servers that leave, and are to hear of it. */

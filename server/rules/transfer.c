@@ -4,6 +4,7 @@
 #include "server/rules/identity/trust.h"
 #include "server/rules/safeguards/slow_disk.h"
 #include "server/rules/safeguards/supply.h"
+#include "server/rules/time/overdue.h"
 
 enum {
     /* After an attempt of its own that came to nothing, a leader without room waits this many
@@ -400,6 +401,7 @@ enum transfer_verdict transfer_go_on(struct raft *raft, struct leadership *leade
     transfer->told_ns = now_ns;
     leadership->hands_over = true;
     raft_message(raft, MESSAGE_TIMEOUT_NOW, transfer->target, NULL, message);
+    message->as.serving_date_ms = overdue_serving_date_ms(raft, leadership);
     return TRANSFER_SEND;
 }
 

@@ -176,6 +176,14 @@ static void judge_applied(const struct server_status *status, struct health *hea
                  of_ms(status->raft_trails_ms, lasts));
 }
 
+static void judge_expiry(const struct server_status *status, struct health *health)
+{
+    char lasts[24];
+    if (status->raft_expiry_hold_ms >= HEALTH_EXPIRY_MS)
+        COMPLAIN(health, HEALTH_EXPIRY, "commands have been held for %s while overdue keys expire",
+                 of_ms(status->raft_expiry_hold_ms, lasts));
+}
+
 /* The log's next file is made long before it is needed, so there is time left to make room. */
 static void judge_room(const struct server_status *status, const struct health_world *world,
                        struct health *health)
@@ -375,6 +383,7 @@ void health_judge(const struct server_status *status, const struct health_world 
         judge_links(status, world, health);
         judge_directory(status, health);
         judge_applied(status, health);
+        judge_expiry(status, health);
         judge_room(status, world, health);
         judge_memory(status, health);
         judge_quota_size(status, world, health);

@@ -29,7 +29,8 @@
     X(CLIENTS, "clients", false)         \
     X(PASSWORD, "password", false)       \
     X(DIRECTORY, "directory", true)      \
-    X(LINKS, "links", false)
+    X(LINKS, "links", false)             \
+    X(EXPIRY, "expiry", false)
 
 enum health_kind {
 #define X(name, word, serves) HEALTH_##name,
@@ -58,6 +59,8 @@ enum {
     HEALTH_APPLY_MS = 5 * 1000,
     /* A follower that lacks entries must acknowledge one within this time. */
     HEALTH_STUCK_MS = 5 * 1000,
+    /* Commands that wait this long for overdue keys to expire cause a warning. */
+    HEALTH_EXPIRY_MS = 1000,
     /* A wait for the disk that took so long, lately, is worth a look. */
     HEALTH_SLOW_MS = 1000,
     /* So far may the clock's rate be from the leader's, in millionths. */

@@ -29,6 +29,15 @@ static void outcome_fail(void *context, struct command *command, enum command_fa
     server_fail(context, command, failure);
 }
 
+/* Names the cause of a timeout, if the leader has reported one. */
+static void outcome_time_out(void *context, struct command *command, enum command_failure failure)
+{
+    const struct raft *raft = &((const struct server *)context)->raft;
+    if (raft->leader_hold == HOLD_EXPIRING && raft_hears_leader(raft, clock_monotonic_ns()))
+        failure = failure_is_definite(failure) ? COMMAND_EXPIRING : COMMAND_EXPIRING_UNKNOWN;
+    server_fail(context, command, failure);
+}
+
 static struct forwarding_outcome outcome_of(struct server *server)
 {
     return (struct forwarding_outcome){outcome_answer, outcome_fail, server, &server->parked};
@@ -119,6 +128,7 @@ void follow_forward(struct server *server, u64 now_ns)
             follow_take_command(server, command);
     }
     struct forwarding_outcome outcome = outcome_of(server);
+    outcome.fail = outcome_time_out;
     forwarding_expire(forwarding, now_ns, &outcome);
     if (holds) {
         /* It was known when they came, and later mail of the same pile has said otherwise; or it

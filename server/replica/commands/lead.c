@@ -19,6 +19,8 @@
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/replicate.h"
 #include "server/rules/requests/read_quorum.h"
+#include "server/rules/time/overdue.h"
+#include "server/status/health.h"
 
 void lead_begin(struct server *server, struct leader_pending *lead, u64 now_ns)
 {
@@ -306,7 +308,8 @@ static void fail_dependent_reads(struct server *server, struct leader_pending *l
 
 /* Heartbeats keep a leader in place even if nothing commits, so every command has a deadline. It is
  * compared with the time of the previous check: after a pause, the replies are read first. If full
- * disks are the cause, commands that are not in the log get that error instead of a timeout. */
+ * disks or overdue keys are the cause, commands that are not in the log get that error instead of a
+ * timeout. */
 static void time_out_commands(struct server *server, struct leader_pending *lead, u64 now_ns)
 {
     enum command_failure why;
@@ -314,7 +317,7 @@ static void time_out_commands(struct server *server, struct leader_pending *lead
         pending_lacks_space(&server->raft, lead, 0, false, &why))
         fail_dependent_reads(server, lead, why);
     else
-        why = COMMAND_UNKNOWN_OUTCOME;
+        why = lead->leadership.hold == HOLD_EXPIRING ? COMMAND_EXPIRING : COMMAND_UNKNOWN_OUTCOME;
     u64 checked_ns = lead->deadlines_checked_ns;
     if (checked_ns != 0 && now_ns < checked_ns + server->raft.heartbeat_ns)
         return;
@@ -324,8 +327,21 @@ static void time_out_commands(struct server *server, struct leader_pending *lead
     fail_overdue(server, &lead->held, false, why, checked_ns);
 }
 
+static void report_long_hold(struct server *server, struct leader_pending *lead)
+{
+    u64 held_ms = overdue_expiring_ms(&server->raft, &lead->leadership);
+    if (held_ms >= HEALTH_EXPIRY_MS && lead->long_hold_ms == 0)
+        REPORT(server->world.report, REPORT_WARN, "server",
+               "commands are held while overdue keys expire event=expiry_hold");
+    if (held_ms == 0 && lead->long_hold_ms != 0)
+        REPORT(server->world.report, REPORT_INFO, "server",
+               "commands are no longer held after %llu ms", (unsigned long long)lead->long_hold_ms);
+    lead->long_hold_ms = held_ms >= HEALTH_EXPIRY_MS ? held_ms : 0;
+}
+
 void lead_look_for_room(struct server *server, struct leader_pending *lead, u64 now_ns)
 {
+    report_long_hold(server, lead);
     time_out_commands(server, lead, now_ns);
     readmit_reply_check(server, lead, now_ns);
     if (!lead->awaits_room)

@@ -35,6 +35,7 @@ void pending_open(struct raft *raft, struct leader_pending *lead)
     lead->awaits_session = false;
     lead->room_retry_ns = UINT64_MAX;
     lead->deadlines_checked_ns = 0;
+    lead->long_hold_ms = 0;
 }
 
 static struct serve_answer ask(struct raft *raft, struct leader_pending *lead,

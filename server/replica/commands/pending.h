@@ -47,6 +47,7 @@ struct leader_pending {
     u64 room_retry_ns;        /* when to look for it again */
     u64 deadlines_checked_ns; /* when overdue commands were last looked for; 0: never */
     bool short_of_room;       /* a write found no room since the last look */
+    u64 long_hold_ms;         /* so far, of an expiry hold that was logged; 0: there is none */
 };
 
 /* Begins the leadership that the won election gave; nobody waits yet. */

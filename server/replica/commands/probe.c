@@ -5,6 +5,7 @@
 #include "common/value.h"
 #include "server/replica/apply.h"
 #include "server/replica/commands/answers.h"
+#include "server/rules/time/overdue.h"
 
 enum { PROBE_BYTES_MAX = 16 * 1024 /* a longer list of keys is work for a batch of reads */ };
 
@@ -17,8 +18,9 @@ static bool is_up_to_date(const struct server *server, const struct leadership *
         return false;
     if (leadership != NULL)
         return raft->last_applied >= leadership->first_index &&
-               leadership_has_quorum(raft, leadership, now_ns);
-    return raft_hears_leader(raft, now_ns) &&
+               leadership_has_quorum(raft, leadership, now_ns) &&
+               !overdue_holds_commands(raft, leadership);
+    return raft_hears_leader(raft, now_ns) && raft->leader_hold == HOLD_NONE &&
            read_index_may_serve(raft, &server->forwarding.read_index);
 }
 

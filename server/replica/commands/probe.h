@@ -5,7 +5,8 @@
  * no round trip. A count of zero makes the client wait, and must be linearizable.
  *
  * A server that does not hear a leader gives no hint: the pop would wait through the failover, and
- * could then take a job for a worker that has gone.
+ * could then take a job for a worker that has gone. The same applies while the leader holds
+ * commands (overdue.h).
  *
  * Thread: the one that runs the server's rules. Never blocks. */
 #ifndef MAILRAFT_REPLICA_PROBE_H

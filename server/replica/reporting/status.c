@@ -14,6 +14,7 @@
 #include "server/rules/reason_text.h"
 #include "server/rules/requests/read_lease.h"
 #include "server/rules/time/dates.h"
+#include "server/rules/time/overdue.h"
 
 /* ---- the server itself ---- */
 
@@ -443,6 +444,7 @@ static void take_leadership(struct server *server, const struct leader_pending *
         tolerance_of_cluster(&server->raft, &lead->leadership, now_ns);
     enum command_failure why;
     status->raft_writes_blocked = pending_lacks_space(&server->raft, lead, 0, true, &why);
+    status->raft_expiry_hold_ms = overdue_expiring_ms(&server->raft, &lead->leadership);
     status->raft_waiting_writes = lead->writes.count;
     status->raft_waiting_reads = lead->reads.count + ways_back_waiting(&server->ways_back);
     status->raft_read_lease = read_lease_state(&server->raft, &lead->leadership, now_ns);

@@ -41,7 +41,7 @@ void outages_prepare_tick(const struct raft *raft, struct leadership *leadership
     leadership->base_time_ns += skipped_ns;
     if (outage->may_skip) {
         outage->index = raft->log.last_index + 1;
-        outage->end_ns = leadership_time_ns(leadership);
+        outage->end_ns = leadership->overdue.is_inherited ? 0 : leadership_time_ns(leadership);
     }
     outage->may_skip = false;
     outage->is_anchored = true;

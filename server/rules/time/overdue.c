@@ -5,9 +5,6 @@
 #include "server/rules/time/dates.h"
 #include "server/rules/time/outages.h"
 
-/* While any date is stored, a running leader polls at least once a second. */
-enum { PAUSE_MS_MIN = 2000 };
-
 static bool awaits_dated_expiry(const struct raft *raft, const struct leadership *leadership)
 {
     const struct overdue *overdue = &leadership->overdue;
@@ -24,12 +21,20 @@ static bool awaits_dated_expiry(const struct raft *raft, const struct leadership
            (overdue->date_ms == 0 || raft->due_date_ms <= overdue->date_ms);
 }
 
+static bool awaits_expiry(const struct raft *raft, const struct leadership *leadership)
+{
+    return awaits_dated_expiry(raft, leadership) || outages_await_expiry(raft, leadership);
+}
+
 void overdue_note_poll(const struct raft *raft, struct leadership *leadership, u64 now_ns)
 {
     struct overdue *overdue = &leadership->overdue;
-    if (overdue_holds_commands(raft, leadership))
+    enum command_hold hold = overdue_hold(raft, leadership);
+    if (hold != HOLD_NONE)
         leadership->held_ns += now_ns - leadership->awake_ns;
-    if (raft->date_ms >= overdue->polled_ms + PAUSE_MS_MIN) {
+    if (hold == HOLD_EXPIRING)
+        overdue->expiring_ns += now_ns - leadership->awake_ns;
+    if (raft->date_ms >= overdue->polled_ms + OUTAGE_MS_MIN) {
         *overdue = (struct overdue){0};
     } else if (!overdue->is_expired) {
         if (overdue->date_ms == 0)
@@ -41,7 +46,25 @@ void overdue_note_poll(const struct raft *raft, struct leadership *leadership, u
 
 bool overdue_holds_commands(const struct raft *raft, const struct leadership *leadership)
 {
-    return (awaits_dated_expiry(raft, leadership) || outages_await_expiry(raft, leadership)) &&
+    return awaits_expiry(raft, leadership) &&
            reserve_admits_routine(raft, leadership, ANCHOR_SIZE) &&
            !leadership_lacks_disks(raft, leadership);
+}
+
+enum command_hold overdue_hold(const struct raft *raft, const struct leadership *leadership)
+{
+    if (!overdue_holds_commands(raft, leadership))
+        return HOLD_NONE;
+    return leadership->overdue.burst != 0 ? HOLD_EXPIRING : HOLD_CHECKING;
+}
+
+u64 overdue_expiring_ms(const struct raft *raft, const struct leadership *leadership)
+{
+    bool is_expiring = overdue_hold(raft, leadership) == HOLD_EXPIRING;
+    return is_expiring ? leadership->overdue.expiring_ns / NS_PER_MS : 0;
+}
+
+u64 overdue_serving_date_ms(const struct raft *raft, const struct leadership *leadership)
+{
+    return awaits_expiry(raft, leadership) ? 0 : leadership->overdue.polled_ms;
 }

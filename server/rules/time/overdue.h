@@ -7,6 +7,10 @@
  * The first date ends the wait while more keys keep falling due, and the current one ends it if the
  * clocks are set back. A leader whose process was paused does the same when it resumes.
  *
+ * A transfer is no outage, unless its sender was holding commands itself. So TimeoutNow carries the
+ * date at which the sender was serving, and the winner of the next term skips the hold if that date
+ * is recent. An older release sends no date.
+ *
  * Commands also wait for the TTLs that an outage has used up (outages.h). They never wait if full
  * disks prevent ticks, or for peers whose replies carry no date.
  *
@@ -24,5 +28,12 @@ void overdue_note_poll(const struct raft *raft, struct leadership *leadership, u
 
 /* Whether reads and writes must wait. */
 bool overdue_holds_commands(const struct raft *raft, const struct leadership *leadership);
+/* The same, with the reason. */
+enum command_hold overdue_hold(const struct raft *raft, const struct leadership *leadership);
+/* How long the leader has been in HOLD_EXPIRING; 0: it is not. */
+u64 overdue_expiring_ms(const struct raft *raft, const struct leadership *leadership);
+
+/* For TimeoutNow: this server's date, or 0 if it has yet to expire what an outage has left. */
+u64 overdue_serving_date_ms(const struct raft *raft, const struct leadership *leadership);
 
 #endif

@@ -5,6 +5,7 @@
 #include "server/rules/time/date_marks.h"
 #include "server/rules/time/dates.h"
 #include "server/rules/time/outages.h"
+#include "server/rules/time/overdue.h"
 
 /* While anything is due some time, there is an entry as often as this. */
 #define TICK_NS NS_PER_S
@@ -16,6 +17,8 @@
 /* A new leader ticks after this time, and then at doubling intervals, so that log time advances
  * even if no leader lasts for TICK_NS. */
 #define FIRST_TICK_NS (125 * NS_PER_MS)
+
+enum { BURST_GROWTH = 4, BURST_MAX = 1024 /* ticks, for a million keys */ };
 
 /* When the next expiry date needs a tick. Clocks can jump, so it looks at most TICK_NS ahead. */
 static u64 date_tick_due_ns(const struct raft *raft, const struct leadership *leadership)
@@ -77,13 +80,42 @@ static void append_tick(struct raft *raft, struct leadership *leadership)
         leadership_append_own(raft, leadership, ENTRY_NOOP, payload, payload_size(raft));
 }
 
+/* Whether the newest tick, which is applied, had more to expire than one entry may. */
+static bool has_left_keys(const struct raft *raft, const struct leadership *leadership)
+{
+    return (raft->due_date_ms != 0 && raft->due_date_ms <= leadership->tick_date_ms) ||
+           (raft->due_ns != 0 && raft->due_ns <= leadership->outage.end_ns);
+}
+
+/* The leader cannot know how many keys are overdue, so the bursts of a hold grow. */
+static u32 next_burst(const struct raft *raft, struct leadership *leadership)
+{
+    struct overdue *overdue = &leadership->overdue;
+    if (!overdue_holds_commands(raft, leadership) || !has_left_keys(raft, leadership))
+        return 1;
+    overdue->burst = (u32)u64_min(u64_max(overdue->burst, 1) * BURST_GROWTH, BURST_MAX);
+    return overdue->burst;
+}
+
+/* For the last of `count` ticks. The free space is known only as of the round's start. */
+static bool has_room(const struct raft *raft, const struct leadership *leadership, u32 count)
+{
+    u32 size = RECORD_HEADER_SIZE + payload_size(raft);
+    return leadership_has_room(raft, leadership, size) &&
+           raft->room_bytes >= ROOM_TO_LEAD + (u64)count * size &&
+           reserve_admits_routine(raft, leadership, count * size);
+}
+
 u64 ticks_settle(struct raft *raft, struct leadership *leadership)
 {
     outages_settle(raft, leadership);
     bool marks_date = date_marks_due(raft, leadership) && may_tick(raft, leadership);
     if (!marks_date && leadership_time_ns(leadership) < tick_due_ns(raft, leadership))
         return 0;
+    u32 burst = next_burst(raft, leadership);
     append_tick(raft, leadership);
+    for (u32 count = 2; count <= burst && has_room(raft, leadership, count); count++)
+        append_tick(raft, leadership);
     return leadership->tick_index;
 }
 

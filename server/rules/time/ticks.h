@@ -34,7 +34,8 @@
  * **Ticks.** When no client writes, no entry comes whose time could end anything. So the leader
  * appends one without a command, a tick, when the machine has something to do, and, while that is
  * yet to come, each second: then the next leader leaves out little more than a second. One at a
- * time is uncommitted. While the machine waits for nothing there are no ticks, and an idle cluster
+ * time is uncommitted, except while commands wait for overdue keys: one round trip then commits a
+ * burst of ticks. While the machine waits for nothing there are no ticks, and an idle cluster
  * rests.
  *
  * **Dates.** Log time stands still during an outage, so absolute expiry times cannot use it. While
@@ -49,8 +50,8 @@
 
 #include "server/rules/replication.h"
 
-/* Appends a tick if one is due; returns its index, or 0. To be called by a leader that appends,
- * with every pile. */
+/* Appends the ticks that are due; returns the last index, or 0. To be called by a leader that
+ * appends, with every pile. */
 u64 ticks_settle(struct raft *raft, struct leadership *leadership);
 
 /* Logs the current time if anything is waiting to expire, so that the successor continues from it.

@@ -3,6 +3,7 @@ import os
 import signal
 import time
 
+import cluster
 import pytest
 from cluster import CALM, PATIENCE, RAFTCTL, SLOW, Case, run, wait_until
 from wire import Wire
@@ -32,17 +33,18 @@ class Restarts(Case):
             if waiting:
                 self.waiters.append(Wire(self, server))
                 self.waiters[-1].send(waiting)
+        timers = f"election-timeout {6 * delay_ms}ms..{12 * delay_ms}ms" if delay_ms else CALM
         for server in self.group.servers:
-            self.assertEqual(Wire(self, server)("CONFIG SET " + CALM), "+OK")
+            self.assertEqual(Wire(self, server)("CONFIG SET " + timers), "+OK")
         return Wire(self, self.group[1])
 
-
-class Dates(Restarts):
     def store(self, wire, count, date):
         for first in range(0, count, 20000):
             self.assertIsNone(wire("EVAL", "for i = ARGV[1], ARGV[2] do redis.call('set', i, 1, 'exat', ARGV[3]) end",
                                    0, first + 1, min(count, first + 20000), date))
 
+
+class Dates(Restarts):
     def test_the_first_command_finds_no_overdue_key_or_field(self):
         wire = self.start(3, "")
         self.assertEqual(wire("SET lock 1 EX 600"), "+OK")
@@ -76,9 +78,9 @@ class Dates(Restarts):
         ttl_ms = int(5000 * SLOW)
         session = wire(f"RAFT.SESSION OPEN TTL {ttl_ms}")
         self.assertEqual(wire(f"SET lock 1 SESSION {session}"), "+OK")
-        # A thousand ticks, each with a delayed round trip, take twice the TTL.
+        # Six bursts of ticks, each with a delayed round trip, take longer than the TTL.
         self.restart(8, "--forward-timeout", "600s", waiting=f"RAFT.SESSION KEEPALIVE {session}",
-                     delay_ms=ttl_ms // 1000)
+                     delay_ms=ttl_ms // 10)
         began = time.monotonic()
         self.waiters[0].socket.settimeout(600)
         self.assertEqual([waiter.read() for waiter in self.waiters], ["+OK"] * 3)
@@ -86,6 +88,63 @@ class Dates(Restarts):
         self.assertEqual(self.waiters[0].pipeline("DBSIZE", "GET lock"), [1, "1"])
         print(f"keep-alives were held for {held_ms:.0f} ms")
         self.assertGreater(held_ms, ttl_ms, "the test must hold them for longer than the session's TTL")
+
+
+class MassExpiry(Restarts):
+    KEYS = 100000
+
+    def prepare(self):
+        """Stores keys that expire in an hour, on one server of each design. Elections do not happen by themselves."""
+        self.addCleanup(setattr, cluster, "DESIGN", cluster.DESIGN)
+        cluster.DESIGN = "mixed"
+        self.group = self.cluster(3, CALM + "leader-wait 30s\nforward-timeout 30s\n").start("--allow-faults")
+        self.leader = self.group.wait_for_leader()
+        self.wires = {server: Wire(self, server) for server in (*self.group.followers(), self.leader)}
+        for wire in self.wires.values():
+            self.assertEqual(wire.pipeline("CONFIG SET election-timeout 60s..60s", "DBSIZE"), ["+OK", 0])
+        self.date = int(time.time()) + HOUR
+        self.store(self.wires[self.leader], self.KEYS, self.date)
+
+    def fault(self, server, own, links):
+        words = own + "".join(f" {other.number} {links}" for other in self.group.others(server))
+        self.assertEqual(self.wires[server]("CONFIG", "SET", "fault", words), "+OK")
+
+    def test_a_transfer_holds_no_command(self):
+        self.prepare()
+        jump = f"clock-jump={self.date - int(time.time()) - 4}s"
+        for server in self.wires:
+            self.fault(server, jump, "delay=100ms")
+        wait_until("keys expire", lambda: self.wires[self.leader]("DBSIZE") < self.KEYS)
+        for server, wire in self.wires.items():
+            self.assertEqual(self.wires[self.group.wait_for_leader()]("RAFT.TRANSFER", server.number), server.number)
+            self.assertGreater(wire("DBSIZE"), 0, "the command has waited for the expiry")
+
+    def test_a_long_hold_is_reported_and_passes_no_pop(self):
+        self.prepare()
+        followers, ask = self.group.others(self.leader), self.wires[self.leader]
+        self.assertEqual(ask("RPUSH jobs a"), 1)
+        for follower in followers:
+            self.fault(follower, "clock-jump=2h", "delay=2s")
+        wait_until("keys expire", lambda: ask("DBSIZE") < self.KEYS)
+        self.fault(self.leader, "clock-jump=2h", "delay=1ms")  # to the leader, this looks like a pause
+        wait_until("it holds commands", lambda: self.leader.info()["raft_expiry_hold_ms"] > 0)
+        for follower in followers:
+            self.fault(follower, "clock-jump=2h", "delay=20s")
+        wait_until("it is logged", lambda: "event=expiry_hold" in self.leader.log())
+        self.assertRegex(ask("RAFT.HEALTH"), "(?s)ready:1.*expiry:warn commands have been held")
+        self.assertIn("while overdue keys expire", run(RAFTCTL, "--config", self.group.config, "why")[1])
+        for wire in ask, self.wires[followers[0]]:
+            self.assertEqual(wire("CONFIG SET forward-timeout 300ms"), "+OK")
+            self.assertRegex(wire("BRPOP jobs 1"), "^-BUSY the leader is expiring overdue keys")
+            self.assertRegex(wire("SET key 1"), "^-(BUSY|TIMEOUT) .*the leader is expiring overdue keys")
+        for follower in followers:
+            follower.kill()
+            follower.start("--allow-faults")
+            wait_until("it listens", follower.info)
+            self.wires[follower] = Wire(self, follower)
+            self.fault(follower, "clock-jump=2h", "delay=1ms")
+        wait_until("the hold ends", lambda: "commands are no longer held" in self.leader.log())
+        self.assertEqual(self.leader.client().llen("jobs"), 1)
 
 
 class Outages(Restarts):

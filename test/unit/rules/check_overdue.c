@@ -1,4 +1,5 @@
 /* check_overdue.c - when a leader holds commands for overdue expiry dates. */
+#include "server/rules/extensions.h"
 #include "server/rules/time/dates.h"
 #include "server/rules/time/overdue.h"
 #include "server/rules/time/ticks.h"
@@ -159,6 +160,88 @@ START_TEST(overdue__log_time_stands_still_meanwhile)
     pass(30);
     ck_assert_uint_eq(leadership_time_ns(&leadership), time_ns + 30 * T_MS);
     release();
+}
+END_TEST
+
+START_TEST(overdue__a_million_keys_take_six_round_trips)
+{
+    lead_with_dates();
+    apply_all(DATE_MS - 1);
+    report(DATE_MS);
+    u64 trips = 0;
+    for (u64 first = raft.log.last_index; raft.log.last_index - first < 1000; trips++) {
+        pass(40);
+        ck_assert_uint_ne(ticks_settle(&raft, &leadership), 0);
+        ck_assert_uint_eq(ticks_settle(&raft, &leadership), 0);
+        ck_assert_int_eq(overdue_hold(&raft, &leadership),
+                         trips == 0 ? HOLD_CHECKING : HOLD_EXPIRING);
+        apply_all(DATE_MS - 1);
+    }
+    ck_assert_uint_eq(trips, 6);
+    ck_assert_uint_eq(overdue_expiring_ms(&raft, &leadership), 160);
+    apply_all(0);
+    ck_assert_uint_eq(overdue_expiring_ms(&raft, &leadership), 0);
+    release();
+}
+END_TEST
+
+START_TEST(overdue__a_burst_leaves_the_space_for_an_election)
+{
+    lead_with_dates();
+    apply_all(DATE_MS - 1);
+    report(DATE_MS);
+    u64 first = ticks_settle(&raft, &leadership);
+    apply_all(DATE_MS - 1);
+    raft.room_bytes = ROOM_TO_LEAD;
+    ck_assert_uint_eq(ticks_settle(&raft, &leadership), first + 1);
+    release();
+}
+END_TEST
+
+START_TEST(overdue__only_a_serving_leader_sends_its_date)
+{
+    lead_with_dates();
+    apply_all(DATE_MS - 1);
+    report(DATE_MS);
+    pass(0);
+    ck_assert_uint_eq(overdue_serving_date_ms(&raft, &leadership), 0);
+    apply_all(DATE_MS + 1);
+    pass(10);
+    ck_assert_uint_eq(overdue_serving_date_ms(&raft, &leadership), DATE_MS + 10);
+    release();
+}
+END_TEST
+
+/* TimeoutNow arrives in term 2, at DATE_MS. The server wins `term` after `delay_ms`. */
+static bool holds_after_transfer(u64 serving_date_ms, u64 term, u64 delay_ms)
+{
+    raft_of(&raft, 3, 1, "1 1");
+    raft.configuration.feature = FEATURE_NEWEST;
+    raft.keeps_dates = true;
+    raft.date_ms = DATE_MS;
+    adopt_term(&raft, 2);
+    const struct message order = {
+        .kind = MESSAGE_TIMEOUT_NOW, .from = 2, .term = 2, .as.serving_date_ms = serving_date_ms};
+    ck_assert(role_accepts_transfer(&raft, &(struct role){.state = RAFT_FOLLOWER}, &order));
+    raft.date_ms += delay_ms;
+    adopt_term(&raft, term);
+    leadership_begin(&raft, &leadership, T_BEGIN);
+    apply_all(DATE_MS - 5000);
+    report(raft.date_ms);
+    pass(1);
+    bool result = holds();
+    release();
+    return result;
+}
+
+START_TEST(overdue__only_a_prompt_transfer_skips_the_hold)
+{
+    ck_assert(!holds_after_transfer(DATE_MS - 20, 3, 50));
+    ck_assert(holds_after_transfer(0, 3, 50)); /* its sender held commands, or is older */
+    ck_assert(holds_after_transfer(DATE_MS - 20, 4, 50));
+    ck_assert(holds_after_transfer(DATE_MS - 3000, 3, 50)); /* it waited in a socket */
+    ck_assert(holds_after_transfer(DATE_MS - 20, 3, 3000));
+    ck_assert(holds_after_transfer(DATE_MS + 60000, 3, 3000));
 }
 END_TEST
 

@@ -53,6 +53,8 @@ static const struct {
       "monitoring.md#a-link-is-down"}},
     {" thread busy applied ",
      {"check raftctl slowlog, CPU limits and swapping", "monitoring.md#diagnosis"}},
+    {" expiry ",
+     {"wait: a restart or transfer only delays the expiry", "specification.md#key-expiry"}},
     {" clock ", {"check the hosts' time synchronisation", "monitoring.md#health-checks"}},
     {" certificate ", {"replace the certificate's files", "security.md#tls"}},
     {" clients ", {"close idle clients, or raise max-clients", "monitoring.md#health-checks"}},

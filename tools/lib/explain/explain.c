@@ -526,7 +526,8 @@ static void explain_quotas(const struct target *leader, struct reasons *reasons)
  * statuses alone, or it would block the rolling restart that adds the missing resource. */
 static bool needs_attention(const struct reason *reason)
 {
-    static const char *const checks[] = {"memory", "room", "clients", "directory", "links"};
+    static const char *const checks[] = {"memory",    "room",  "clients",
+                                         "directory", "links", "expiry"};
     for (size_t i = 0; i < ARRAY_LENGTH(checks); i++) {
         if (strcmp(reason->check, checks[i]) == 0)
             return true;

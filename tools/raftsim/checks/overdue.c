@@ -37,6 +37,12 @@ void overdue_see_leader(const struct sim_server *server, bool is_new)
         u64 local_ns = skewed_clock_local_ns(&cluster->servers[id].clock, cluster->world.now_ns);
         term->elected_ns = u64_min(term->elected_ns, local_ns);
     }
+    /* A transfer continues the service of the previous term. */
+    const struct term_leader *previous = find_term(&cluster->checks, term->term - 1);
+    if (previous != NULL && server->server->lead->leadership.overdue.is_inherited) {
+        term->elected_ns = previous->elected_ns;
+        term->is_exempt |= previous->is_exempt;
+    }
 }
 
 /* No wall clock has shown an earlier date since the election. */
