@@ -115,6 +115,11 @@ bool sockets_has_timed_out(int fd)
            (failure == ETIMEDOUT || failure == EHOSTUNREACH);
 }
 
+u64 sockets_input_age_ns(int fd)
+{
+    return tcp_input_age_ns(fd);
+}
+
 bool sockets_host_is_gone(int fd, u64 silence_ns)
 {
     return tcp_host_is_gone(fd, silence_ns);

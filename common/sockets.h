@@ -43,7 +43,8 @@ u64 sockets_unacknowledged(int fd);
 bool sockets_has_hung_up(int fd);
 /* Whether it has failed because the other host does not answer. Clears the pending error. */
 bool sockets_has_timed_out(int fd);
-/* As tcp_host_is_gone and tcp_tune. */
+/* As tcp_input_age_ns, tcp_host_is_gone and tcp_tune. */
+u64 sockets_input_age_ns(int fd);
 bool sockets_host_is_gone(int fd, u64 silence_ns);
 void sockets_tune(int fd, u64 idle_s, u64 interval_s);
 /* The address of the other end, or of this one. False if it is unknown, as after a reset. */

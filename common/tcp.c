@@ -63,3 +63,12 @@ u64 tcp_round_trip_ns(int fd)
     socklen_t size = sizeof(info);
     return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_rtt * NS_PER_US : 0;
 }
+
+u64 tcp_input_age_ns(int fd)
+{
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+    if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
+        return 0;
+    return info.tcpi_last_data_recv * NS_PER_MS;
+}

@@ -24,4 +24,7 @@ bool tcp_is_backing_off(int fd, u64 silence_ns);
 /* 0: unknown. */
 u64 tcp_round_trip_ns(int fd);
 
+/* Time since the latest data arrived, read or not, to within a few milliseconds; 0: unknown. */
+u64 tcp_input_age_ns(int fd);
+
 #endif

@@ -2,7 +2,8 @@
  *
  * The state is as recent as the last commit index from a leader that has been applied here. One
  * deadline thus covers a server that is isolated, stalled, or unable to store entries. The client
- * port then ends watches and blocked commands, and invalidates client caches.
+ * port then ends watches and blocked commands, and invalidates client caches. It also stops
+ * trusting its table of users (clients/requests/revocation.h).
  *
  * Thread: the one that runs the server's rules. Never blocks. */
 #ifndef MAILRAFT_REPLICA_FRESHNESS_H

@@ -199,6 +199,8 @@ void command_run_discard(struct call *call);
 void command_run_unwatch(struct call *call);
 /* For WATCH: keeps the revisions that the store returns, and replies OK. */
 extern const struct continuation remember_watched;
+/* Ends the transaction, and with it what was watched. */
+void command_drop_transaction(const struct call *call);
 /* Whether a command with this name is to be queued, and not carried out at once. */
 bool command_is_queued(const struct connection *connection, const struct kv_argument *name);
 /* Queues it, or spoils the transaction; what the client is told goes to clients->reply. */

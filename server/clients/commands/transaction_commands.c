@@ -189,8 +189,7 @@ static void unwatch(struct connection *connection)
     buffer_deinit(&watched.keys);
 }
 
-/* Ends the transaction, and with it what was watched. */
-static void drop(const struct call *call)
+void command_drop_transaction(const struct call *call)
 {
     struct connection *connection = call->connection;
     if (!call->submitted)
@@ -223,7 +222,7 @@ void command_run_discard(struct call *call)
         reply_error(&call->reply, "ERR DISCARD without MULTI");
         return;
     }
-    drop(call);
+    command_drop_transaction(call);
     reply_simple(&call->reply, "OK");
 }
 
@@ -268,7 +267,7 @@ void command_run_exec(struct call *call)
                     "no permissions to run the 'exec' command");
         command_log_denial(call->clients, call->connection, NULL,
                            command_table_find(call->arguments), call->arguments, call->count);
-        drop(call);
+        command_drop_transaction(call);
         return;
     }
     if (transaction == NULL) {
@@ -288,7 +287,7 @@ void command_run_exec(struct call *call)
         submit_transaction(call, &watched.keys);
     }
     buffer_deinit(&watched.keys);
-    drop(call);
+    command_drop_transaction(call);
 }
 
 void command_refuse_arity(struct call *call, const char *name)
@@ -297,7 +296,7 @@ void command_refuse_arity(struct call *call, const char *name)
     if (strcmp(name, "exec") == 0) {
         reply_error(&call->reply, "EXECABORT Transaction discarded because of: wrong number of "
                                   "arguments for 'exec' command");
-        drop(call);
+        command_drop_transaction(call);
         return;
     }
     call_wrong_arity(call, name);

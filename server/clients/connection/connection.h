@@ -40,6 +40,8 @@ struct input {
     bool has_ended : 1;         /* nothing more is read */
     bool hung_up : 1;           /* the client has closed its side, after input that is not read */
     bool is_reset : 1;          /* the socket has failed, and has left the poller */
+    bool has_effect : 1;        /* the latest pipeline has submitted a write or a message */
+    bool is_unblocked : 1;      /* by the drain: further commands get an error */
     bool is_cut : 1;            /* by the drain: what is held is not parsed either */
 };
 
@@ -124,17 +126,18 @@ struct suspension {
     struct command_outcome outcome;
     struct buffer result; /* its reply: one whole value */
     u64 received;         /* input.received when the check of the users began */
+    u64 began_ns;         /* and the time */
     struct buffer keys;   /* that KEYS has collected, */
     u64 key_count;        /* and their number */
 };
 
 /* What the client has chosen. */
 struct connection_modes {
-    bool redirect;   /* reply -MOVED instead of forwarding */
-    bool readonly;   /* READONLY: reads may be local */
-    bool quiet;      /* CLIENT REPLY OFF */
-    bool quiet_next; /* CLIENT REPLY SKIP: for the next command, */
-    bool quiet_this; /* and for the current one */
+    bool redirect : 1;   /* reply -MOVED instead of forwarding */
+    bool readonly : 1;   /* READONLY: reads may be local */
+    bool quiet : 1;      /* CLIENT REPLY OFF */
+    bool quiet_next : 1; /* CLIENT REPLY SKIP: for the next command, */
+    bool quiet_this : 1; /* and for the current one */
     bool no_evict;
     bool no_touch;
 };
@@ -164,7 +167,8 @@ struct connection {
     bool is_reserved : 1;  /* it came when max-clients was reached: see admission.h */
     bool is_killed : 1;    /* a command has asked the port to close it */
     bool is_monitor : 1;
-    enum connection_patience patience_kind; /* outside `patience`, where it would need padding */
+    enum connection_patience
+        patience_kind : 8; /* outside `patience`, where it would need padding */
 
     const struct kv_user *user; /* of clients->access.users; NULL: it has not authenticated */
     struct login login;

@@ -158,6 +158,7 @@ struct replies {
     u64 popped_bytes; /* of REPLY_POPPED replies, since all was last sent */
     u64 charged;      /* bytes in the account */
     u64 sent;         /* bytes */
+    u64 quorum_ns;    /* when a command that needs a quorum last succeeded; 0: none has */
 
     u32 logged_bytes_max; /* of the newest logged reply; see replies_guess_min_locked */
 
@@ -346,6 +347,7 @@ struct replies_measures {
     u64 flying_memory;
     u64 popped_memory; /* at most: data that has no other copy */
     u64 first_slot;
+    u64 quorum_ns; /* as in struct replies */
     bool watches_keys;
 };
 

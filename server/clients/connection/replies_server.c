@@ -1,5 +1,6 @@
 /* replies_server.c - ends the commands in flight: with the server's replies, or without them during
  * a stall. See replies.h. */
+#include "common/clock.h"
 #include "common/value.h"
 #include "server/clients/connection/replies_inside.h"
 
@@ -226,8 +227,14 @@ static u32 notice_locked(struct replies *replies)
     return notice;
 }
 
+static bool needs_quorum(const struct command *command)
+{
+    return command->class == COMMAND_WRITE ||
+           (command->class == COMMAND_READ && !command->is_local_read && !command->is_probe);
+}
+
 static u32 take_locked(struct replies *replies, const struct command *command,
-                       const struct slot_reply *reply)
+                       const struct slot_reply *reply, u64 now_ns)
 {
     u64 number = command->slot;
     struct slot *slot = replied_slot_locked(replies, number, reply->size, reply->outcome);
@@ -243,10 +250,13 @@ static u32 take_locked(struct replies *replies, const struct command *command,
     }
     if (command->is_relayed)
         replies->ordering.relayed_ns = u64_max(replies->ordering.relayed_ns, command->wait_round);
-    if (reply->outcome.failed)
+    if (reply->outcome.failed) {
         ordering_note_failure(&replies->ordering, slot->class, reply->outcome.why);
-    else if (reply->size > 0 && reply->value[0] != '-')
+    } else if (reply->size > 0 && reply->value[0] != '-') {
         ordering_note_success(&replies->ordering, slot->class, slot->logged_read);
+        if (needs_quorum(command))
+            replies->quorum_ns = now_ns;
+    }
     u32 completed = replies->completed;
     if (value_is_whole(reply->value, reply->size))
         deliver_locked(replies, number, reply);
@@ -260,7 +270,7 @@ u32 replies_deliver(struct replies *replies, const struct command *command,
                     const struct slot_reply *reply)
 {
     mutex_lock(&replies->lock);
-    u32 notice = take_locked(replies, command, reply);
+    u32 notice = take_locked(replies, command, reply, clock_monotonic_ns());
     open_windows_locked(replies);
     replies_unlock(replies);
     return notice;
@@ -270,12 +280,13 @@ u32 replies_deliver_all(struct replies *replies, const struct command *first, co
                         u32 *count)
 {
     u32 notice = NOTICE_NONE;
+    u64 now_ns = clock_monotonic_ns();
     *count = 0;
     mutex_lock(&replies->lock);
     for (const struct command *command = first; command != NULL && command->owner == first->owner;
          command = command->next) {
         const struct slot_reply reply = {.value = *values, .size = command->answer_size};
-        notice |= take_locked(replies, command, &reply);
+        notice |= take_locked(replies, command, &reply, now_ns);
         *values += command->answer_size;
         (*count)++;
     }

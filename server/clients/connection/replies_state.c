@@ -70,6 +70,7 @@ struct replies_measures replies_measure(struct replies *replies)
                                         .reply_memory = own_bytes,
                                         .flying_memory = replies->flying_bytes,
                                         .popped_memory = u64_min(replies->popped_bytes, own_bytes),
+                                        .quorum_ns = replies->quorum_ns,
                                         .first_slot = replies->first,
                                         .watches_keys = replies->watched.keys.size > 0};
     mutex_unlock(&replies->lock);

@@ -161,6 +161,7 @@ static void init_push(struct clients *clients)
     clients->feeds.push = (struct push){.account = &clients->account, .report = clients->report};
     clients->feeds.pubsub = (struct pubsub){.push = &clients->feeds.push,
                                             .may_deliver = login_has_caught_up,
+                                            .may_receive = login_may_receive,
                                             .clients = clients,
                                             .send = options->peers.publish,
                                             .is_congested = options->peers.is_congested,

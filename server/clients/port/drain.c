@@ -5,17 +5,21 @@
  * everything that it executes. It only chooses where to *cut* a connection, that is, to stop
  * reading. A cut connection gets its outstanding replies, and is closed.
  *
- *   PERIOD_GRACE   Cuts a client that is idle, or that waits silently for its last reply. That
- *                  reply is held back, and travels in one TCP segment with the end of the stream: a
- *                  pool finds the connection closed before its next use. Replies that the port
- *                  gives by itself end nothing, since AUTH, HELLO and PING prepare a command.
+ *   PERIOD_GRACE   Cuts a client that waits silently for its last reply. That reply is held back,
+ *                  and travels in one TCP segment with the end of the stream: a pool finds the
+ *                  connection closed before its next use. Replies that the port gives by itself end
+ *                  nothing, since AUTH, HELLO and PING prepare a command. An idle connection stays,
+ *                  because its next command could cross the close.
  *   PERIOD_EMPTY   Cuts wherever no input waits.
  *   PERIOD_LAST    Cuts inside waiting input, before a load balancer resets the connection. This is
  *                  the last resort: redis-py and go-redis resend a whole pipeline, including the
  *                  commands that have a reply.
  *
  * An open transaction or a partial command counts as waiting input. A blocked client with no pop in
- * flight counts as idle, and gets no reply.
+ * flight counts as idle, and gets no reply, because an error would stop Celery and RQ. But if its
+ * pipeline has already had an effect, a resend would repeat that: the rest of it gets -UNBLOCKED.
+ *
+ * A pause inside a pipeline looks like its end. Such a cut shows only afterwards, and is logged.
  *
  * Closing a socket over unread input sends a reset, which destroys replies on their way. So the
  * socket *lingers* after its connection has gone: its output is shut, and its input discarded.
@@ -32,6 +36,7 @@
 #include "common/memory.h"
 #include "common/tls.h"
 #include "server/clients/port/port.h"
+#include "server/clients/requests/blocked.h"
 
 #define IDLE_MIN_NS (100 * NS_PER_MS)
 /* The longest pause that is expected inside a pipeline. Linux holds a corked reply for 200 ms. */
@@ -50,8 +55,9 @@ enum period { PERIOD_GRACE, PERIOD_EMPTY, PERIOD_LAST };
 struct lingering {
     struct lingering *next;
     int fd;
-    bool has_sent; /* input has come after the cut */
-    u64 quiet_ns;  /* when the last reply was sent */
+    bool has_sent;   /* input has come after the cut */
+    bool has_effect; /* its last pipeline had one, and may not be complete */
+    u64 quiet_ns;    /* when the last reply was sent */
 };
 
 /* ---- lingering sockets ---- */
@@ -62,6 +68,7 @@ static void close_and_linger(struct clients *clients, struct connection *connect
     *socket = (struct lingering){
         .next = clients->drain.lingering,
         .fd = connection->replies.fd,
+        .has_effect = connection->input.has_effect && connection->departure.held_at != 0,
         .quiet_ns = connection->departure.quiet_ns,
     };
     clients->drain.lingering = socket;
@@ -80,8 +87,11 @@ static bool has_lingered_enough(struct clients *clients, struct lingering *socke
             return true;
         if (size < 0)
             break;
+        clients->drain.late_senders += socket->has_effect && !socket->has_sent;
         socket->has_sent = true;
     }
+    if (socket->has_effect && clients->now_ns < clients->drain.grace_ends_ns)
+        return false;
     return sockets_unacknowledged(socket->fd) == 0 &&
            clients->now_ns >=
                socket->quiet_ns + (socket->has_sent ? SENDER_PATIENCE_NS : IDLE_MIN_NS);
@@ -137,9 +147,9 @@ static bool has_fallen_silent(const struct clients *clients, const struct connec
     const struct departure *departure = &connection->departure;
     if (departure->held_at != 0)
         return clients->now_ns >= connection->input.heard_ns + PIPELINE_PAUSE_NS;
-    return departure->quiet_ns != 0 &&
+    return clients->drain.refuses && departure->quiet_ns != 0 &&
            clients->now_ns >=
-               u64_max(departure->quiet_ns, connection->input.heard_ns) + clients->drain.idle_ns;
+               u64_max(departure->quiet_ns, connection->input.heard_ns) + IDLE_MIN_NS;
 }
 
 static bool should_cut(const struct clients *clients, struct connection *connection)
@@ -157,7 +167,13 @@ static bool should_cut(const struct clients *clients, struct connection *connect
 
 static void cut(struct clients *clients, struct connection *connection)
 {
-    if (current_period(clients) == PERIOD_LAST && has_waiting_input(connection))
+    bool is_last_resort = current_period(clients) == PERIOD_LAST;
+    bool owes_error = connection->blocked != NULL && connection->blocked->follows_effect;
+    if (owes_error && !is_last_resort) {
+        blocked_fail_stopping(clients, connection); /* a later round cuts after the errors */
+        return;
+    }
+    if (is_last_resort && (owes_error || has_waiting_input(connection)))
         clients->drain.forced_cuts++;
     connection->input.is_cut = connection->input.has_ended = true;
     (void)sockets_cork(connection->replies.fd, true);
@@ -223,7 +239,6 @@ static void begin(struct clients *clients, const struct drain_plan *plan)
     watch_send_progress(&clients->feeds.watches, clients->now_ns);
     drain->active = true;
     drain->refuses = plan->refuses;
-    drain->idle_ns = u64_max(IDLE_MIN_NS, plan->refuses ? 0 : plan->grace_ns / 10);
     drain->grace_ends_ns = u64_max(plan->began_ns + plan->grace_ns, clients->now_ns);
     u64 left_ns = plan->deadline_ns - u64_min(plan->deadline_ns, drain->grace_ends_ns);
     drain->last_resort_ns = drain->grace_ends_ns +
@@ -274,4 +289,9 @@ void drain_end(struct clients *clients)
                "connections cut inside a pipeline or transaction: %u; their clients may repeat "
                "commands, which a longer stop-grace avoids",
                clients->drain.forced_cuts);
+    if (clients->drain.late_senders > 0)
+        REPORT(clients->report, REPORT_INFO, "clients",
+               "clients that sent more after a write and the cut of their connection: %u; one that "
+               "had paused inside a pipeline may repeat that write",
+               clients->drain.late_senders);
 }

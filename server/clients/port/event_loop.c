@@ -7,6 +7,7 @@
 #include "server/clients/port/shedding.h"
 #include "server/clients/requests/publishing.h"
 #include "server/clients/requests/readonly.h"
+#include "server/clients/requests/revocation.h"
 
 /* ---- the chores that have no module of their own ---- */
 
@@ -97,6 +98,7 @@ static const struct chore chores[] = {
     {begin_round, NULL},
     {accept_work, accept_timeout_ms},
     {users_take, NULL},
+    {revocation_work, revocation_timeout_ms},
     {admission_follow_limit, NULL},
     {publishing_resume, NULL}, /* throttled publishers go before new ones */
 

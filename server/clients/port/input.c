@@ -178,12 +178,22 @@ void input_parse_held(struct clients *clients, struct connection *connection)
 
 /* ---- reading ---- */
 
+/* Whether the client may have seen the replies to everything that it has sent. */
+static bool has_ended_pipeline(struct connection *connection)
+{
+    return connection_unparsed(connection) == 0 && connection->input.parser == NULL &&
+           connection->blocked == NULL && connection->departure.held_at == 0 &&
+           connection_is_quiet(connection);
+}
+
 static enum got receive(struct clients *clients, struct connection *connection, u8 *to, size_t room,
                         size_t *size)
 {
     ssize_t got = sockets_receive(connection->replies.fd, to, secure_room(connection, room));
     if (got > 0) {
         *size = (size_t)got;
+        if (connection->input.has_effect && has_ended_pipeline(connection))
+            connection->input.has_effect = false;
         crowd_hear(&clients->port->crowd, connection->input.heard_ns);
         connection->input.heard_ns = clients->now_ns;
         if (connection->replies.wait == WAIT_NOTHING) /* it holds no complete command */

@@ -4,10 +4,12 @@
 #include "server/clients/commands/argument_limit.h"
 #include "server/clients/connection/transaction.h"
 #include "server/clients/port/admission.h"
+#include "server/clients/requests/blocked.h"
 #include "server/clients/requests/blocking.h"
 #include "server/clients/requests/checks.h"
 #include "server/clients/requests/key_listing.h"
 #include "server/clients/requests/login.h"
+#include "server/clients/requests/revocation.h"
 #include "server/kv/types/kv_group_arguments.h"
 
 static void answer(struct clients *clients, struct connection *connection)
@@ -129,7 +131,7 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
         return DISPATCH_WAIT;
     connection->last_command = command->name;
     if (command->access.keys == PORT_KEYS_CHANNEL)
-        connection->delivery.has_published = true;
+        connection->delivery.has_published = connection->input.has_effect = true;
     buffer_clear(&clients->reply);
     struct call call = {
         .clients = clients,
@@ -229,7 +231,7 @@ static bool confirm_login(struct clients *clients, struct connection *connection
     if (!dispatch_refuses(clients, connection, &why)) {
         if (!login_check_users(clients, connection))
             return false;
-        login->is_unavailable = login->check.failed;
+        login->is_unavailable = login->check.failed && !login->is_confirmed;
         login->is_confirmed |= !login->check.failed;
         /* A subscriber receives nothing before login_has_caught_up. */
         if (!login->check.failed ||
@@ -240,6 +242,8 @@ static bool confirm_login(struct clients *clients, struct connection *connection
     fail_watch(connection, info);
     *result =
         dispatch_denied(clients, connection, slot_reply_of_failure(&clients->reply, why).outcome);
+    if (*result != DISPATCH_WAIT && local != NULL && local->run == command_run_exec)
+        command_drop_transaction(&(struct call){.clients = clients, .connection = connection});
     return false;
 }
 
@@ -386,11 +390,12 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
     if (is_shed(clients, info, local))
         return dispatch_shed(clients, connection, info != NULL);
     /* A malformed command gets its own error, with or without a quorum. */
-    bool may_be_due = local != NULL
-                          ? command_arity_fits(local->arity, count)
-                          : info != NULL && !connection->login.is_confirmed &&
-                                kv_command_check_sizes(&clients->options.limits, info,
-                                                       arguments + 1, count - 1, &clients->reply);
+    bool may_be_due =
+        local != NULL ? command_arity_fits(local->arity, count)
+                      : info != NULL &&
+                            (!connection->login.is_confirmed || revocation_doubts_users(clients)) &&
+                            kv_command_check_sizes(&clients->options.limits, info, arguments + 1,
+                                                   count - 1, &clients->reply);
     if (may_be_due && login_is_due(clients, connection, local, arguments, count) &&
         !confirm_login(clients, connection, info, local, &result))
         return result;
@@ -440,6 +445,8 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
     if (connection->replies.closed ||
         (connection->input.is_reset && !input_may_finish(clients, connection)))
         return DISPATCH_END;
+    if (connection->input.is_unblocked)
+        error = BLOCKED_STOPPING_ERROR;
     /* CLIENT REPLY SKIP itself sets it again for the next command. */
     bool is_quiet = modes->quiet_this = modes->quiet_next;
     modes->quiet_next = false;

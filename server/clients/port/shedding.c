@@ -52,10 +52,13 @@ void shedding_refresh(struct clients *clients)
 {
     struct shedding *shedding = &clients->shedding;
     u64 limit_ns = clients->tunables.election_ns + clients->tunables.leader_wait_ns;
+    bool was_leaderless = shedding->failing_since_ns != 0 && shedding->why == COMMAND_NO_LEADER;
     if (clients->tunables.election_ns == 0 || !find_failure(clients, &shedding->why))
         shedding->failing_since_ns = 0;
     else if (shedding->failing_since_ns == 0)
         shedding->failing_since_ns = clients->now_ns;
+    if (was_leaderless || (shedding->failing_since_ns != 0 && shedding->why == COMMAND_NO_LEADER))
+        shedding->leaderless_ns = clients->now_ns;
     shedding->is_cut_off =
         shedding->failing_since_ns != 0 && clients->now_ns - shedding->failing_since_ns >= limit_ns;
     bool was_active = shedding->is_active;

@@ -244,7 +244,7 @@ void pubsub_queue(struct pubsub *pubsub, const struct kv_argument *channel,
 
 static void deliver_received(struct pubsub *pubsub, const struct pubsub_message *message)
 {
-    if (pubsub->may_deliver(pubsub->clients))
+    if (pubsub->may_receive(pubsub->clients))
         (void)pubsub_deliver(pubsub, &message->channel, &message->text, message->sharded);
     else
         pubsub_note_gap(pubsub, &message->channel, UINT64_MAX);

@@ -14,7 +14,9 @@ struct pubsub {
     struct push *push;
     /* Messages are dropped while this returns false. */
     bool (*may_deliver)(struct clients *clients);
-    struct clients *clients; /* its argument */
+    /* The same for the peers' messages, whose subscribers are then disconnected. */
+    bool (*may_receive)(struct clients *clients);
+    struct clients *clients; /* their argument */
     /* As `publish` and `publications` in struct clients_options. */
     u32 (*send)(void *context, const struct publication *publication);
     bool (*is_congested)(void *context);

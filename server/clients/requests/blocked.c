@@ -56,6 +56,16 @@ void blocked_fail_stale(struct clients *clients, struct connection *connection)
     blocked_finish_idle(clients, connection->blocked, outcome_of_failure(COMMAND_LEADER_LOST));
 }
 
+void blocked_fail_stopping(struct clients *clients, struct connection *connection)
+{
+    if (connection->blocked->steps.waiter.state == WAITER_BUSY)
+        return;
+    connection->input.is_unblocked = true;
+    buffer_clear(&clients->reply);
+    value_error(&clients->reply, BLOCKED_STOPPING_ERROR);
+    blocked_finish_idle(clients, connection->blocked, (struct command_outcome){0});
+}
+
 bool blocked_is_waiting(const struct connection *connection)
 {
     return connection->blocked != NULL && connection->blocked->steps.waiter.has_waited;

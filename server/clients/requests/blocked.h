@@ -8,6 +8,8 @@
 #include "server/clients/push/blocking_steps.h"
 #include "server/clients/requests/state.h"
 
+#define BLOCKED_STOPPING_ERROR "UNBLOCKED this server is stopping; this command was not executed"
+
 struct blocked {
     struct blocking_steps steps;
     struct connection *connection;
@@ -15,6 +17,7 @@ struct blocked {
     u64 active_ns;   /* when the latest attempt began */
     bool muted;      /* by CLIENT REPLY */
     bool unblock_with_error;
+    bool follows_effect; /* of an earlier command of its pipeline */
 };
 
 /* Frees the command. `reply` holds the client's reply, which the caller delivers; it is cleared if
@@ -31,6 +34,8 @@ bool blocked_is_waiting(const struct connection *connection);
 bool blocked_unblock(struct waiters *waiters, struct connection *connection, bool with_error);
 /* Replies -CLUSTERDOWN if the client is blocked and has no command in flight. */
 void blocked_fail_stale(struct clients *clients, struct connection *connection);
+/* Replies BLOCKED_STOPPING_ERROR, also to all later commands, unless a command is in flight. */
+void blocked_fail_stopping(struct clients *clients, struct connection *connection);
 /* Drops the connection's blocking command, if any, without a reply. */
 void blocked_forget(struct waiters *waiters, struct connection *connection);
 

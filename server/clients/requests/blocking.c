@@ -6,6 +6,8 @@
 #include "server/clients/requests/blocked.h"
 
 #define PROMPT_MIN_NS (100 * NS_PER_MS)
+/* An outage that begins this soon after a worker's previous command can cost its next job. */
+#define QUORUM_RECENT_NS (10 * NS_PER_MS)
 
 static const char closing_error[] = "UNBLOCKED the connection is closing; nothing was executed";
 
@@ -13,10 +15,11 @@ static const char closing_error[] = "UNBLOCKED the connection is closing; nothin
 
 static void take_reply(struct completion *completion);
 
-/* The port does not watch a connection's input while earlier commands hold it up. */
-static bool has_closed_unnoticed(const struct connection *connection)
+/* A pop that enters the log without a quorum is executed later, when nobody waits for its job. */
+static bool has_recent_quorum(const struct clients *clients, struct connection *connection)
 {
-    return sockets_has_hung_up(connection->replies.fd);
+    u64 quorum_ns = replies_measure(&connection->replies).quorum_ns;
+    return quorum_ns != 0 && clients->now_ns < quorum_ns + QUORUM_RECENT_NS;
 }
 
 static void submit_step(struct clients *clients, struct blocked *blocked)
@@ -28,15 +31,17 @@ static void submit_step(struct clients *clients, struct blocked *blocked)
     struct submission step = submission_of(clients, connection, connection->database,
                                            request.command, request.arguments, request.count);
     step.then = &then;
-    step.is_probe = request.may_be_stale && !has_closed_unnoticed(connection);
+    step.is_probe = request.may_be_stale && has_recent_quorum(clients, connection);
     submit(clients, connection, &step);
     blocked->active_ns = clients->now_ns;
 }
 
-/* Whether the command has taken longer than an election timeout. */
+/* Whether the command is older than an election timeout. It may have waited in the kernel while
+ * this process was frozen. */
 static bool is_late(const struct clients *clients, const struct blocked *blocked)
 {
-    u64 elapsed_ns = clients->now_ns - blocked->received_ns;
+    u64 elapsed_ns = u64_max(clients->now_ns - blocked->received_ns,
+                             sockets_input_age_ns(blocked->connection->replies.fd));
     if (elapsed_ns <= PROMPT_MIN_NS || clients->options.liveness == NULL)
         return false;
     struct server_status status;
@@ -45,14 +50,13 @@ static bool is_late(const struct clients *clients, const struct blocked *blocked
 }
 
 /* A client that has closed only its sending side looks like one that has left. It is served if the
- * first attempt is prompt. */
+ * first attempt is prompt. The socket is asked too, because the port may not have seen the end. */
 static bool is_abandoned(const struct clients *clients, const struct blocked *blocked)
 {
     const struct connection *connection = blocked->connection;
-    bool closed = connection->replies.closing || connection->input.hung_up;
-    if (blocked->steps.waiter.has_waited)
-        return closed;
-    return is_late(clients, blocked) && (closed || has_closed_unnoticed(connection));
+    bool closed = connection->replies.closing || connection->input.hung_up ||
+                  sockets_has_hung_up(connection->replies.fd);
+    return closed && (blocked->steps.waiter.has_waited || is_late(clients, blocked));
 }
 
 /* Submits the next step, unless permissions or the server's condition have changed since the
@@ -81,6 +85,7 @@ void blocking_begin(struct clients *clients, struct connection *connection,
     struct blocked *blocked = memory_alloc(sizeof(*blocked));
     *blocked = (struct blocked){.connection = connection,
                                 .received_ns = connection->input.heard_ns,
+                                .follows_effect = connection->input.has_effect,
                                 .muted = connection_is_muted(connection)};
     connection->blocked = blocked;
     connection->holdings.blocked =
@@ -127,9 +132,6 @@ static void resume(void *context, struct blocking_steps *steps, enum blocking_wa
         blocked_fail_stale(clients, blocked->connection);
         return;
     }
-    /* The client may have left before the push, during this round. A probe lets the port notice. */
-    if (steps->waiter.is_offered && has_closed_unnoticed(blocked->connection))
-        steps->waiter.is_offered = false;
     bool expired = why == BLOCKING_EXPIRED;
     struct command_outcome outcome = {0};
     struct reply reply = {&clients->reply, blocked->connection->replies.protocol};
@@ -140,6 +142,7 @@ static void resume(void *context, struct blocking_steps *steps, enum blocking_wa
         reply_null_array(&reply);
     } else if (is_abandoned(clients, blocked)) {
         reply_error(&reply, "%s", closing_error);
+        replies_close_when_done(&blocked->connection->replies);
     } else if (proceed(clients, blocked, &reply, &outcome)) {
         return;
     }

@@ -6,8 +6,8 @@
  * never blocks in the store and is executed at most once. A null reply means that another client
  * was faster, and the wait continues. XREAD is a read itself, once each `$` is replaced by an ID.
  * XREADGROUP is a pop that looks with RAFT.XREADY. The first waiter that an applied push wakes pops
- * without looking. A new client looks at its server's applied state first (probe.h), unless others
- * wait for its keys.
+ * without looking. A client whose previous command has just gone through a quorum looks at its
+ * server's applied state first (probe.h), unless others wait for its keys.
  *
  * Nothing but the end of the connection interrupts a command in flight. Timeouts and CLIENT UNBLOCK
  * take effect after it has found nothing, so they cannot lose an element.

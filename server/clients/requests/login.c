@@ -2,6 +2,7 @@
 #include "server/clients/requests/login.h"
 
 #include "common/memory.h"
+#include "server/clients/requests/revocation.h"
 
 /* By name, because the table of users can change in the meantime. */
 struct saved_login {
@@ -60,6 +61,11 @@ bool login_has_caught_up(struct clients *clients)
     return clients->users.were_current;
 }
 
+bool login_may_receive(struct clients *clients)
+{
+    return login_has_caught_up(clients) && !revocation_stops_pubsub(clients);
+}
+
 /* "require" does not count: it exposes nothing, and a server may need it to reach its peers. */
 static bool is_config_set(const struct kv_argument *arguments, u32 count, const char *key)
 {
@@ -93,6 +99,17 @@ static bool delays_fan_out(struct clients *clients, const struct kv_argument *ar
            clients->shedding.failing_since_ns == 0 && !login_has_caught_up(clients);
 }
 
+/* Whether an earlier confirmation covers the command. A transaction is checked at its EXEC. */
+static bool stays_confirmed(const struct clients *clients, const struct connection *connection,
+                            const struct local_command *local)
+{
+    if (!revocation_doubts_users(clients) || connection->transaction != NULL)
+        return true;
+    bool is_pubsub = local != NULL && strcmp(local->group, "pubsub") == 0 &&
+                     clients->options.publish_path != PUBLISH_LOG;
+    return is_pubsub && !revocation_stops_pubsub(clients);
+}
+
 bool login_is_due(struct clients *clients, const struct connection *connection,
                   const struct local_command *local, const struct kv_argument *arguments, u32 count)
 {
@@ -103,7 +120,12 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
     if (local != NULL && count > 2 && strcmp(local->name, "acl") == 0 &&
         kv_word_is(&arguments[1], "setuser"))
         return true;
-    if (connection->login.is_confirmed || access_is_rescuer(&clients->access, connection->user))
+    if (access_is_rescuer(&clients->access, connection->user))
+        return false;
+    if (connection->login.is_confirmed && local != NULL && connection->transaction != NULL &&
+        strcmp(local->name, "exec") == 0)
+        return revocation_doubts_users(clients);
+    if (connection->login.is_confirmed && stays_confirmed(clients, connection, local))
         return false;
     if (local == NULL || is_config_set(arguments, count, "maxmemory")) /* a replicated write */
         return true;
@@ -180,7 +202,8 @@ bool login_check_users(struct clients *clients, struct connection *connection)
     struct login *login = &connection->login;
     const struct suspension *suspension = connection->suspension;
     const struct access *access = &clients->access;
-    if (login->checked_at == connection->input.received)
+    if (login->checked_at == connection->input.received &&
+        (login->check.failed || !revocation_doubts_users(clients)))
         return true;
     if (!suspension_follows(connection, STEP_USERS_VERSION) &&
         !suspension_follows(connection, STEP_USERS_BARRIER)) {
@@ -188,6 +211,7 @@ bool login_check_users(struct clients *clients, struct connection *connection)
             clients, connection, STEP_USERS_VERSION,
             (struct submission){.class = COMMAND_READ, .body = submit_probe_body(clients)});
         connection->suspension->received = connection->input.received;
+        connection->suspension->began_ns = clients->now_ns;
         return false;
     }
     i64 version = -1;
@@ -205,5 +229,6 @@ bool login_check_users(struct clients *clients, struct connection *connection)
     login->check = (struct command_outcome){0};
     login->checked_at = suspension->received;
     clients->users.were_current = true;
+    revocation_note_check(clients, suspension->began_ns);
     return true;
 }

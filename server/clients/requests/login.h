@@ -5,7 +5,7 @@
  * checked again whenever the table changes. Before the first command that reaches data, a
  * linearizable read fetches the version of the leader's table. If the local one differs, or the
  * leader is too old to say, a barrier waits until this server has caught up. A login that is still
- * valid is confirmed.
+ * valid is confirmed. The check is repeated while the table is in doubt (revocation.h).
  *
  * The same check precedes a denial, because another server may just have added the user or the
  * right. If the check fails, the local table decides.
@@ -38,6 +38,8 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
 /* Whether the table has been current at some time since this server started. Until then no pub/sub
  * message is delivered. */
 bool login_has_caught_up(struct clients *clients);
+/* Whether subscribers may get the messages of other servers now. */
+bool login_may_receive(struct clients *clients);
 
 /* Whether the command reads the local table, or names a user or password that it lacks. */
 bool login_doubts_users(const struct clients *clients, const struct local_command *local,

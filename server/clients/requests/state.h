@@ -48,6 +48,12 @@ struct batch {
     struct chunk reads;          /* separate, so that the log does not keep them alive */
 };
 
+/* revocation.c: the version of the leader's table of users. */
+struct users_version {
+    i64 number;
+    u64 asked_ns; /* when the read was submitted; 0: none has returned */
+};
+
 /* What other threads hand to the port or ask of it. `lock` guards all but the atomics. */
 struct clients_shared {
     struct mutex lock;              /* never held together with a connection's lock */
@@ -64,6 +70,7 @@ struct clients_shared {
     bool end_asked;                  /* close everything and exit */
     struct clients_figures *figures; /* where a caller wants them; NULL: there is no caller */
     _Atomic bool figures_asked;
+    struct users_version leader_users;
     struct budget_settings budgets;
     _Atomic bool budgets_changed; /* since the port last copied them */
 };
@@ -81,18 +88,21 @@ struct drain_state {
     u64 asked_ns; /* when the port noticed the request; 0: it has not */
     u64 grace_ends_ns;
     u64 last_resort_ns;
-    u64 idle_ns;     /* a connection that is silent for this long is cut */
-    u32 forced_cuts; /* inside waiting input */
+    u32 forced_cuts;  /* inside waiting input */
+    u32 late_senders; /* that were cut after a write, and then sent more */
     struct lingering *lingering;
 };
 
-/* login.c and users.c */
+/* login.c, revocation.c and users.c */
 struct users_state {
     _Atomic bool is_protected;     /* clients_protect */
     bool were_current;             /* at some time since the start (login.h) */
     _Atomic bool password_differs; /* requirepass is not the password in the log */
     u32 differing;                 /* `user` lines that the log contradicts */
     u64 seed_ns;                   /* when requirepass may next be submitted */
+    u64 checked_ns;                /* the table had all changes that completed before then */
+    u64 asked_ns;                  /* when the latest background check was submitted; 0: never */
+    struct command_sink sink;      /* of those checks */
 };
 
 /* Rate limits for log lines. */
@@ -127,6 +137,7 @@ struct sentinel {
 struct shedding {
     u64 failing_since_ns;     /* 0: the server can serve */
     enum command_failure why; /* it cannot */
+    u64 leaderless_ns;        /* when it last had no leader; 0: never */
     u64 next_link_check_ns;
     server_id unreachable; /* the leader, if nothing can be sent to it */
     bool is_cut_off;

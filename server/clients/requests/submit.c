@@ -164,6 +164,8 @@ void submit(struct clients *clients, struct connection *connection,
         in_block ? command_add(&clients->batch.block, class, submission->body, &clients->sink)
                  : command_create(class, submission->body, &clients->sink);
     command->record_room = class == COMMAND_WRITE;
+    if (class == COMMAND_WRITE && !submission->logged_read)
+        connection->input.has_effect = true;
     command->logged_read = submission->logged_read;
     command->is_probe = submission->is_probe;
     command->is_local_read = submission->is_local_read;
@@ -218,7 +220,13 @@ static struct command_sink discard_sink = {.ops = &discard_ops};
 
 void submit_without_reply(struct clients *clients, enum command_class class, struct span body)
 {
-    struct command *command = command_create(class, body, &discard_sink);
+    submit_to_sink(clients, class, body, &discard_sink);
+}
+
+void submit_to_sink(struct clients *clients, enum command_class class, struct span body,
+                    struct command_sink *sink)
+{
+    struct command *command = command_create(class, body, sink);
     command->record_room = class == COMMAND_WRITE;
     command->arrived_ns = clients->now_ns;
     dispatch_row_ends(clients);

@@ -49,6 +49,9 @@ void submit(struct clients *clients, struct connection *connection,
             const struct submission *submission);
 /* Adds a command that belongs to no connection. Consumes the body. */
 void submit_without_reply(struct clients *clients, enum command_class class, struct span body);
+/* The same, if the caller wants the reply. */
+void submit_to_sink(struct clients *clients, enum command_class class, struct span body,
+                    struct command_sink *sink);
 /* Encodes a store command of the port's own. It must be submitted next, with a continuation. */
 struct submission submission_of(struct clients *clients, struct connection *connection, u8 database,
                                 enum kv_command kind, const struct kv_argument *arguments,

@@ -80,7 +80,7 @@ class Stop(Case):
         events("PSUBSCRIBE +slave")
         self.assertEqual(writer("WATCH key"), "+OK")
         server.signal(signal.SIGTERM)
-        self.assertEqual(select.select([events.socket], [], [], 2.5)[0], [])  # an idle client gets 1.5 s
+        self.assertEqual(select.select([events.socket], [], [], 2.5)[0], [])
         writer.socket.close()
         self.assertEqual(events.read(), "")
 
@@ -197,6 +197,25 @@ class Grace(Tls):
             time.sleep(3)  # as long as an idle connection is kept
             server.signal(signal.SIGCONT)
             self.assertEqual(link.recv(100), b"+PONG\r\n")
+
+    def test_a_cut_in_the_pause_of_a_pipeline_is_logged(self):
+        server = self.cluster(1, LONG_GRACE).start()[1]
+        pausing, finished = Wire(self, server), Wire(self, server)
+        self.assertEqual([pausing("GET n"), finished("GET n")], [None, None])
+        server.signal(signal.SIGTERM)
+
+        def drains():
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", server.port)) != 0
+        wait_until("it takes no new connections", drains)
+        self.assertEqual([finished("INCR n"), finished.read()], [1, ""])
+        finished.close()
+        self.assertEqual([pausing("INCR n"), pausing.read()], [2, ""])
+        time.sleep(0.3)
+        pausing.send("INCR n")
+        pausing.close()
+        self.assertEqual(server.process.wait(PATIENCE), 0)
+        self.assertIn("sent more after a write and the cut of their connection: 1;", server.log_text())
 
     def test_an_endless_transaction_is_cut_without_an_error_and_counted(self):
         server = self.cluster(1, "stop-timeout 1m\n").start()[1]

@@ -178,6 +178,25 @@ class OneServer(Blocking):
         client = self.server.client()
         self.assertEqual((client.rpush("k", "a"), client.llen("k"), client.get("after")), (1, 1, None))
 
+    def test_shutdown_gives_errors_to_the_rest_of_a_pipeline_that_had_an_effect(self):
+        """redis-py and go-redis would resend all of it."""
+        self.start("stop-timeout 1m\nstop-grace 2s\n")
+        rpc = self.block(self.server, "LPUSH requests a", "BLPOP k 0", "SET after 1", "MULTI", "INCR after", "EXEC")
+        publisher = self.block(self.server, "PUBLISH requests a", "BLPOP k 0")
+        reader = self.block(self.server, "LLEN other", "BLPOP k 0")
+        worker = Wire(self, self.server)
+        self.assertEqual(worker("SET before 1"), "+OK")
+        self.block(self.server, "BLPOP k 0", wire=worker)
+        self.assertEqual(self.server.end(signal.SIGTERM), 0)
+        error = "-UNBLOCKED this server is stopping; this command was not executed"
+        self.assertEqual([list(iter(wire.read, "")) for wire in (rpc, publisher, reader, worker)],
+                         [[1, *[error] * 5], [0, error], [0], []])
+        self.assertNotIn("connections cut", self.server.log_text())
+        self.server.start()
+        self.server.cluster.wait_for_leader()
+        client = self.server.client()
+        self.assertEqual((client.llen("requests"), client.get("after")), (1, None))
+
 
 class Failures(Blocking):
     def test_nothing_is_popped_for_a_client_that_left_during_an_outage(self):

@@ -82,6 +82,20 @@ START_TEST(clients_drain__serves_in_the_grace_period_and_ends_with_the_reply)
 }
 END_TEST
 
+/* A pool's next command could cross the close. */
+START_TEST(clients_drain__keeps_an_idle_connection_through_the_grace_period)
+{
+    struct rig *rig = rig_create_usual();
+    struct drain drain = {0};
+    int fd = dial_and_ping(rig);
+    drain_start(&drain, rig, 20 * NS_PER_S, 0);
+    usleep(2200 * 1000);
+    ask(fd, "SET a 1\r\n", "+OK\r\n");
+    expect_clean_end(fd);
+    drain_finish(&drain, 1);
+}
+END_TEST
+
 /* redis-py sends a long pipeline in parts, and would resend the first too. */
 START_TEST(clients_drain__waits_for_the_next_part_of_a_pipeline)
 {

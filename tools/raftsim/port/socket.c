@@ -107,6 +107,8 @@ static void arrive_at_port(void *object, u64 unused)
     if (socket->closer != CLOSED_BY_NOBODY && in->arrived < in->written)
         send_reset(socket, reset_client);
     in->due_ns = 0;
+    if (in->arrived < in->written)
+        in->data_ns = world_of(socket)->now_ns;
     in->arrived = in->written;
     in->end_has_arrived = in->is_ended;
     sim_poller_notice(socket->port, socket);
@@ -284,6 +286,12 @@ bool sockets_has_timed_out(int fd)
 {
     (void)sim_socket_of(fd);
     return false;
+}
+
+u64 sockets_input_age_ns(int fd)
+{
+    const struct sim_socket *socket = sim_socket_of(fd);
+    return socket->in.data_ns != 0 ? world_of(socket)->now_ns - socket->in.data_ns : 0;
 }
 
 bool sockets_host_is_gone(int fd, u64 silence_ns)

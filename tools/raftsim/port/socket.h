@@ -17,6 +17,7 @@ struct sim_stream {
     u64 written;
     u64 arrived;
     u64 read;
+    u64 data_ns;   /* when bytes last arrived at the port */
     u64 due_ns;    /* of the next arrival; 0: none is scheduled */
     bool is_ended; /* by the sender */
     bool end_has_arrived;

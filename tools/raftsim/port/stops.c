@@ -19,6 +19,9 @@ void stops_check_error(const struct request *request, const struct resp_value *e
 {
     const struct actor *actor = request->actor;
     const struct sim_port *port = actor->client.socket.port;
+    /* The rest of a pipeline that blocks after a write. A close would make the client resend it. */
+    if (resp_begins(error, "UNBLOCKED this server is stopping"))
+        return;
     if (port->is_draining && !port->has_timed_out &&
         (is_undisturbed(actor) || resp_begins(error, "CLUSTERDOWN this server is stopping")))
         actor_fail(actor, request, "port: a healthy stopping server never refuses",
