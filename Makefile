@@ -18,7 +18,10 @@ STANDARD := -std=c11 -D_GNU_SOURCE -pthread
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wstrict-prototypes \
 	-Wmissing-prototypes -Wformat=2 -Wundef -Wcast-qual -Wwrite-strings -Wvla -Wswitch-enum \
 	-Wnull-dereference -Wduplicated-cond -Wlogical-op
-WERROR   := -Werror
+# A newer compiler's warning must not stop a user's build. CI sets WERROR=-Werror in the environment.
+ifneq ($(filter check,$(MAKECMDGOALS)),)
+export WERROR := -Werror
+endif
 # From version 0.4.8, nanopb's headers are in a subdirectory, but still include each other without it.
 NANOPB   := $(filter %/nanopb/pb.h,$(shell $(CC) $(CPPFLAGS) -M -include nanopb/pb.h -xc /dev/null 2>/dev/null))
 INCLUDES := $(strip -I. -I$(B)/proto $(patsubst %/pb.h,-isystem %,$(firstword $(NANOPB))))
@@ -56,7 +59,7 @@ OPTIMISE_simcov := -O2
 DEFINES_table := -DRULE_WITNESS
 OPTIMISE_table := -O0
 
-# CPPFLAGS, CFLAGS and LDFLAGS are the builder's, and go last; `make WERROR=` for another compiler.
+# CPPFLAGS, CFLAGS and LDFLAGS are the builder's, and go last.
 COMPILE := $(STANDARD) $(DEBUG) $(PIC) $(OPTIMISE_$(VARIANT)) $(SANITIZE_$(VARIANT)) $(WARNINGS) $(WERROR) \
 	$(QUIET_$(VARIANT)) $(QUIET_$(CLANG)) $(if $(UNOPTIMISED),$(filter-out $(CFLAGS),$(FOR_UNOPTIMISED))) \
 	$(DEFINES_$(VARIANT)) $(INCLUDES) $(CPPFLAGS) $(CFLAGS)
@@ -119,13 +122,19 @@ help: ## this list
 # ---- building ----
 # Rewritten only when the compiler, a flag or a library changes, which then rebuilds everything.
 # Not HTTP_LIBS, which no program needs: `tools/setup test` installs libcurl after the first build.
-FLAGS := $(strip $(CC) $(COMPILE) $(LINK) $(LIBS) $(WEB_LIBS))
+FLAGS := $(strip $(CC) $(filter-out $(WERROR),$(COMPILE)) $(LINK) $(LIBS) $(WEB_LIBS))
 ifneq ($(FLAGS),$(strip $(file <$(B)/flags)))
 .PHONY: $(B)/flags
 endif
 $(B)/flags:
 	@mkdir -p $(@D)
 	@printf '%s\n' '$(subst ','\'',$(FLAGS))' >$@
+
+# A file that is compiled without -Werror gets a marker, and the next build with -Werror compiles it again.
+# So `make check` misses no warning, and alternating it with `make` does not rebuild everything.
+MARK_UNCHECKED = $(if $(WERROR),rm -f,touch) $@.unchecked
+.PHONY: unchecked
+$(if $(WERROR),$(basename $(shell find $(B) -name '*.unchecked' 2>/dev/null))): unchecked
 
 # XXH3's loops over long values are unrolled only at -O3.
 $(B)/server/kv/snapshot/kv_verify.o: private COMPILE := $(COMPILE:-O2=-O3)
@@ -144,7 +153,7 @@ $(B)/proto/%.o: $(B)/proto/%.c $(B)/flags
 $(B)/%.o: %.c $(B)/flags | $(B)/proto/raft.pb.h
 	@mkdir -p $(@D)
 	@echo "  CC    $@"
-	$(Q)$(CC) $(COMPILE) -MMD -MP -c $< -o $@
+	$(Q)$(CC) $(COMPILE) -MMD -MP -c $< -o $@ && $(MARK_UNCHECKED)
 
 # Lua is linked statically: a system update must not change what a logged script does.
 $(LUA): server/kv/lua/link-lua server/kv/lua/meter.h
@@ -223,7 +232,7 @@ $(B)/count.so $(B)/slow.so: $(B)/%.so: tools/mailraft/bench/%.c
 $(B)/disk.so $(B)/count.so $(B)/slow.so: $(B)/flags
 	@mkdir -p $(@D)
 	@echo "  LINK  $@"
-	$(Q)$(CC) $(COMPILE) -Wno-pedantic -shared $(LDFLAGS) $(filter %.c,$^) -o $@
+	$(Q)$(CC) $(COMPILE) -Wno-pedantic -shared $(LDFLAGS) $(filter %.c,$^) -o $@ && $(MARK_UNCHECKED)
 
 # liburing's inline functions take what its io_uring_get_sqe gives: never NULL with two in eight.
 $(B)/tools/mailraft/bench/bound.o: COMPILE += -Wno-null-dereference

@@ -5,9 +5,9 @@
 
 enum { MAGIC_SIZE = 8, AT_CHECKED = 12, AT_HEAD = 56 };
 
-static const u8 plain_magic[MAGIC_SIZE] = "ownstat1";
-static const u8 versioned_magic[MAGIC_SIZE] = "ownstat2";
-static const u8 position_magic[MAGIC_SIZE] = "mrPOSIT1";
+static const u8 plain_magic[MAGIC_SIZE] = {'o', 'w', 'n', 's', 't', 'a', 't', '1'};
+static const u8 versioned_magic[MAGIC_SIZE] = {'o', 'w', 'n', 's', 't', 'a', 't', '2'};
+static const u8 position_magic[MAGIC_SIZE] = {'m', 'r', 'P', 'O', 'S', 'I', 'T', '1'};
 
 size_t adapter_head_size(const u8 *data)
 {

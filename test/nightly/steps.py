@@ -45,7 +45,7 @@ FUZZERS = (*RELEASE, *setup("fuzz"), build("fuzz", "fuzzers build/fuzz/test/unit
 # A compiler cache would make the second build of `make reproducible` a copy of the first, and the caller's flags would
 # replace Debian's.
 MAKE_PACKAGES = "env -u CFLAGS -u CPPFLAGS -u LDFLAGS CCACHE_DISABLE=1 make -s"
-PACKAGES = (*RELEASE, *setup("package"), Preparation("deb", f"""
+PACKAGES = (*RELEASE, Preparation("deb", f"""
     built=$(git rev-parse HEAD; git diff HEAD | sha256sum)
     [ "$built" != "$(cat build/package/built-from 2>/dev/null)" ] || exit 0
     rm -rf build/package; {MAKE_PACKAGES} deb; echo "$built" >build/package/built-from"""))
@@ -250,6 +250,10 @@ def platforms() -> Iterator[Step]:
     # In CI, the build has advanced the clock by the time a suite starts.
     yield Step("platforms/at-boot", "find test/unit -name 'check_*.c' | xargs basename -s .c | "
                "xargs -n 1 -P 3 test/at-boot test/run-unit build/release", Load.ALL_CORES, RELEASE)
+    for compiler in ("gcc", "clang"):
+        yield Step(f"platforms/newest-{compiler}", f"test/platforms/newest-compiler {compiler}", Load.ALL_CORES,
+                   RELEASE)
+    yield Step("platforms/workflow", "test/platforms/workflow", Load.ONE_CORE, setup("lint"))
     yield Step("binaries", "make -s binaries-test", Load.ALL_CORES, (*RELEASE, *setup("platforms", "binaries")))
 
 

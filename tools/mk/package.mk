@@ -35,10 +35,10 @@ build/package/hosts:
 	cd $@.new && apt-get -qq download prometheus-node-exporter
 	cd $@.new/ssh && apt-get -qq download openssh-client openssh-server openssh-sftp-server libwrap0 runit-helper
 	mv $@.new $@
-package-test: deb build/package/released build/package/previous build/package/hosts ## test the packages, the guide and the runbooks in containers (root; tools/setup package)
+package-test: deb build/package/released build/package/previous build/package/hosts ## test the packages, the guide and the runbooks in containers (root; tools/setup nightly)
 	lintian --fail-on error,warning build/package/*.changes
 	@PACKAGES=$(CURDIR)/build/package test/run-process -j 1 $(B) test_package test_guide test_host_install test_runbooks
-trial: deb ## test the packages through an upgrade, full disk, lost host, restore and CA rotation (root; tools/setup package)
+trial: deb ## test the packages through an upgrade, full disk, lost host, restore and CA rotation (root; tools/setup nightly)
 	@PACKAGES=$(CURDIR)/build/package test/run-process -v -j 1 $(B) test_trial
 reproducible: deb ## build the packages again elsewhere, and compare every byte
 	@tools/package/dist build/package/again $(VERSION) deb
@@ -48,7 +48,7 @@ reproducible: deb ## build the packages again elsewhere, and compare every byte
 
 .PHONY: kubernetes-test platform-test
 kubernetes-test: all previous-79b07cd ## test the manifests against Kubernetes' controllers (root; tools/setup kubernetes)
-	@MAKEFLAGS= make -s -C build/previous/79b07cd -j$(JOBS) WARNINGS= CFLAGS=-O0 build/release/raftctl >/dev/null
+	@MAKEFLAGS= make -s -C build/previous/79b07cd -j$(JOBS) WARNINGS= WERROR= CFLAGS=-O0 build/release/raftctl >/dev/null
 	@PREVIOUS_RAFTD=$(CURDIR)/build/previous/79b07cd/build/release/raftd test/run-process -j 1 $(B) test_kubernetes.
 PLATFORM ?= image debian-13 arm64
 platform-test: ## build and run elsewhere: PLATFORM=image|debian-13|arm64 (root; tools/setup platforms)

@@ -421,8 +421,7 @@ START_TEST(storage_append__on_a_full_disk_waits_for_room)
     world.memory->space = 0;
     static struct story before;
     enum error_code code = ERROR_NONE;
-    u32 appended = 0;
-    for (; code == ERROR_NONE; appended++) {
+    while (code == ERROR_NONE) {
         u64 room = storage_room(world.storage);
         before = story;
         code = story_append(world.storage, &story, story.count + 1, 1, 1, 1000, &world.error);

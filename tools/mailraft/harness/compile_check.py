@@ -17,7 +17,8 @@ class CompileCheck:
     def __init__(self, tree: Path, build: Path) -> None:
         compiler, *flags = shlex.split((build / "flags").read_text())
         kept = [flag for flag in flags if flag.startswith(("-std", "-D", "-I", "-W")) and not flag.startswith("-Wl,")]
-        self.command = [compiler, *kept, "-U_FORTIFY_SOURCE", "-Wno-format-nonliteral", "-S", "-o", "/dev/null", "-xc"]
+        self.command = [compiler, *kept, "-Werror", "-U_FORTIFY_SOURCE", "-Wno-format-nonliteral",
+                        "-S", "-o", "/dev/null", "-xc"]
         self.tree, self.cache = tree, build / "planted-check"
         self.cache.mkdir(exist_ok=True)
 
