@@ -26,8 +26,10 @@ bench-reopen: $(B)/replicated_sqlite ## time a restart with 200 MiB and 2 GiB of
 	@PYTHONPATH=tools python3 -B -m mailraft.bench.reopen $<
 
 .PHONY: bench figures bench-kv
-bench: all bound ## fail on a slowdown relative to the baseline and Redis (two minutes; tools/setup bench)
-	tools/raftbench --build $(B) --only quick --seconds 0.5
+bench: all bound ## compare each design's speed with the previous release; fail below 0.8 (three minutes; tools/setup bench)
+	@test/build-release --optimised $(lastword $(RELEASE)) build/previous/$(lastword $(RELEASE))-optimised
+	tools/raftbench --build $(B) --only quick --rounds 5 --seconds 0.3 \
+	    --versus build/previous/$(lastword $(RELEASE))-optimised/build/release
 .PHONY: bench-disks
 bench-disks: all bound ## check the targets for slow and stopped disks, against release 63c6b6f (five minutes)
 	@test/build-release --optimised $(firstword $(RELEASE)) build/previous/$(firstword $(RELEASE))-optimised

@@ -6,6 +6,7 @@ import re
 import shutil
 import unittest
 from pathlib import Path
+from types import SimpleNamespace
 from unittest import mock
 from xml.etree import ElementTree
 
@@ -127,6 +128,17 @@ class Blocks(Results):
                  for name, rate in (("SET, 1", 0.9), ("SET, 64", 0.89), ("SET, 64 x 16", 0.5))]
         changelog = '# Changes\n\n## New\n"SET, 64\n x 16" pays for checksums.\n\n## Old\n"SET, 64" too.'
         self.assertEqual(regression.unexplained(found, changelog), ["SET, 64"])
+
+    def test_a_suspect_load_is_measured_again_before_it_is_judged(self):
+        rates = {"steady": [100] * 3, "noisy": [50, 60, 100] + [100] * 6, "slow": [80] * 9}
+        run = turns.Turns("", "", 0)
+        run.time = lambda contender, load: {"rate": rates[load.name].pop(0) if contender.name == regression.THIS
+                                            else 100, "cpu": 1, "errors": 0, "moved": False}
+        bench = SimpleNamespace(options=SimpleNamespace(rounds=3), note=lambda _: None)
+        both = [SimpleNamespace(name=name, reads=True) for name in (regression.THIS, regression.OTHER)]
+        found = regression.time_pairs(bench, run, both, [turns.Load(name, 1) for name in rates], regression.LIMIT)
+        self.assertEqual([len(row["rate"]) for row in found], [3, 9, 9])
+        self.assertEqual(regression.unexplained(found, ""), ["slow"])
 
     def test_bars_show_medians_in_order_and_stay_in_the_chart(self):
         picture = ElementTree.fromstring(chart.draw_ratios("a < b", {"low": [0.1, 0.5, 2], "high": [float("inf")]}))

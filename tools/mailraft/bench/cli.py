@@ -125,7 +125,7 @@ def read_options():
                              "per command; per-machine: the busiest server's; round-trips: of each command, and the "
                              "rate of local reads; secure: cost of TLS, ACLs and metrics; "
                              "regression: the headline, everyday and pipelined loads, with "
-                             "--versus; quick: fail if a ratio is a fifth worse than the reference")
+                             "--versus; quick: fail if a design is a fifth slower than --versus, or than --keep recorded")
     sizing.add_argument("--rounds", "--runs", type=int, default=3,
                         help="rounds per load and server; medians are reported (default: 3)")
     sizing.add_argument("--seconds", type=float, default=0.7,
@@ -148,7 +148,8 @@ def read_options():
     sizing.add_argument("--attack", type=int, default=20, help="seconds of adversaries (default 20)")
     sizing.add_argument("--fault-seconds", type=int, default=10, help="duration of each fault in faults (default: 10)")
     output.add_argument("--keep", action="store_true",
-                        help="save the results of quick as the reference (tools/mailraft/bench/reference.json)")
+                        help="save the results of quick as its reference, raftbench-reference.json in build "
+                             "(if installed: .)")
     output.add_argument("--changelog", metavar="FILE",
                         help="regression: fail if a load is below 0.9, unless this file's newest section quotes its name")
     output.add_argument("--json", metavar="FILE", help="merge the results into this JSON file")
@@ -168,7 +169,7 @@ def read_options():
         parser.error("--fault-seconds must be at least 1")
     if options.changelog and not os.path.isfile(options.changelog):
         parser.error("--changelog: %s is not a file" % options.changelog)
-    for path in [options.directory] + ([reference.FILE] if options.keep else []):
+    for path in [options.directory] + ([os.path.dirname(reference.FILE)] if options.keep else []):
         if not os.access(path, os.W_OK):
             parser.error("cannot write to %s; see --directory and --keep" % path)
     options.seconds = max(options.seconds / options.divide, min(options.seconds, 0.05))

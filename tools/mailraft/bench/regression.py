@@ -1,6 +1,6 @@
 """The headline, everyday and pipelined loads relative to the build that --versus names, in one run."""
 import hashlib
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from statistics import median
 from typing import Any, NamedTuple
@@ -11,6 +11,8 @@ from mailraft.bench.turns import Load
 from mailraft.harness.patience import Stuck
 
 LIMIT = 0.9
+REPEAT = 2  # a suspect load gets this many times --rounds more
+Runs = dict[tuple[Load, str], list[dict[str, Any]]]
 THIS, OTHER = "this", "other"
 TRANSACTIONS = [Load("MULTI with two SETs, 64", 64, options=("--multi",)),
                 Load("lock and unlock, 64", 64, options=("--lock", hashlib.sha1(locks.RELEASE.encode()).hexdigest()))]
@@ -49,19 +51,38 @@ GROUPS = [Group([*turns.HEADLINE, *TRANSACTIONS, applications.PAIRS, application
           Group(BACKLOG, fill_backlog, replicated.ZONES)]
 
 
-def compare(bench: Any, group: Group) -> Iterator[dict[str, Any]]:
+def builds(options: Any) -> list[tuple[str, str]]:
+    return [(THIS, options.build), (OTHER, options.versus)]
+
+
+def measure_again(bench: Any, run: Any, contenders: Sequence[Any], suspects: Sequence[Load], rows: Runs) -> None:
+    """Adds rounds to `rows`, because a busy moment of the host looks like a slow server."""
+    if suspects:
+        bench.note("repeating a possible regression: " + "; ".join(load.name for load in suspects))
+        run.time_all(contenders, suspects, REPEAT * bench.options.rounds, bench.note, rows)
+
+
+def paired(rows: Runs, load: Load) -> dict[str, Any]:
+    pairs = list(zip(rows[load, THIS], rows[load, OTHER]))
+    return {"load": load.name, "errors": sum(row["errors"] for pair in pairs for row in pair),
+            **{key: [this[key] / max(other[key], 1e-9) for this, other in pairs] for key in ("rate", "cpu")}}
+
+
+def time_pairs(bench: Any, run: Any, both: Sequence[Any], loads: Sequence[Load], limit: float) -> list[dict[str, Any]]:
+    """Each load's ratios. A load whose median is below `limit` is measured again, and all of its pairs count."""
+    rows = run.time_all(both, loads, bench.options.rounds, bench.note)
+    measure_again(bench, run, both, [load for load in loads if median(paired(rows, load)["rate"]) < limit], rows)
+    return [paired(rows, load) for load in loads]
+
+
+def compare(bench: Any, group: Group) -> list[dict[str, Any]]:
     directory, options = bench.new_directory(), bench.options
     run = everyday.Turns(options.build, bench.directory, options.seconds)
     with bench.started(*(networks.Distant(directory, build, group.place, tools=options.build, name=name,
-                                          raftd=options.raftd)
-                         for name, build in ((THIS, options.build), (OTHER, options.versus)))) as both:
+                                          raftd=options.raftd) for name, build in builds(options))) as both:
         for cluster in both:
-            group.prepare(run, cluster, options.rounds)
-        rows = run.time_all(both, group.loads, options.rounds, bench.note)
-    for load in group.loads:
-        pairs = list(zip(rows[load, THIS], rows[load, OTHER]))
-        yield {"load": load.name, "errors": sum(row["errors"] for pair in pairs for row in pair),
-               **{key: [this[key] / max(other[key], 1e-9) for this, other in pairs] for key in ("rate", "cpu")}}
+            group.prepare(run, cluster, (1 + REPEAT) * options.rounds)
+        return time_pairs(bench, run, both, group.loads, LIMIT)
 
 
 def unexplained(rows: list[dict[str, Any]], changelog: str) -> list[str]:
@@ -83,7 +104,7 @@ def measure(bench: Any) -> list[dict[str, Any]]:
     return rows
 
 
-def show(rows: list[dict[str, Any]]) -> None:
-    turns.table(["Relative to the other build", "ops/s", "CPU per operation", f"target {LIMIT}", "errors"],
-                [[row["load"], spread(row["rate"]), spread(row["cpu"]),
-                  "met" if median(row["rate"]) >= LIMIT else "**missed**", str(row["errors"])] for row in rows])
+def show(rows: list[dict[str, Any]], limit: float = LIMIT) -> None:
+    turns.table(["Relative to the other build", "ops/s", "CPU per operation", "pairs", f"target {limit}", "errors"],
+                [[row["load"], spread(row["rate"]), spread(row["cpu"]), str(len(row["rate"])),
+                  "met" if median(row["rate"]) >= limit else "**missed**", str(row["errors"])] for row in rows])
