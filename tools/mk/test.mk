@@ -116,6 +116,7 @@ examples: all ## the clients of tools/examples in all languages, while servers a
 # The released builds that must keep working with this one.
 RELEASE := $(shell awk '/^[1-9]/ && $$2 != "-" && $$3 != "-" { print $$2 }' test/compat/releases)
 # With QUICK=yes, these releases get only these tests. 79b07cd covers older rules for identities, disputes and disks.
+QUICK_ROLLING_4f9ea514 := $(addprefix test_rolling.Rolling.test_,server_by_server snapshots_from directories_of)
 QUICK_ROLLING_e0c25c11 := $(addprefix test_rolling.Rolling.test_,server_by_server a_held_level snapshots_from directories_of)
 QUICK_ROLLING_1cdac18  := $(addprefix test_rolling.Rolling.test_,server_by_server a_first_start)
 QUICK_ROLLING_63c6b6f  := $(addprefix test_rolling.Rolling.test_,server_by_server directories_of)
