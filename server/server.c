@@ -158,6 +158,8 @@ enum error_code server_run(struct server *server, struct transport *transport, s
     server_await_writer(server); /* here the watchdog still runs, and can give up */
     enum error_code code = server->failure.code;
     if (code == ERROR_NONE)
+        code = storage_save_end(server->storage, &server->failure);
+    if (code == ERROR_NONE)
         code = identity_check_removed(server, &server->failure);
     *error = server->failure;
     return code;

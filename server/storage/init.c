@@ -382,6 +382,7 @@ static struct metadata fresh_metadata(const struct metadata *identity, u64 term)
 {
     struct metadata metadata = *identity;
     metadata.start_count = 0;
+    metadata.end_mark = (struct end_mark){0};
     metadata.current_term = term;
     metadata.voted_for = SERVER_NONE;
     return metadata;
@@ -444,6 +445,7 @@ enum error_code init_discard(struct vfs *vfs, const struct storage_options *opti
                                       .size = segment_size_for(options->segment_bytes),
                                       .directory_id = done.directory_id};
     done.origin.discard = false;
+    done.end_mark = (struct end_mark){0};
     done.acked_through = (struct entry_id){0, 0};
     enum error_code code = clear_snapshots(vfs, error);
     if (code == ERROR_NONE)

@@ -58,6 +58,7 @@ struct storage {
     u64 written_end; /* through here the segment was written, be it with zeros; segment_stretch */
     u64 told_offset; /* what the job was last told of it; 0: nothing in this segment */
     u64 sequence;    /* of the last batch */
+    struct entry_id last; /* where that batch ends the log */
     u64 newest_segment;   /* where it is; `segment` may be one that is only to be left */
     struct iovec *pieces; /* of the batch that is being written, */
     u32 piece_capacity;

@@ -32,6 +32,20 @@ void rebuild_lose_unknown(struct rebuild *rebuild)
         lose_from(rebuild, certain + 1);
 }
 
+bool rebuild_check_end(struct rebuild *rebuild, const struct end_mark *mark)
+{
+    if (rebuild->sequence >= mark->sequence)
+        return false;
+    rebuild_lose_unknown(rebuild);
+    rebuild->sequence = mark->sequence;
+    /* Any other mark may have been followed by more batches. */
+    if (mark->is_final) {
+        rebuild->last = mark->last;
+        rebuild->last_unknown = false;
+    }
+    return true;
+}
+
 /* What any batch tells whose header is known. */
 static void note(struct rebuild *rebuild, const struct batch *batch)
 {

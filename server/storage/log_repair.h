@@ -29,6 +29,7 @@
 #ifndef MAILRAFT_STORAGE_LOG_REPAIR_H
 #define MAILRAFT_STORAGE_LOG_REPAIR_H
 
+#include "server/storage/end_mark.h"
 #include "server/storage/log_index.h"
 #include "server/storage/segment.h"
 
@@ -56,5 +57,9 @@ void rebuild_lose(struct rebuild *rebuild, const struct batch *batch);
 /* Batches behind the newest one known are lost, nobody knows how many; or none is: what follows
  * tells. */
 void rebuild_lose_unknown(struct rebuild *rebuild);
+
+/* Call after the last batch. Returns whether the log falls short of the mark. Its missing batches
+ * are then lost, and `sequence` is the mark's. */
+bool rebuild_check_end(struct rebuild *rebuild, const struct end_mark *mark);
 
 #endif

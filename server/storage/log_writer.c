@@ -30,8 +30,12 @@ static void write_and_sync(struct log_write *write)
     write->written_ns = clock_monotonic_ns();
     if (code == ERROR_NONE)
         code = vfs_sync(write->file, &write->error);
-    write->error.code = code;
     write->synced_ns = clock_monotonic_ns();
+    if (code == ERROR_NONE && write->metadata != NULL) {
+        liveness_note_batch(write->liveness, write->synced_ns);
+        code = metadata_save_end_mark(write->metadata, &write->error);
+    }
+    write->error.code = code;
     liveness_note_batch(write->liveness, 0);
 }
 

@@ -12,6 +12,7 @@
 #include "common/sync.h"
 #include "common/vfs.h"
 #include "server/mail/mail.h"
+#include "server/storage/metadata.h"
 
 /* Everything it points to is borrowed until log_writer_finish has returned true. */
 struct log_write {
@@ -19,7 +20,8 @@ struct log_write {
     const struct iovec *pieces;
     int piece_count;
     u64 offset;
-    struct liveness *liveness; /* shows the write to the watchdog; may be NULL */
+    struct liveness *liveness;            /* shows the write to the watchdog; may be NULL */
+    const struct metadata_file *metadata; /* its end mark is saved after the sync; may be NULL */
 
     /* The result. */
     u64 began_ns;

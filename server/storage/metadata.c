@@ -30,7 +30,9 @@
  *      252    4  crc32c of bytes 0 .. 251
  *      256    8  version 5: voter ID
  *      264    4  version 5: crc32c of bytes 0 .. 263
- *      268    -  zeros, without meaning
+ *      268    4  zeros
+ *      272   32  how far the log got (end_mark.h)
+ *      304    -  zeros, without meaning
  *
  * A slot is valid if and only if magic, checksum and format version are right, version and server
  * id are not 0 and the cluster id is one. The metadata are those of the valid slot with the highest
@@ -221,6 +223,7 @@ static enum error_code write_slot(struct vfs_file *file, int slot, const struct 
      * be. */
     u8 bytes[METADATA_SLOT_PLACE] = {0};
     metadata_slot_encode(metadata, version, bytes);
+    end_mark_encode(&metadata->end_mark, bytes);
     struct iovec piece = {.iov_base = bytes, .iov_len = sizeof(bytes)};
     enum error_code code = vfs_write_at(file, &piece, 1, (u64)slot * METADATA_SLOT_PLACE, error);
     if (code == ERROR_NONE)
@@ -258,7 +261,7 @@ static enum error_code read_slots(struct metadata_file *metadata, struct report 
     u64 versions[METADATA_SLOTS] = {0, 0};
     int newest = -1;
     for (int slot = 0; slot < METADATA_SLOTS; slot++) {
-        u8 bytes[METADATA_SLOT_SIZE];
+        u8 bytes[END_MARK_LIMIT];
         struct metadata read;
         size_t got;
         u64 offset = (u64)slot * METADATA_SLOT_PLACE;
@@ -276,7 +279,9 @@ static enum error_code read_slots(struct metadata_file *metadata, struct report 
                              'A' + slot, offset, why[slot]);
         if (code != ERROR_NONE)
             continue;
-        if (newest < 0 || versions[slot] > versions[newest]) {
+        read.end_mark = end_mark_decode(bytes);
+        if (newest < 0 || versions[slot] > versions[newest] ||
+            (versions[slot] == versions[newest] && metadata->current.end_mark.sequence == 0)) {
             newest = slot;
             metadata->version = versions[slot];
             metadata->current = read;
@@ -336,4 +341,17 @@ enum error_code metadata_save(struct metadata_file *metadata, const struct metad
     metadata->current = *changed;
     metadata->version = version;
     return ERROR_NONE;
+}
+
+enum error_code metadata_save_end_mark(const struct metadata_file *metadata, struct error *error)
+{
+    u8 bytes[METADATA_SLOT_PLACE] = {0};
+    metadata_slot_encode(&metadata->current, metadata->version, bytes);
+    end_mark_encode(&metadata->current.end_mark, bytes);
+    const struct iovec slot = {.iov_base = bytes, .iov_len = sizeof(bytes)};
+    const struct iovec both[METADATA_SLOTS] = {slot, slot};
+    enum error_code code = vfs_write_at(metadata->file, both, METADATA_SLOTS, 0, error);
+    if (code == ERROR_NONE)
+        code = vfs_sync(metadata->file, error);
+    return code == ERROR_NONE ? code : error_add(error, "record the end of the log in metadata");
 }

@@ -50,4 +50,9 @@ void metadata_close(struct metadata_file *metadata);
 WARN_UNUSED enum error_code metadata_save(struct metadata_file *metadata,
                                           const struct metadata *changed, struct error *error);
 
+/* Saves `current.end_mark`, with one sync. The rest of both slots is rewritten with the same bytes,
+ * which a crash cannot harm. Thread: the server's, or the log writer on its behalf. */
+WARN_UNUSED enum error_code metadata_save_end_mark(const struct metadata_file *metadata,
+                                                   struct error *error);
+
 #endif

@@ -74,13 +74,15 @@ static enum error_code open_identity(struct storage *storage, struct storage_rec
     return code;
 }
 
-static enum error_code count_start(struct storage *storage, u64 start_id, struct error *error)
+static enum error_code count_start(struct storage *storage, u64 start_id, u64 sequence,
+                                   struct error *error)
 {
     struct metadata changed = storage->metadata.current;
     struct identity last = {.directory_id = changed.directory_id,
                             .start_count = changed.start_count};
     memcpy(last.starts, changed.starts, sizeof(last.starts));
     changed.start_count++;
+    changed.end_mark = (struct end_mark){.sequence = sequence};
     for (u32 i = METADATA_STARTS - 1; i > 0; i--)
         changed.starts[i] = changed.starts[i - 1];
     changed.starts[0] = start_id;
@@ -179,6 +181,7 @@ static enum error_code open_segments(struct storage *storage, const struct stora
     enum error_code code = ERROR_NONE;
     storage->record_bytes_max = options->record_bytes_max;
     storage->sequence = recovered->sequence;
+    storage->last = recovered->reached;
     storage->newest_segment = recovered->tail.id;
     if (recovered->leave)
         leave_segments(storage, recovered);
@@ -545,15 +548,15 @@ static enum error_code open_contents(struct storage *storage, const struct stora
     enum error_code code = open_snapshot(storage, loader, &recovery->snapshot, error);
     u64 loaded_ns = clock_monotonic_ns();
     if (code == ERROR_NONE)
-        code = recovery_run(storage->vfs, storage->directory_id, storage->report, &storage->index,
-                            &recovered, error);
+        code = recovery_run(storage->vfs, &storage->metadata.current, storage->report,
+                            &storage->index, &recovered, error);
     if (code == ERROR_NONE && options->guards_gap)
         code = gap_check(storage, &recovered, recovery->snapshot.last.index,
                          options->listed_alone && recovery->met_count == 0, error);
     if (code == ERROR_NONE)
         code = set_aside_skipped(storage, error);
     if (code == ERROR_NONE)
-        code = count_start(storage, options->start_id, error);
+        code = count_start(storage, options->start_id, recovered.sequence, error);
     if (code == ERROR_NONE)
         code = remove_small_spares(storage->vfs, segment_size_for(options->segment_bytes),
                                    &recovered, error);
@@ -652,8 +655,8 @@ static enum error_code inspect(struct storage *storage, const struct storage_loa
         return code;
     code = open_snapshot(storage, loader, &recovery->snapshot, error);
     if (code == ERROR_NONE)
-        code = recovery_read(vfs, storage->directory_id, storage->report, &storage->index,
-                             &recovered, error);
+        code = recovery_read(vfs, &recovery->metadata, storage->report, &storage->index, &recovered,
+                             error);
     return code == ERROR_NONE ? open_log(storage, loader, &recovered, recovery, error) : code;
 }
 

@@ -26,7 +26,7 @@ struct leftover {
 struct recovery {
     struct vfs *vfs;
     struct report *report;
-    u64 directory_id;
+    const struct metadata *metadata;
     struct rebuild rebuild;
     struct recovered *out;
     struct leftover *leftovers;
@@ -243,11 +243,11 @@ static enum error_code read_segment(struct recovery *recovery, u64 id, struct er
     u64 sequence = recovery->rebuild.sequence;
     enum error_code code =
         scan_open(&scan, recovery->vfs, id, sequence == 0 ? 0 : sequence + 1, error);
-    if (code == ERROR_NONE && scan.info.directory_id != recovery->directory_id)
+    if (code == ERROR_NONE && scan.info.directory_id != recovery->metadata->directory_id)
         code = error_set(error, ERROR_MISMATCH,
                          "%s: offset 32: the segment belongs to directory %016" PRIx64
                          ", the metadata to %016" PRIx64,
-                         scan.path, scan.info.directory_id, recovery->directory_id);
+                         scan.path, scan.info.directory_id, recovery->metadata->directory_id);
     recovery->out->disk_bytes += scan.window.file_size;
     if (code == ERROR_NONE)
         code = read_batches(recovery, &scan, error);
@@ -388,6 +388,12 @@ static enum error_code settle(struct recovery *recovery, const u64 *ids, size_t 
         return error_set(error, ERROR_CORRUPT,
                          "log: no batch found, not even entry 1. The log is corrupt. Do not delete "
                          "anything: " ADVICE_BEGIN_BLANK);
+    u64 found = rebuild->sequence;
+    if (rebuild_check_end(rebuild, &recovery->metadata->end_mark))
+        REPORT(recovery->report, REPORT_ERROR, "storage",
+               "the end of the log is missing: it ends with batch %" PRIu64 ", but batch %" PRIu64
+               " was synced. A segment was deleted, zeroed or replaced event=corruption",
+               found, rebuild->sequence);
     out->leave =
         rebuild->damaged_first != 0 || out->damaged_behind || out->unusable >= out->tail.id;
     if (recovery->read_only)
@@ -449,23 +455,20 @@ static enum error_code run(struct recovery recovery, struct log_index *index, st
     return code;
 }
 
-enum error_code recovery_run(struct vfs *vfs, u64 directory_id, struct report *report,
-                             struct log_index *index, struct recovered *recovered,
-                             struct error *error)
+enum error_code recovery_run(struct vfs *vfs, const struct metadata *metadata,
+                             struct report *report, struct log_index *index,
+                             struct recovered *recovered, struct error *error)
 {
     const struct recovery recovery = {
-        .vfs = vfs, .report = report, .directory_id = directory_id, .out = recovered};
+        .vfs = vfs, .report = report, .metadata = metadata, .out = recovered};
     return run(recovery, index, error);
 }
 
-enum error_code recovery_read(struct vfs *vfs, u64 directory_id, struct report *report,
-                              struct log_index *index, struct recovered *recovered,
-                              struct error *error)
+enum error_code recovery_read(struct vfs *vfs, const struct metadata *metadata,
+                              struct report *report, struct log_index *index,
+                              struct recovered *recovered, struct error *error)
 {
-    const struct recovery recovery = {.vfs = vfs,
-                                      .report = report,
-                                      .directory_id = directory_id,
-                                      .out = recovered,
-                                      .read_only = true};
+    const struct recovery recovery = {
+        .vfs = vfs, .report = report, .metadata = metadata, .out = recovered, .read_only = true};
     return run(recovery, index, error);
 }

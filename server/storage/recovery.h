@@ -8,6 +8,7 @@
 #include "common/vfs.h"
 #include "server/storage/log_index.h"
 #include "server/storage/segment.h"
+#include "server/storage/storage.h"
 
 /* Where the log ends, and what else was found. */
 struct recovered {
@@ -43,13 +44,13 @@ WARN_UNUSED enum error_code recovery_list(struct vfs *vfs, u64 **ids, size_t *co
  * segments are left. When it returns, everything in the index survives a power cut, and so does
  * what is damaged behind it, as it is; and unless the segments are left, all space behind it is
  * zero. Errors: ERROR_CORRUPT (there is no batch), ERROR_MISMATCH, ERROR_IO, ERROR_NO_SPACE. */
-WARN_UNUSED enum error_code recovery_run(struct vfs *vfs, u64 directory_id, struct report *report,
-                                         struct log_index *index, struct recovered *recovered,
-                                         struct error *error);
+WARN_UNUSED enum error_code recovery_run(struct vfs *vfs, const struct metadata *metadata,
+                                         struct report *report, struct log_index *index,
+                                         struct recovered *recovered, struct error *error);
 
 /* Reaches the same result without writing or syncing anything. */
-WARN_UNUSED enum error_code recovery_read(struct vfs *vfs, u64 directory_id, struct report *report,
-                                          struct log_index *index, struct recovered *recovered,
-                                          struct error *error);
+WARN_UNUSED enum error_code recovery_read(struct vfs *vfs, const struct metadata *metadata,
+                                          struct report *report, struct log_index *index,
+                                          struct recovered *recovered, struct error *error);
 
 #endif

@@ -22,6 +22,7 @@ struct replay {
     u64 newest_term; /* of the last entry known to have been written */
     u64 matched;     /* the index equals the server's log of that moment through here */
     u64 sequence;    /* of the last valid batch; 0: none */
+    u64 seen;        /* the sequence number of the newest batch whose header is known */
 };
 
 /* 0 if the entry is not held. */
@@ -86,6 +87,7 @@ static void note_header(struct replay *replay, const struct batch *batch)
 {
     struct remains *out = replay->out;
     struct entry_id last = batch_last(batch);
+    replay->seen = batch->sequence;
     if (batch->count > 0)
         replay->newest_term = last.term;
     out->reached_index = batch->count > 0 ? last.index : u64_max(out->reached_index, last.index);
@@ -185,6 +187,19 @@ static u64 find_directory_id(struct vfs *vfs, const u64 *ids, size_t count)
     return scan.info.directory_id;
 }
 
+static void check_end(struct replay *replay)
+{
+    struct remains *out = replay->out;
+    const struct end_mark *mark = &out->metadata.end_mark;
+    if (replay->seen >= mark->sequence)
+        return;
+    REPORT(replay->report, REPORT_ERROR, "storage",
+           "the end of the log is missing event=corruption");
+    out->end_unknown = !mark->is_final;
+    out->reached_index = u64_max(out->reached_index, mark->last.index);
+    replay->newest_term = u64_max(replay->newest_term, mark->last.term);
+}
+
 /* An earlier start may have recorded how far the log reached. */
 static void conclude(const struct replay *replay)
 {
@@ -229,6 +244,7 @@ enum error_code remains_read_log(struct vfs *vfs, struct report *report, struct 
         }
         code = read_segment(&replay, ids[i], error);
     }
+    check_end(&replay);
     conclude(&replay);
     memory_free(replay.terms);
     memory_free(ids);

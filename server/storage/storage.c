@@ -193,6 +193,26 @@ static enum error_code save_metadata(struct storage *storage, const struct metad
     return code == ERROR_NONE ? code : fail_for_good(storage, error);
 }
 
+static enum error_code save_end_mark(struct storage *storage, struct end_mark mark,
+                                     struct error *error)
+{
+    storage->metadata.current.end_mark = mark;
+    u64 began_ns = begin_wait(storage);
+    enum error_code code = metadata_save_end_mark(&storage->metadata, error);
+    (void)note_wait(storage, &storage->timing.syncs, "a sync of the metadata", began_ns);
+    return code == ERROR_NONE ? code : fail_for_good(storage, error);
+}
+
+enum error_code storage_save_end(struct storage *storage, struct error *error)
+{
+    struct error earlier = {0};
+    if (await_flight(storage, &earlier) != ERROR_NONE)
+        return ERROR_NONE;
+    const struct end_mark end = {
+        .sequence = storage->sequence, .is_final = true, .last = storage->last};
+    return save_end_mark(storage, end, error);
+}
+
 enum error_code storage_save_metadata(struct storage *storage, u64 current_term,
                                       server_id voted_for, struct error *error)
 {
@@ -415,6 +435,7 @@ static void advance_past(struct storage *storage, const struct portion *portion)
 {
     storage->offset += batch_total_size(portion->size);
     storage->sequence++;
+    storage->last = portion->last;
     tell_progress(storage);
 }
 
@@ -443,7 +464,9 @@ static enum error_code write_batch(struct storage *storage, const struct portion
         return fail_for_good(storage, error);
     advance_past(storage, portion);
     publish_batch(storage, first, portion->count, offset);
-    return ERROR_NONE;
+    if (offset != SEGMENT_HEADER_SIZE)
+        return ERROR_NONE;
+    return save_end_mark(storage, (struct end_mark){.sequence = storage->sequence}, error);
 }
 
 static enum error_code ensure_segments(struct storage *storage, size_t needed, struct error *error)
@@ -538,6 +561,10 @@ bool storage_begin_append(struct storage *storage, const struct span *spans, u32
     for (u32 i = 0; i < span_count; i++)
         flight->spans[i] = span_of(spans[i].block, spans[i].data, spans[i].size);
     advance_past(storage, &portion);
+    if (flight->write.offset == SEGMENT_HEADER_SIZE) {
+        storage->metadata.current.end_mark = (struct end_mark){.sequence = storage->sequence};
+        flight->write.metadata = &storage->metadata;
+    }
     log_writer_submit(&storage->writer, &flight->write);
     return true;
 }

@@ -29,6 +29,7 @@
 #include "server/rules/entry.h"
 #include "server/rules/identity/trust.h"
 #include "server/rules/membership/configuration.h"
+#include "server/storage/end_mark.h"
 #include "server/storage/slow_sync.h"
 
 struct mail_slot;
@@ -62,6 +63,7 @@ struct metadata {
     u64 voter_id;       /* the same */
     u64 joined_through; /* as in struct identity (rules/identity/trust.h) */
     struct origin origin;
+    struct end_mark end_mark;
 };
 
 struct storage_options {
@@ -170,6 +172,10 @@ WARN_UNUSED enum error_code storage_open(struct vfs *vfs, const struct storage_o
 WARN_UNUSED enum error_code storage_inspect(struct vfs *vfs, struct report *report,
                                             const struct storage_loader *loader,
                                             struct storage_recovery *recovery, struct error *error);
+
+/* Records where the log ends, for a clean stop (end_mark.h). Nothing may be appended afterwards.
+ * Does nothing if the storage has already failed. Blocks. */
+WARN_UNUSED enum error_code storage_save_end(struct storage *storage, struct error *error);
 
 /* Stops the job threads and closes the files. A batch in flight may or may not be written. */
 void storage_close(struct storage *storage);

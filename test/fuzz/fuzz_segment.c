@@ -155,7 +155,8 @@ static enum error_code recover(const struct contents *contents, struct memory_vf
     fuzz_report_init(&report);
     log_index_init(index);
     *recovered = (struct recovered){0};
-    return recovery_run(&memory->vfs, contents->directory_id, &report, index, recovered, &error);
+    const struct metadata metadata = {.directory_id = contents->directory_id};
+    return recovery_run(&memory->vfs, &metadata, &report, index, recovered, &error);
 }
 
 static void run(const u8 *data, size_t size)

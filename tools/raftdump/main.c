@@ -292,9 +292,15 @@ static enum error_code judge_log(struct dump *dump, struct error *error)
     u64 before = dump->damages;
     rebuild_init(&dump->rebuild, &dump->certain);
     enum error_code code = dump_log(dump, error);
-    dump->log_damages = dump->damages - before;
     if (dump->lost)
         rebuild_lose_unknown(&dump->rebuild);
+    u64 found = dump->rebuild.sequence;
+    if (found != 0 && rebuild_check_end(&dump->rebuild, &dump->end_mark))
+        damage(dump, "log", 0,
+               "the end is missing: it ends with batch %" PRIu64 ", but batch %" PRIu64
+               " was synced",
+               found, dump->end_mark.sequence);
+    dump->log_damages = dump->damages - before;
     return code;
 }
 

@@ -39,7 +39,7 @@ enum error_code dump_metadata(struct dump *dump, struct error *error)
     u64 newest = 0;
     enum error_code code = vfs_open(dump->vfs, "metadata", VFS_READ, &file, error);
     for (int slot = 0; slot < METADATA_SLOTS && code == ERROR_NONE; slot++) {
-        u8 bytes[METADATA_SLOT_SIZE] = {0};
+        u8 bytes[END_MARK_LIMIT] = {0};
         size_t got;
         u64 offset = (u64)slot * METADATA_SLOT_PLACE, version;
         struct metadata metadata;
@@ -52,10 +52,11 @@ enum error_code dump_metadata(struct dump *dump, struct error *error)
             continue;
         }
         show_slot(dump, slot, &metadata, version);
-        if (version > newest) {
+        if (version > newest || (version == newest && dump->end_mark.sequence == 0)) {
             newest = version;
             dump->directory_id = metadata.directory_id;
             dump->incarnation = metadata.incarnation;
+            dump->end_mark = end_mark_decode(bytes);
             dump->acked_through = metadata.acked_through;
             memcpy(dump->cluster_id, metadata.cluster_id, CLUSTER_ID_SIZE);
         }

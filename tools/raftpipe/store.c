@@ -286,6 +286,13 @@ void storage_close(struct storage *storage)
 
 /* ---- saving ---- */
 
+/* The driver keeps the log, so there is no directory in which to record its end. */
+enum error_code storage_save_end(struct storage *storage, struct error *error)
+{
+    (void)storage, (void)error;
+    return ERROR_NONE;
+}
+
 enum error_code storage_save_metadata(struct storage *storage, u64 current_term,
                                       server_id voted_for, struct error *error)
 {

@@ -73,12 +73,12 @@ START_TEST(fuzz_run__ends_what_takes_too_much_memory)
 }
 END_TEST
 
-static void *kept;
-
 static void keep_memory(const u8 *data, size_t size)
 {
+    static void *kept;
     (void)data;
     kept = memory_alloc(size);
+    ck_assert_ptr_nonnull(kept);
 }
 
 START_TEST(fuzz_run__ends_what_keeps_memory)

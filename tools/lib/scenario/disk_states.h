@@ -17,7 +17,11 @@ enum cluster_damage {
     CLUSTER_UNREADABLE, /* reading the page fails with EIO, until it is written over as a whole */
     CLUSTER_TEAR,       /* snapshots: the second half is gone */
     CLUSTER_REMOVE,     /* snapshots: the file is */
-    CLUSTER_ZERO        /* the whole file reads as zeros */
+    CLUSTER_ZERO,       /* the whole file reads as zeros */
+    /* The log's end is lost without a trace: */
+    CLUSTER_DELETE_END, /* the entry's segment and all later ones are deleted */
+    CLUSTER_EMPTY_END,  /* they read as zeros after their headers */
+    CLUSTER_ZERO_END    /* the entry's batch and everything after it read as zeros */
 };
 
 /* And which bytes. */

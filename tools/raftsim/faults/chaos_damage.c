@@ -55,6 +55,23 @@ static void damage_uncommitted(void *context)
         cluster_crash_at_write(cluster, id, (u32)rng_range(&rng, 1, 20));
 }
 
+/* Whole segments can be lost after any stop. A part of one is noticed only after a clean stop. */
+static void lose_log_end(void *context)
+{
+    const struct chaos_fault *fault = context;
+    struct cluster *cluster = fault->cluster;
+    server_id id = struck_server(fault);
+    struct rng rng;
+    rng_init(&rng, fault->seed + 1);
+    enum cluster_damage damage = rng_chance(&rng, 1, 2) ? CLUSTER_DELETE_END : CLUSTER_EMPTY_END;
+    if (cluster->servers[id].stopped_cleanly && rng_chance(&rng, 1, 2))
+        damage = CLUSTER_ZERO_END;
+    cluster_crash(cluster, id);
+    u64 last = cluster_last_index(cluster, id);
+    if (chaos_may_damage(cluster, id))
+        damage_place(cluster, id, damage, CLUSTER_LOG, last - u64_min(last, rng_range(&rng, 0, 8)));
+}
+
 static void crash_and_restart(void *context)
 {
     const struct chaos_fault *fault = context;
@@ -88,6 +105,12 @@ static void damage_begin(struct chaos_fault *fault)
         chaos_links_isolate(fault, fault->struck);
         chaos_later(fault, fault->for_ns / 3, damage_uncommitted);
         chaos_later(fault, fault->for_ns / 3 * 2, crash_and_restart);
+        return;
+    }
+    if (fault->kind == CHAOS_DAMAGE_LOG && rng_chance(rng, 1, 3)) {
+        if (rng_chance(rng, 1, 2))
+            cluster_stop(cluster, id);
+        chaos_later(fault, fault->for_ns / 4 * 3, lose_log_end);
         return;
     }
     /* A server that runs finds out when it reads, or at its next start. */

@@ -4,6 +4,7 @@
 
 #include "server/rules/entry.h"
 #include "server/storage/metadata.h"
+#include "server/storage/segment.h"
 #include "tools/raftsim/world/disk_inside.h"
 #include "tools/raftsim/world/inside.h"
 
@@ -114,11 +115,11 @@ struct damaging {
     char spare[64]; /* the newest segment's path */
 };
 
-static void zero_file(struct disk *disk, const char *path)
+static void zero_file(struct disk *disk, const char *path, u64 from)
 {
     u8 sector[DISK_SECTOR_SIZE];
     size_t got;
-    for (u64 at = 0; (got = disk_peek(disk, path, at, sector, sizeof(sector))) > 0; at += got) {
+    for (u64 at = from; (got = disk_peek(disk, path, at, sector, sizeof(sector))) > 0; at += got) {
         for (u32 i = 0; i < got; i++) {
             for (u32 bits = sector[i]; bits != 0; bits &= bits - 1)
                 disk_flip(disk, path, at + i, (u32)__builtin_ctz(bits));
@@ -134,7 +135,7 @@ static void damage_byte(struct damaging *damaging, const char *path, u64 offset,
         return;
     }
     if (damaging->damage == CLUSTER_ZERO)
-        zero_file(disk, path);
+        zero_file(disk, path, 0);
     else
         disk_flip(disk, path, offset, bit);
     damaging->any = true;
@@ -170,6 +171,48 @@ static void damage_records(void *context, const char *path, u64 size)
         damage_byte(damaging, path, at + 24, 3); /* in its time */
     }
     sim_free(bytes);
+}
+
+/* The offset of the segment's first batch that reaches entry `index`; 0: there is none. */
+static u64 find_batch(const struct disk *disk, const char *path, u64 index)
+{
+    u8 header[BATCH_HEADER_SIZE];
+    struct segment_info info;
+    struct batch batch;
+    const char *why;
+    if (disk_peek(disk, path, 0, header, sizeof(header)) < sizeof(header) ||
+        segment_header_decode(header, &info, &why) != ERROR_NONE)
+        return 0;
+    for (u64 at = HEADER_SIZE;
+         disk_peek(disk, path, at, header, sizeof(header)) == sizeof(header) &&
+         batch_decode(&info, header, &batch);
+         at += batch_total_size(batch.size)) {
+        if (batch_last(&batch).index >= index)
+            return at;
+    }
+    return 0;
+}
+
+/* Leaves the log's oldest batch, since a server without any refuses to start. */
+static void lose_end(void *context, const char *path, u64 size)
+{
+    struct damaging *damaging = context;
+    struct disk *disk = &damaging->server->disk;
+    (void)size;
+    if (!is_segment(path))
+        return;
+    u64 from = damaging->any ? HEADER_SIZE : find_batch(disk, path, damaging->index);
+    if (from != 0 && damaging->damage != CLUSTER_ZERO_END)
+        from = HEADER_SIZE;
+    if (from == 0 || (from == HEADER_SIZE && !damaging->saw_record)) {
+        damaging->saw_record |= find_batch(disk, path, 0) != 0;
+        return;
+    }
+    damaging->any = damaging->saw_record = true;
+    if (damaging->damage == CLUSTER_DELETE_END)
+        disk_take_away(disk, path);
+    else
+        zero_file(disk, path, from);
 }
 
 static u64 used_bytes(const struct disk *disk, const char *path, u64 size)
@@ -273,7 +316,7 @@ bool cluster_disk_damage(struct cluster *cluster, server_id id, enum cluster_dam
     case CLUSTER_LOG:
     case CLUSTER_REPLACED:
         damaging.term = cluster_log_term(cluster, id, index);
-        disk_each_file(disk, damage_records, &damaging);
+        disk_each_file(disk, damage >= CLUSTER_DELETE_END ? lose_end : damage_records, &damaging);
         break;
     case CLUSTER_LOG_BYTE:
         disk_each_file(disk, damage_any_byte, &damaging);

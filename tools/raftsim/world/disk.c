@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "server/storage/data_files.h"
+#include "server/storage/metadata.h"
 #include "tools/raftsim/world/disk_image.h"
 #include "tools/raftsim/world/disk_inside.h"
 
@@ -349,7 +351,11 @@ static enum error_code sim_sync(struct vfs_file *file, struct error *error)
     inode->cached = 0;
     step(disk, DISK_SYNC, handle->path, 0);
     disk_transfer(disk, cached);
-    disk_pass_sync_time(disk);
+    /* Only the end mark writes both slots at once. On a healthy disk its sync takes no time and
+     * draws no number, so that the races in released scenarios end as they did. */
+    bool is_end_mark = cached == METADATA_FILE_SIZE && strcmp(handle->path, DATA_METADATA) == 0;
+    if (!is_end_mark || disk->slow_ns != 0 || disk->stalled)
+        disk_pass_sync_time(disk);
     if (disk->sync_fails) {
         disk_lose(disk, inode, true);
         return error_set(error, ERROR_IO, "sync %s: input/output error", handle->path);
