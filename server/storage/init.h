@@ -2,7 +2,7 @@
 #ifndef MAILRAFT_STORAGE_INIT_H
 #define MAILRAFT_STORAGE_INIT_H
 
-#include "server/storage/metadata.h"
+#include "server/storage/storage.h"
 
 /* Carries out origin.discard: deletes the snapshots, empties the log, and only then clears the
  * flag, so that a crash repeats the work. Identity, term and vote stay. Blocks. */

@@ -11,6 +11,7 @@
 #include "server/storage/recovery.h"
 #include "server/storage/segment.h"
 #include "server/storage/starts.h"
+#include "server/storage/storage.h"
 
 /* The batch that the writer has been given. */
 struct batch_in_flight {

@@ -7,8 +7,8 @@
 #include "common/report.h"
 #include "common/vfs.h"
 #include "server/storage/log_index.h"
+#include "server/storage/metadata.h"
 #include "server/storage/segment.h"
-#include "server/storage/storage.h"
 
 /* Where the log ends, and what else was found. */
 struct recovered {

@@ -21,7 +21,7 @@
 #include "common/vfs.h"
 #include "server/rules/membership/configuration.h"
 #include "server/rules/requests/sessions.h"
-#include "server/storage/metadata.h"
+#include "server/storage/storage.h"
 
 enum { SNAPSHOT_BLOCK_SIZE = 256 * 1024, SNAPSHOT_PATH_SIZE = 64 };
 

@@ -29,42 +29,14 @@
 #include "server/rules/entry.h"
 #include "server/rules/identity/trust.h"
 #include "server/rules/membership/configuration.h"
-#include "server/storage/end_mark.h"
+#include "server/storage/metadata.h"
 #include "server/storage/slow_sync.h"
 
 struct mail_slot;
 struct storage;
 
-enum { METADATA_STARTS = IDENTITY_STARTS };
-
 /* The index of a promised entry of which only the term is known: no index is greater. */
 #define LOST_INDEX (UINT64_MAX >> 3)
-
-/* Who a directory belongs to, and what must survive of Raft's state. */
-struct metadata {
-    char cluster_id[CLUSTER_ID_SIZE];
-    server_id self;
-    u64 directory_id; /* random, made by storage_init; another one is another disk */
-    u64 start_count;  /* how often a server was started on it; storage_open adds 1 */
-    u32 seed_crc;     /* checksum of what cluster.conf said of the members at --init: those of a
-                         configuration entry of version 1 */
-    u64 current_term;
-    server_id voted_for;
-    struct entry_id acked_through; /* the log once held all through here; {0, 0}: it still does */
-    /* Random ids of the last starts, newest first: starts[i] is that of start `start_count - i`;
-     * 0: there was none, or a program made it that gave no ids. By them another server sees whether
-     * this directory is the one it met before (rules/identity/trust.h). */
-    u64 starts[METADATA_STARTS];
-    bool non_voter; /* it was told that it is not what the others once met: it may not vote */
-    bool blank; /* it belongs to no cluster yet: its log is empty, and it has promised nothing */
-    u64 incarnation;    /* of its cluster (rules/membership/configuration.h); 0: not known */
-    u64 removed;        /* index of the entry that removed it from the cluster; 0: none has */
-    u64 readmitted;     /* as in struct identity */
-    u64 voter_id;       /* the same */
-    u64 joined_through; /* as in struct identity (rules/identity/trust.h) */
-    struct origin origin;
-    struct end_mark end_mark;
-};
 
 struct storage_options {
     u64 segment_bytes;    /* size of a new segment; a batch of the largest record must fit */

@@ -7,6 +7,7 @@ from typing import Any
 
 from mailraft.bench import clusters, loads, regression, turns
 from mailraft.harness import BUILD, INSTALLED, inputs
+from mailraft.harness.patience import Stuck
 
 FILE = os.path.join("." if INSTALLED else os.path.dirname(BUILD), "raftbench-reference.json")
 RATIOS = {"of_bound": "the baseline's", "of_redis": "Redis'"}
@@ -31,7 +32,7 @@ def recorded() -> Ratios:
     try:
         return dict(inputs.read_object(FILE)) if os.path.exists(FILE) else {}
     except (inputs.BadInput, OSError) as error:
-        raise clusters.Failed(f"{error}; record it again with --keep") from error
+        raise Stuck(f"{error}; record it again with --keep") from error
 
 
 def against_record(bench: Any, run: Any) -> dict[str, Any]:
@@ -54,7 +55,8 @@ def against_record(bench: Any, run: Any) -> dict[str, Any]:
 
 
 def against_build(bench: Any, run: Any) -> dict[str, Any]:
-    options, found = bench.options, []
+    options = bench.options
+    found: list[dict[str, Any]] = []
     for design in clusters.DESIGNS:
         directory = bench.new_directory()
         with bench.started(*(clusters.Mailraft(directory, build, name, design, raftd=options.raftd)
