@@ -27,6 +27,8 @@ FROM_0_1 = bool(PREVIOUS) and " 0.1." in run(PREVIOUS, "--version")[1]
 FROM_BEFORE_0_3 = FROM_0_1 or bool(PREVIOUS) and " 0.2." in run(PREVIOUS, "--version")[1]
 # 0.4.0 accepts values of 32 MiB.
 FROM_BEFORE_0_4 = FROM_BEFORE_0_3 or bool(PREVIOUS) and " 0.3." in run(PREVIOUS, "--version")[1]
+# 0.5.0 has level 11.
+FROM_SAME_LEVEL = bool(PREVIOUS) and " 0.5." in run(PREVIOUS, "--version")[1] and newest_level() == 11
 FROM_0_2 = FROM_BEFORE_0_3 and not FROM_0_1
 # Snapshots all the time; and files so small that who was away lacks what the others' logs have let go.
 SMALL_LOGS = "snapshot-log-bytes 64KiB\nsnapshot-ratio 0\ntrailing-entries 20\n"
@@ -120,6 +122,8 @@ class Rolling(SmallDisks):
                    lambda: all("server 3 runs an older release" in server.log() for server in cluster.servers[:2]))
         self.change(cluster[3])
         self.wait_for_newest_level(cluster)
+
+    test_a_first_start_names_the_server_to_upgrade.__test__ = not FROM_SAME_LEVEL
 
     def test_larger_default_values_wait_for_the_last_server(self):
         cluster = self.old_cluster(CALM + "segment-bytes 64MiB\n")
@@ -484,6 +488,8 @@ class Rolling(SmallDisks):
             self.assertEqual(client.config_get("hold-feature-level"), {"hold-feature-level": "yes"})
         load.stop()
         load.check(self, cluster)
+
+    test_a_held_level_keeps_the_way_back.__test__ = not FROM_SAME_LEVEL
 
     def test_upgrades_and_ways_back_while_leaders_are_killed(self):
         code, text = run(os.path.join(TOP, "tools", "raftstress"), "run", "--build", BUILD, "--other-build",
