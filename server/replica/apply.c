@@ -2,7 +2,6 @@
 #include "server/replica/apply.h"
 
 #include "common/value.h"
-#include "server/replica/batch.h"
 #include "server/replica/commands/answers.h"
 #include "server/replica/commands/barrier.h"
 #include "server/replica/commands/local_reads.h"
@@ -76,12 +75,12 @@ static struct machine_command command_hinted(const struct machine *machine, cons
 
 /* The committed commands that follow each other from `first` on and are to be executed; `admitted`
  * says what that has changed. Returns how many. */
-static u32 row_of_entries(struct server *server, u64 first, struct machine_command *row,
-                          struct admitted *admitted)
+static u32 row_of_entries(struct server *server, u64 first, u32 count_max,
+                          struct machine_command *row, struct admitted *admitted)
 {
     struct raft *raft = &server->raft;
     u32 count = 0;
-    while (count < APPLY_ROW_MAX && first + count <= raft->commit_index) {
+    while (count < count_max && first + count <= raft->commit_index) {
         struct entry entry = log_entry(&raft->log, first + count);
         if (entry.type != ENTRY_COMMAND ||
             !sessions_admit(&raft->sessions, &entry, &admitted[count]))
@@ -265,7 +264,7 @@ static void report_outage(const struct server *server, const struct entry *entry
                (unsigned long long)seconds);
 }
 
-u64 server_apply(struct server *server, u64 index, struct command *writer)
+struct work_cost server_apply(struct server *server, u64 index, struct command *writer)
 {
     struct raft *raft = &server->raft;
     struct entry entry = log_entry(&raft->log, index);
@@ -288,7 +287,7 @@ u64 server_apply(struct server *server, u64 index, struct command *writer)
     }
     u64 answered = writer != NULL ? server->answer.size : 0;
     trim_answer(server);
-    return answered + machine_work(server);
+    return (struct work_cost){answered, machine_work(server)};
 }
 
 /* ---- several at once ---- */
@@ -301,17 +300,19 @@ static u64 own_serial(const struct admitted *admitted, u64 own_session)
 }
 
 /* Gives a row of commands to the machine, then each answer to whoever waits for it, as if they were
- * applied one by one. Returns false where there is no row. */
-static bool apply_row(struct server *server, struct leader_pending *lead, struct work_batch *batch)
+ * applied one by one. Returns how many were applied: at most `count_max`, and 0 without a row. */
+static u32 apply_row(struct server *server, struct leader_pending *lead, struct work_batch *batch,
+                     u32 count_max)
 {
     struct raft *raft = &server->raft;
     const struct machine_ops *ops = server->machine->ops;
     struct machine_command row[APPLY_ROW_MAX];
     struct admitted admitted[APPLY_ROW_MAX];
     u64 first = raft->last_applied + 1;
-    u32 given = ops->apply_batch != NULL ? row_of_entries(server, first, row, admitted) : 0;
+    u32 given =
+        ops->apply_batch != NULL ? row_of_entries(server, first, count_max, row, admitted) : 0;
     if (given == 0)
-        return false;
+        return 0;
     u64 own = raft_own_session(raft);
     for (u32 i = 0; i < given; i++)
         row[i].waits = own_writes_may_await(server, lead, first + i, own_serial(&admitted[i], own));
@@ -320,7 +321,7 @@ static bool apply_row(struct server *server, struct leader_pending *lead, struct
         ops->apply_batch(server->machine, row, given, work_batch_at_once(batch), &server->answer);
     while (given > count) /* the next row begins with them */
         sessions_take_back(&admitted[--given]);
-    u64 work = server->answer.size + machine_work(server);
+    struct work_cost cost = {server->answer.size, machine_work(server)};
     size_t at = 0;
     for (u32 i = 0; i < count; i++) {
         struct command *writer =
@@ -334,8 +335,9 @@ static bool apply_row(struct server *server, struct leader_pending *lead, struct
         events_applied(&server->events, first + i);
     }
     trim_answer(server);
-    work_batch_add_row(batch, log_bytes(&raft->log, first, first + count - 1) + work, count);
-    return true;
+    cost.bytes += log_bytes(&raft->log, first, first + count - 1);
+    work_batch_add_row(batch, cost, count);
+    return count;
 }
 
 static void note_usage(struct server *server)
@@ -409,28 +411,33 @@ static void apply_batch(struct server *server, struct leader_pending *lead)
 {
     struct raft *raft = &server->raft;
     struct work_batch batch;
-    u64 began_ns = clock_monotonic_ns();
+    u32 row_max = APPLY_ROW_MAX;
     work_batch_begin(&batch, apply_work_max(raft, lead));
     long_work_begin(server, lead);
     while (raft->last_applied < raft->commit_index && !work_batch_is_over(&batch) &&
            server->failure.code == ERROR_NONE) {
         sample_digest(server);
-        if (apply_row(server, lead, &batch))
+        u32 count = apply_row(server, lead, &batch, row_max);
+        if (count > 0) {
+            /* Costly commands end a row early, and the rest of it has to be prepared again. */
+            row_max = (u32)u64_min(count < row_max ? count + 1 : 2 * count, APPLY_ROW_MAX);
             continue;
+        }
         u64 index = raft->last_applied + 1;
         struct entry entry = log_entry(&raft->log, index);
         bool is_own = entry.session != 0 && entry.session == raft_own_session(raft);
         struct command *writer =
             own_writes_take_writer(server, lead, entry.id, is_own ? entry.serial : 0);
-        u64 work = server_apply(server, index, writer);
-        work_batch_add(&batch, log_bytes(&raft->log, index, index) + work);
+        struct work_cost cost = server_apply(server, index, writer);
+        cost.bytes += log_bytes(&raft->log, index, index);
+        work_batch_add(&batch, cost);
         raft->last_applied = index;
         events_applied(&server->events, index);
         if (entry.type == ENTRY_QUOTA && server->machine->ops->usage != NULL)
             note_usage(server); /* it may forbid this server to apply more */
     }
     long_work_end(server);
-    u64 took_ns = clock_monotonic_ns() - began_ns;
+    u64 took_ns = clock_monotonic_ns() - batch.began_ns;
     server_snapshot_note_apply_time(server, took_ns);
     latency_note_apply(&server->latency, took_ns);
 }
@@ -463,8 +470,8 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
     barrier_settle(server);
 }
 
-static u64 execute_read(struct server *server, struct command *read,
-                        const struct machine_context *context)
+static struct work_cost execute_read(struct server *server, struct command *read,
+                                     const struct machine_context *context)
 {
     bool forwarded = read->forwarded;
     server_id taker = read->taker;
@@ -484,13 +491,14 @@ static u64 execute_read(struct server *server, struct command *read,
     trim_answer(server);
     if (forwarded)
         ways_back_answered(&server->ways_back, taker, size);
-    return size + machine_work(server);
+    return (struct work_cost){size, machine_work(server)};
 }
 
-u64 server_read(struct server *server, struct command *read, const struct machine_context *context)
+struct work_cost server_read(struct server *server, struct command *read,
+                             const struct machine_context *context)
 {
     if (!ways_back_open(&server->ways_back, server->transport, read))
-        return 0;
+        return (struct work_cost){0};
     return execute_read(server, read, context);
 }
 

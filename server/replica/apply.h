@@ -4,6 +4,7 @@
 #ifndef MAILRAFT_REPLICA_APPLY_H
 #define MAILRAFT_REPLICA_APPLY_H
 
+#include "server/replica/batch.h"
 #include "server/replica/replica.h"
 
 enum {
@@ -34,17 +35,17 @@ void unheard_row_end(struct unheard_row *row, struct machine *machine);
 bool server_skip_stored(struct server *server, const struct entry *entry);
 
 /* Applies the committed entry at `index` to the machine, and answers `writer`, whose command it is;
- * NULL: nobody here waits. Returns the work: bytes touched and answered, beside the
- * entry's own. */
-u64 server_apply(struct server *server, u64 index, struct command *writer);
+ * NULL: nobody here waits. Returns the cost, without the entry's own bytes. */
+struct work_cost server_apply(struct server *server, u64 index, struct command *writer);
 /* A batch of reads begins. First those go on that have waited for room on the way back to the
  * server that forwarded them (way_back.h), with half of the batch at most, so that the others are
  * not held up by them. Returns the work that is left for the others. `context`: what reads may know
  * now. */
 u64 server_begin_reads(struct server *server, const struct machine_context *context);
 /* Answers a confirmed read from the machine as it is now, or lets it wait for room on the way back.
- * Consumes it. Returns the work. */
-u64 server_read(struct server *server, struct command *read, const struct machine_context *context);
+ * Consumes it. Returns the cost. */
+struct work_cost server_read(struct server *server, struct command *read,
+                             const struct machine_context *context);
 /* What a short read would return from the applied state. Valid until the next command executes. */
 const struct buffer *server_peek(struct server *server, const struct command *read);
 

@@ -56,9 +56,9 @@ START_TEST(server_apply__a_command_is_applied_and_its_writer_answered)
 {
     begin_leading("1 1");
     struct command *writer = command_of('A', COMMAND_WRITE, 1, "x");
-    u64 work = server_apply(server, 2, writer);
+    u64 size = server_apply(server, 2, writer).bytes;
     CK_TAPE("apply 2:x, answer A1:+done x");
-    ck_assert_uint_eq(work, strlen("+done x\r\n"));
+    ck_assert_uint_eq(size, strlen("+done x\r\n"));
     ck_assert_uint_eq(server->sink_count, 1);
     end_leading();
 }
@@ -68,7 +68,8 @@ START_TEST(server_apply__nobody_waits_and_no_answer_is_made)
 {
     begin("1 1");
     machine_works = 100;
-    ck_assert_uint_eq(server_apply(server, 2, NULL), 100);
+    struct work_cost cost = server_apply(server, 2, NULL);
+    ck_assert(cost.bytes == 0 && cost.estimate == 100);
     CK_TAPE("apply 2:x");
     ck_assert_uint_eq(server->sink_count, 0);
     end();
@@ -254,15 +255,51 @@ START_TEST(server_apply_committed__much_is_applied_in_batches)
 }
 END_TEST
 
+static u64 work_slowly(struct machine *machine)
+{
+    (void)nanosleep(&(struct timespec){.tv_nsec = 2 * NS_PER_MS}, NULL);
+    return machine_work(machine);
+}
+
+/* Each command then takes at least 2 ms. */
+static void slow_down_machine(u64 estimate)
+{
+    static struct machine_ops slow;
+    slow = machine_ops;
+    slow.work = work_slowly;
+    server->machine->ops = &slow;
+    machine_works = estimate;
+}
+
 /* A short command can be dear. */
 START_TEST(server_apply_committed__a_batch_counts_what_the_machine_touches)
 {
     begin("1 1 1 1 1");
     server->raft.commit_index = 5;
-    machine_works = server->raft.round_bytes_max / 2;
+    server->raft.round_bytes_max = KIB;
+    slow_down_machine(KIB / 2);
     server_apply_committed(server, NULL);
     CK_TAPE("apply 2:x, apply 3:x");
     end();
+}
+END_TEST
+
+/* As with cached scripts. On the slowed clock, each command takes a few nanoseconds. */
+START_TEST(server_apply_committed__fast_commands_share_a_batch_despite_high_estimates)
+{
+    begin_leading("1 1 1 1 1");
+    server->raft.commit_index = server->raft.log.last_index;
+    slow_down_machine(2 * ANSWERED_READ_BYTES_MAX);
+    clock_spoil(&(struct clock_fault){.rate_ppm = 1});
+    server_apply_committed(server, &lead);
+    ck_assert_uint_eq(server->raft.last_applied, server->raft.commit_index);
+    for (u64 slot = 1; slot <= 3; slot++)
+        read('A', slot, "k");
+    confirm();
+    server_answer_reads(server, &lead);
+    ck_assert_ptr_null(lead.reads.first);
+    clock_spoil(&(struct clock_fault){0});
+    end_leading();
 }
 END_TEST
 
@@ -273,7 +310,8 @@ START_TEST(server_apply_committed__a_follower_does_more_when_entries_pile_up)
     begin("1 1 1 1 1");
     (void)log_append(&server->raft.log, &entry, much, sizeof(much));
     server->raft.commit_index = 5;
-    machine_works = 3 * server->raft.round_bytes_max;
+    server->raft.round_bytes_max = KIB;
+    slow_down_machine(3 * KIB);
     server_apply_committed(server, NULL);
     ck_assert_uint_gt(server->raft.last_applied, 2);
     ck_assert_uint_lt(server->raft.last_applied, 5);
@@ -299,9 +337,9 @@ START_TEST(server_read__is_answered_from_the_machine)
 {
     begin("1");
     machine_works = 1000;
-    u64 work = server_read(server, command_of('A', COMMAND_READ, 1, "k"), &reading);
+    struct work_cost cost = server_read(server, command_of('A', COMMAND_READ, 1, "k"), &reading);
     CK_TAPE("read k, answer A1:+read k");
-    ck_assert_uint_eq(work, 1000 + strlen("+read k\r\n"));
+    ck_assert(cost.bytes == strlen("+read k\r\n") && cost.estimate == 1000);
     end();
 }
 END_TEST
@@ -400,7 +438,9 @@ START_TEST(server_answer_reads__a_crowd_of_large_ones_is_answered_in_batches)
     for (u64 slot = 1; slot <= 3; slot++)
         read('A', slot, "k");
     confirm();
+    clock_spoil(&(struct clock_fault){.rate_ppm = 1}); /* so that time does not end the batch */
     server_answer_reads(server, &lead);
+    clock_spoil(&(struct clock_fault){0});
     CK_TAPE("read k, answer A1:+read k, read k, answer A2:+read k");
     ck_assert(lead.reads_left);
     ck_assert_uint_ne(server->long_work.backlog_ns, 0);
