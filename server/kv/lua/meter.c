@@ -4,6 +4,7 @@
 #include <math.h>
 #include <stdarg.h>
 
+#include "server/kv/lua/heap_image.h"
 #include "server/kv/lua/print_integer.h"
 #include "server/kv/lua/real.h"
 #include "server/kv/lua/vm.h"
@@ -328,6 +329,7 @@ void *meter_realloc(void *block, size_t size)
     size_t total = sizeof(*header) + u64_min(size, SCRIPT_HEAP_MAX);
     header = sandbox_resize(header, header != NULL ? *header : 0, total);
     *header = total;
+    heap_image_note_mutable(header, total);
     return header + 1;
 }
 

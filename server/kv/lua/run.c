@@ -4,6 +4,7 @@
 #include <ctype.h>
 
 #include "common/value.h"
+#include "server/kv/lua/heap_image.h"
 #include "server/kv/lua/libraries.h"
 #include "server/kv/lua/meter.h"
 
@@ -13,6 +14,15 @@ static void *allocate(void *context, void *block, size_t old_size, size_t size)
 {
     (void)context;
     return size == 0 ? NULL : sandbox_resize(block, old_size, size);
+}
+
+/* Lua's first block holds the thread and the global state. */
+static void *allocate_state(void *context, void *block, size_t old_size, size_t size)
+{
+    block = allocate(context, block, old_size, size);
+    if (block == sandbox.memory->heap)
+        heap_image_note_mutable(block, size);
+    return block;
 }
 
 /* Outside lua_pcall, only an allocation that Lua finds too large can raise an error. */
@@ -52,10 +62,9 @@ static void create_state(u32 level)
     struct script_budget unlimited = {.steps = UINT64_MAX, .heap_bytes = SANDBOX_LIBRARY_BYTES};
     sandbox.budget = &unlimited;
     sandbox.level = level;
-    sandbox.used = 0;
-    for (u32 i = 0; i < SANDBOX_SCRIPT_IMAGES; i++)
-        sandbox.memory->images[i].heap_size = 0;
-    lua_State *lua = lua_newstate(allocate, NULL);
+    heap_image_begin_libraries();
+    lua_State *lua = lua_newstate(allocate_state, NULL);
+    lua_setallocf(lua, allocate, NULL);
     (void)lua_gc(lua, LUA_GCSTOP, 0);
     (void)lua_atpanic(lua, panic);
     library_open_standard(lua);
@@ -67,21 +76,9 @@ static void create_state(u32 level)
         library_open_struct(lua);
     lua_settop(lua, 0);
     lua_pushcfunction(lua, describe_error);
-    ASSERT(sandbox.used < SANDBOX_LIBRARY_BYTES);
-    sandbox.library_size = sandbox.used;
-    memcpy(sandbox.memory->libraries, sandbox.memory->heap, sandbox.library_size);
     sandbox.lua = lua;
+    heap_image_end_libraries();
     sandbox.budget = NULL;
-}
-
-/* Nothing is ever allocated between the libraries and SANDBOX_LIBRARY_BYTES. */
-static void restore_heap(const u8 *image, size_t size)
-{
-    u8 *heap = sandbox.memory->heap;
-    memcpy(heap, image, sandbox.library_size);
-    memcpy(heap + SANDBOX_LIBRARY_BYTES, image + SANDBOX_LIBRARY_BYTES,
-           size - SANDBOX_LIBRARY_BYTES);
-    sandbox.used = size;
 }
 
 /* ---- compiling ---- */
@@ -106,7 +103,7 @@ static bool compile(const struct kv_argument *source, struct buffer *reply)
     sandbox_charge(500 + (u64)source->size);
     u64 jumps = count_jumps(source);
     sandbox_charge(jumps * jumps / 4);
-    restore_heap(sandbox.memory->libraries, SANDBOX_LIBRARY_BYTES);
+    heap_image_restore_libraries();
     const char *error = "user_script:1: unexpected symbol near 'char(27)'"; /* bytecode */
     if (source->size == 0 || source->data[0] != LUA_SIGNATURE[0]) {
         const char *text = (const char *)source->data;
@@ -120,40 +117,90 @@ static bool compile(const struct kv_argument *source, struct buffer *reply)
     return false;
 }
 
-/* Using an image copies its heap and compares its source. */
-static u64 reuse_steps(const struct sandbox_image *image)
+/* ---- compiled scripts ----
+ *
+ * Which images exist differs between servers, so using one costs exactly what compiling did. The
+ * exception is a rerun: scripts form 16 groups, and an entry pays less for the script that it has
+ * loaded last in its group. That script's image must therefore stay until the entry ends. */
+
+enum { GROUP_COUNT = 16, NO_IMAGE = SANDBOX_SCRIPT_IMAGES };
+
+_Static_assert(GROUP_COUNT <= (int)SANDBOX_SCRIPT_IMAGES, "each group can keep an image");
+
+static u32 find_image(u32 group, const struct kv_argument *source)
 {
-    u64 compared = kv_level_at(sandbox.level)->charges_reruns ? image->source_size : 0;
-    return image->heap_size / 256 + compared / 128;
+    for (u32 at = 0; at < SANDBOX_SCRIPT_IMAGES; at++) {
+        const struct sandbox_image *image = &sandbox.memory->images[at];
+        const struct kv_argument cached = {image->data + image->heap_size, image->source_size};
+        if (image->heap_size != 0 && image->group == group && kv_argument_equals(&cached, source))
+            return at;
+    }
+    return NO_IMAGE;
 }
 
-/* Leaves the compiled script on the stack. Which images exist differs between servers, so using one
- * costs exactly what compiling did, unless this entry has used it before. */
+static bool is_rerun(u32 at)
+{
+    const struct sandbox_image *images = sandbox.memory->images;
+    if (images[at].heap_size == 0 || (sandbox.budget->compiled >> images[at].group & 1U) == 0)
+        return false;
+    for (u32 newer = 0; newer < at; newer++)
+        if (images[newer].group == images[at].group)
+            return false;
+    return true;
+}
+
+/* The least recently used image that a new script of this group may replace. */
+static u32 choose_victim(u32 group)
+{
+    u32 at = SANDBOX_SCRIPT_IMAGES - 1;
+    while (is_rerun(at) && sandbox.memory->images[at].group != group)
+        at--;
+    return at;
+}
+
+static struct sandbox_image *move_to_front(u32 at)
+{
+    struct sandbox_image *images = sandbox.memory->images;
+    const struct sandbox_image image = images[at];
+    memmove(images + 1, images, at * sizeof(*images));
+    images[0] = image;
+    return images;
+}
+
+/* Returns false if the script must be compiled, which may then exceed a limit. */
+static bool reuse_image(u32 at)
+{
+    const struct sandbox_image *image = &sandbox.memory->images[at];
+    u64 compared = kv_level_at(sandbox.level)->charges_reruns ? image->source_size : 0;
+    u64 steps = is_rerun(at) ? image->heap_size / 256 + compared / 128 : image->steps;
+    if (image->heap_size > sandbox.budget->heap_bytes || steps > sandbox.budget->steps)
+        return false;
+    sandbox_charge(steps);
+    heap_image_restore(move_to_front(at));
+    return true;
+}
+
+/* Leaves the compiled script on the stack. */
 static bool load(const struct script_call *call, struct buffer *reply)
 {
     struct script_budget *budget = call->budget;
-    u32 slot = (u32)(isdigit((u8)call->sha[0]) ? call->sha[0] - '0' : call->sha[0] - 'a' + 10);
-    ASSERT(slot < SANDBOX_SCRIPT_IMAGES);
-    struct sandbox_image *image = &sandbox.memory->images[slot];
-    const struct kv_argument cached = {image->data + image->heap_size, image->source_size};
-    u64 steps = (budget->compiled >> slot & 1U) != 0 ? reuse_steps(image) : image->steps;
-    if (image->heap_size != 0 && image->heap_size <= budget->heap_bytes && steps <= budget->steps &&
-        kv_argument_equals(&cached, &call->source)) {
-        sandbox_charge(steps);
-        restore_heap(image->data, image->heap_size);
-    } else {
+    u32 group = (u32)(isdigit((u8)call->sha[0]) ? call->sha[0] - '0' : call->sha[0] - 'a' + 10);
+    ASSERT(group < GROUP_COUNT);
+    u32 at = find_image(group, &call->source);
+    if (at == NO_IMAGE || !reuse_image(at)) {
         u64 steps_before = budget->steps;
         if (!compile(&call->source, reply))
             return false;
-        if (sandbox.used + call->source.size > sizeof(image->data))
+        if (sandbox.used + call->source.size > SANDBOX_IMAGE_BYTES)
             return true;
+        struct sandbox_image *image = move_to_front(at != NO_IMAGE ? at : choose_victim(group));
         image->steps = steps_before - budget->steps;
-        image->heap_size = sandbox.used;
         image->source_size = call->source.size;
-        memcpy(image->data, sandbox.memory->heap, sandbox.used);
-        memcpy(image->data + sandbox.used, call->source.data, call->source.size);
+        image->group = group;
+        heap_image_save(image);
+        memcpy(image->data + image->heap_size, call->source.data, call->source.size);
     }
-    budget->compiled |= 1U << slot;
+    budget->compiled |= 1U << group;
     return true;
 }
 

@@ -12,7 +12,7 @@ _Static_assert(sizeof(void *) == 8, "scripts count memory in the sizes of a 64-b
 
 #define HEAP_ALIGNMENT ((uintptr_t)1 << 32U)
 
-enum { BLOCK_ALIGNMENT = 8, HEAP_KEPT = 1024 * 1024 };
+enum { HEAP_KEPT = 1024 * 1024 };
 
 _Static_assert(SANDBOX_IMAGE_BYTES <= (int)HEAP_KEPT,
                "restoring an image does not extend the heap");
@@ -131,29 +131,29 @@ void sandbox_charge_printing(double number)
     sandbox_charge(24 + (u64)abs(exponent) / 5);
 }
 
-static size_t aligned(size_t size)
+static inline __attribute__((always_inline)) void *resize(void *block, size_t old_size, size_t size)
 {
-    return (size + BLOCK_ALIGNMENT - 1) / BLOCK_ALIGNMENT * BLOCK_ALIGNMENT;
-}
-
-void *sandbox_resize(void *block, size_t old_size, size_t size)
-{
-    if (block != NULL && size <= old_size)
-        return block;
     u8 *heap = sandbox.memory->heap;
-    bool is_last = block != NULL && (u8 *)block + aligned(old_size) == heap + sandbox.used;
-    size_t offset = is_last ? sandbox.used - aligned(old_size) : sandbox.used;
+    bool is_last = block != NULL && (u8 *)block + sandbox_aligned(old_size) == heap + sandbox.used;
+    size_t offset = is_last ? sandbox.used - sandbox_aligned(old_size) : sandbox.used;
     u64 limit = sandbox_heap_limit(sandbox.budget, sandbox.level);
-    if (size > limit || offset + aligned(size) > limit)
+    if (size > limit || offset + sandbox_aligned(size) > limit)
         sandbox_abort(SCRIPT_MEMORY);
-    sandbox_charge(2 + (offset + aligned(size) - sandbox.used) / 16);
-    sandbox.used = offset + aligned(size);
+    sandbox_charge(2 + (offset + sandbox_aligned(size) - sandbox.used) / 16);
+    sandbox.used = offset + sandbox_aligned(size);
     if (sandbox.used > sandbox.writable)
         extend_heap(sandbox.used);
     if (block != NULL && !is_last)
         memcpy(heap + offset, block, old_size);
-    memset(heap + offset + old_size, 0, aligned(size) - old_size);
+    memset(heap + offset + old_size, 0, sandbox_aligned(size) - old_size);
     return heap + offset;
+}
+
+void *sandbox_resize(void *block, size_t old_size, size_t size)
+{
+    if (block == NULL)
+        return resize(NULL, 0, size);
+    return size <= old_size ? block : resize(block, old_size, size);
 }
 
 void sandbox_append(struct sandbox_text *text, const void *data, size_t size)

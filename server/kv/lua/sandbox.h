@@ -1,7 +1,7 @@
 /* sandbox.h - the heap and the limits of the running script. Private to this folder.
  *
  * The whole Lua state lives in one bump-allocated heap, and the collector never runs. Each script
- * starts from a saved image of that heap. Therefore:
+ * starts from a saved image of that heap (heap_image.h). Therefore:
  *
  * - A script cannot leave anything behind, and there are no finalizers or weak references.
  * - A limit abandons the state with one longjmp, which pcall cannot catch.
@@ -22,25 +22,46 @@
 enum {
     SANDBOX_LIBRARY_BYTES = 64 * 1024, /* the start of the heap, which holds the libraries */
     SANDBOX_IMAGE_BYTES = 768 * 1024,
-    SANDBOX_SCRIPT_IMAGES = 16
+    SANDBOX_SCRIPT_IMAGES = 16,
+    SANDBOX_LINE_BYTES = 64,
+    SANDBOX_MUTABLE_MAX = 64,
+    SANDBOX_BLOCK_ALIGNMENT = 8
 };
 
 /* The heap after a script was compiled. */
 struct sandbox_image {
+    u8 *data;         /* SANDBOX_IMAGE_BYTES: the heap, then the source */
+    u64 *live;        /* a bit for each line of the heap with code, a string or a stack */
     u64 steps;        /* that compiling took */
     size_t heap_size; /* 0: unused */
     u32 source_size;
-    /* The heap, then the source. Every run copies it, so it starts on a cache line. */
-    _Alignas(64) u8 data[SANDBOX_IMAGE_BYTES];
+    u32 group;   /* the first digit of the script's SHA-1 */
+    int buckets; /* of its string table */
 };
 
-/* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the images are aligned on purpose */
+/* Bytes of the heap. */
+struct sandbox_range {
+    u32 offset;
+    u32 size;
+};
+
 struct sandbox_memory {
-    u8 *heap;
-    size_t reserved;                     /* bytes of address space at `heap` */
+    /* These come first, so that they start on a page like the heap. */
+    u8 image_data[SANDBOX_SCRIPT_IMAGES][SANDBOX_IMAGE_BYTES];
     u8 libraries[SANDBOX_LIBRARY_BYTES]; /* the heap before any script */
-    struct sandbox_image images[SANDBOX_SCRIPT_IMAGES];
-    locale_t locale; /* "C" */
+    u64 image_live[SANDBOX_SCRIPT_IMAGES][SANDBOX_IMAGE_BYTES / SANDBOX_LINE_BYTES / 64];
+
+    u8 *heap;
+    size_t reserved;                                    /* bytes of address space at `heap` */
+    struct sandbox_image images[SANDBOX_SCRIPT_IMAGES]; /* the most recently used comes first */
+    locale_t locale;                                    /* "C" */
+
+    /* For heap_image.c. */
+    size_t library_size; /* bytes that the libraries use, of SANDBOX_LIBRARY_BYTES */
+    int library_buckets; /* of the string table before any script */
+    u32 mutable_count;
+    struct sandbox_range mutables[SANDBOX_MUTABLE_MAX]; /* within the libraries */
+    const u8 *resident; /* the data of the image that the heap began as; NULL: none */
 };
 
 struct vm_value;
@@ -48,9 +69,9 @@ struct vm_value;
 struct sandbox {
     struct sandbox_memory *memory;
     lua_State *lua;
-    size_t library_size; /* bytes that the libraries use, of SANDBOX_LIBRARY_BYTES */
-    size_t used;         /* bytes of the heap */
-    size_t writable;     /* at least `used` while a script runs; the rest is only reserved */
+    u64 restored_bytes; /* copied from images so far */
+    size_t used;        /* bytes of the heap */
+    size_t writable;    /* at least `used` while a script runs; the rest is only reserved */
     struct script_budget *budget;
     const struct script_call *call;
     u32 level; /* the feature level of `lua`, the libraries and the images */
@@ -88,6 +109,11 @@ static inline void sandbox_charge(u64 steps)
 
 /* Charges for converting a number to text, which takes longer the larger its exponent is. */
 void sandbox_charge_printing(double number);
+
+static inline size_t sandbox_aligned(size_t size)
+{
+    return (size + SANDBOX_BLOCK_ALIGNMENT - 1) / SANDBOX_BLOCK_ALIGNMENT * SANDBOX_BLOCK_ALIGNMENT;
+}
 
 /* As realloc; new bytes are zero. Aborts the script instead of failing. */
 void *sandbox_resize(void *block, size_t old_size, size_t size);

@@ -7,6 +7,18 @@
 
 _Static_assert(LUA_VERSION_NUM == 501, "these layouts are those of Lua 5.1");
 
+struct vm_object {
+    struct vm_object *next;
+    u8 type, marked;
+};
+
+struct vm_userdata {
+    void *next;
+    u8 type, marked;
+    void *metatable, *environment;
+    size_t size; /* of the data that follows */
+};
+
 struct vm_string {
     struct vm_string *next;
     u8 type, marked, reserved;
@@ -52,6 +64,19 @@ struct vm_global {
     struct vm_strings strings;
     void *allocator[2];
     u8 current_white; /* the collector's mark for new objects, in the low two bits */
+    int sweep_position;
+    struct vm_object *objects; /* all but strings */
+    void *collector[5];
+    struct {
+        char *data;
+        size_t size, capacity;
+    } scratch; /* for concatenation */
+};
+
+struct vm_frame {
+    struct vm_value *base, *function, *top;
+    const void *instruction;
+    int results, tail_calls;
 };
 
 struct vm_thread {
@@ -59,18 +84,29 @@ struct vm_thread {
     u8 type, marked, status;
     struct vm_value *top, *base;
     struct vm_global *global;
-    void *frames_and_stack[6];
+    void *frame, *instruction, *stack_last;
+    struct vm_value *stack;
+    struct vm_frame *frames_end, *frames;
     int stack_size, frame_count;
     u16 nesting; /* of C calls and of syntax */
+};
+
+struct vm_local {
+    struct vm_string *name;
+    int scope[2];
 };
 
 struct vm_prototype {
     void *next;
     u8 type, marked;
-    void *constants, *code;
+    struct vm_value *constants;
+    u32 *code;
     struct vm_prototype **children;
-    void *debug[4];
-    int upvalue_names, constant_count, code_size, line_count, child_count, local_count, lines[2];
+    int *line_numbers;
+    struct vm_local *locals;
+    struct vm_string **upvalue_names, *source;
+    int upvalue_name_count, constant_count, code_size, line_count, child_count, local_count,
+        lines[2];
     void *gray_list;
     u8 upvalues, parameters, is_vararg, registers;
 };
