@@ -38,7 +38,10 @@ static bool refuse_size(struct buffer *answer, const char *what, u32 limit, cons
 static bool check_sizes(const struct kv_limits *limits, const struct kv_command_info *info,
                         const struct kv_argument *arguments, u32 count, struct buffer *answer)
 {
+    u64 small = u64_min(limits->key_bytes_max, limits->value_bytes_max);
     for (u32 i = 0; i < count; i++) {
+        if (arguments[i].size <= small)
+            continue;
         if (kv_command_is_key(info, arguments, count, i)) {
             if (arguments[i].size > limits->key_bytes_max)
                 return refuse_size(answer, "key", limits->key_bytes_max, "max-key-bytes");

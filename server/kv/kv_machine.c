@@ -408,18 +408,30 @@ static u64 kv_due_date_ms(const struct machine *machine)
 
 /* ---- several commands ---- */
 
+/* The size of the command's header, or 0 if it gets no hint: only database 0 is prefetched. */
+static size_t hinted_header_size(const u8 *data, size_t size)
+{
+    if (size >= KV_EXTENDED_HEADER_SIZE && data[0] == KV_EXTENDED)
+        return data[10] == 0 && (data[11] & KV_ORIGIN_AUDIENCE) == 0 ? KV_EXTENDED_HEADER_SIZE : 0;
+    return size >= KV_ENCODING_HEADER_SIZE && data[0] < KV_SHORT_OPCODES ? KV_ENCODING_HEADER_SIZE
+                                                                         : 0;
+}
+
 /* Where the key of such a command is in its bytes, if it is whole there; else 0. */
 static u32 key_in(const u8 *data, size_t size)
 {
-    if (size < KV_ENCODING_HEADER_SIZE || data[0] == KV_NONE ||
-        data[0] >= u64_min(KV_COMMAND_END, KV_SHORT_OPCODES))
+    size_t at = hinted_header_size(data, size);
+    enum kv_command command = at != 0 ? kv_opcode_of(data) : KV_NONE;
+    if (command == KV_NONE || command >= KV_COMMAND_END)
         return 0;
-    /* In RAFT.DO the key, if there is one, is behind a session, a serial and a name. */
-    u32 skipped = data[0] == KV_RAFT_DO ? 3 : 0;
-    if (skipped == 0 && !kv_command_has_keys(kv_command_info((enum kv_command)data[0])))
+    const struct kv_command_info *info = kv_command_info(command);
+    u32 skipped = kv_command_names_user(data);
+    if (command == KV_RAFT_DO)
+        skipped += 3; /* a session, a serial and a name */
+    else if (!kv_command_has_keys(info))
         return 0;
-    skipped += kv_command_names_user(data);
-    size_t at = KV_ENCODING_HEADER_SIZE;
+    else if ((info->flags & KV_SCRIPTING) != 0)
+        skipped += 2; /* the script and the number of keys */
     while (size - at >= 4 && load_u32(data + at) <= size - at - 4) {
         if (skipped-- == 0)
             return (u32)at + 4;

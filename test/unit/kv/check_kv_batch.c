@@ -175,6 +175,27 @@ START_TEST(hint__of_a_transaction_is_its_first_key)
 }
 END_TEST
 
+START_TEST(hint__of_a_script_is_its_first_key)
+{
+    const struct kv_argument words[] = {
+        {(const u8 *)"return 1", 8}, {(const u8 *)"1", 1}, {(const u8 *)"key", 3}};
+    struct kv_origin origin = {.extended = true, .user = {(const u8 *)"me", 2}};
+    u8 bytes[COMMAND_MAX];
+    struct machine *machine = kv_create();
+    struct machine_hint hint;
+    size_t size = kv_origin_encoded_size(&origin, words, 3);
+    kv_origin_encode(&limits, &origin, KV_EVAL, words, 3, bytes);
+    machine->ops->hint(SEED, bytes, size, &hint);
+    ck_assert(
+        kv_argument_equals(&words[2], &(struct kv_argument){bytes + hint.key, hint.key_size}));
+    while (size-- > 0) {
+        machine->ops->hint(SEED, bytes, size, &hint);
+        ck_assert_uint_eq(hint.key, 0);
+    }
+    machine->ops->destroy(machine);
+}
+END_TEST
+
 /* ---- the seed ---- */
 
 START_TEST(set_seed__changes_no_digest_and_no_state)
