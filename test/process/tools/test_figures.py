@@ -14,6 +14,7 @@ import pytest
 from cluster import BUILD, CALM, TOP, Case, run
 
 from mailraft.bench import blocks, clusters, data_types, disks, faults, figures, host, publish, recovery, snapshots
+from mailraft.bench import scripts
 from mailraft.bench import chart, everyday, per_machine, regression, replicated, round_trips, spread, turns, verdicts
 from mailraft.bench import applications
 from mailraft.stress import checks
@@ -31,7 +32,8 @@ SERIES = {"series": [[90, 2.5], [0, 0], [70, 1200]], "compactions": 2}
 
 def rows(loads, *servers):
     return turns.summary({(load, server): [{**dict.fromkeys(turns.TIMED, 1), "rate": rate, "errors": 0, "moved": False,
-                                            "others": 0.1, "busiest_cpu": 1 / rate, **SERIES} for rate in RATES[server]]
+                                            "others": 0.1, "busiest_cpu": 1 / rate, "leader_cpu": 1 / rate,
+                                            "per_sync": rate / 10, **SERIES} for rate in RATES[server]]
                           for load in loads for server in servers}, {})
 
 
@@ -67,6 +69,7 @@ class Results(Case):
             "headline": rows(turns.HEADLINE, *everybody), "designs": rows(turns.OF_DESIGNS, *clusters.DESIGNS),
             "multiplexed": {"ratios": [{"load": "pairs", "target": 0.4, "rounds": [0.3, 0.4, 0.5]}]},
             "everyday": rows(everyday.TARGETS, "Redis", "mailraft", everyday.THROUGH_LOG),
+            "scripts": rows(scripts.TARGETS, "Redis", scripts.OURS),
             "replicated": rows(replicated.LOADS, "mailraft", replicated.THEIRS, "Redis", "etcd"),
             "zones": rows([*replicated.LOADS, replicated.FOLLOWER_GET], "mailraft", replicated.THEIRS),
             "sustained": {"keys": 1000, "rows": rows([replicated.SUSTAINED], "mailraft", replicated.THEIRS)},
@@ -107,21 +110,24 @@ class Blocks(Results):
                                ("sustained", ["2.00", "at least 1", "met"]), ("locks", ["0.80", "at least 0.6", "met"]),
                                ("round-trips", ["3.00", "at most 2", "**missed**"]),
                                ("round-trips", ["0.70", "at least 0.65", "met"]),
+                               ("scripts", ["1.25", "at most 1.3", "met"]),
+                               ("scripts", ["19.0", "at least 30", "**missed**"]),
                                ("recovery", ["1.50", "at least 500,000", "**missed**"])):
             self.assertIn(expected, [row[1:] for row in verdicts.judge({part: results[part]})])
 
     def test_a_load_has_its_rate_in_one_table(self):
         texts = blocks.render(self.results())
         tables = [set(re.findall(r"(?m)^\| (.*?) \|", texts[name]))
-                  for name in ("loads", "replicated", "zones", "everyday", "pipelines", "slow-disks")]
-        for load in (*turns.HEADLINE, *everyday.TARGETS):
+                  for name in ("loads", "replicated", "zones", "everyday", "scripts", "pipelines", "slow-disks")]
+        for load in (*turns.HEADLINE, *everyday.TARGETS, *scripts.TARGETS):
             self.assertEqual(sum(load.name in names for names in tables), 1, load.name)
 
     def test_the_cost_per_machine_is_the_busiest_servers(self):
         self.assertIn("| SET, 63 | 0.50 (0.50–0.50) | 1.25 (1.05–2.00) |", blocks.render(self.results())["per-machine"])
 
     def test_a_release_compares_every_load_and_explains_the_slower_ones(self):
-        published = [*turns.HEADLINE, *everyday.TARGETS, *(target.load for target in applications.MULTIPLEXED)]
+        published = [*turns.HEADLINE, *everyday.TARGETS, *scripts.TARGETS,
+                     *(target.load for target in applications.MULTIPLEXED)]
         self.assertLessEqual({load.name for load in published},
                              {load.name for group in regression.GROUPS for load in group.loads})
         found = [{"load": name, "rate": [0.1, rate, 2]}
@@ -265,9 +271,10 @@ class Measuring(Results):
                 contextlib.redirect_stderr(io.StringIO()):
             figures.measure(results, Path(self.directory, "figures.json"), [])
 
-    def test_the_plan_has_nine_headline_rounds_and_fits_35_minutes(self):
-        self.assertGreaterEqual(int(re.search(r"--rounds (\d+)", figures.PLAN["headline"].options)[1]), 9)
-        self.assertLess(sum(part.seconds for part in figures.PLAN.values()), 35 * 60)
+    def test_the_plan_has_nine_rounds_for_the_readme_and_fits_40_minutes(self):
+        for part in ("replicated", "headline"):
+            self.assertGreaterEqual(int(re.search(r"--rounds (\d+)", figures.PLAN[part].options)[1]), 9)
+        self.assertLess(sum(part.seconds for part in figures.PLAN.values()), 40 * 60)
 
     def test_other_parts_keep_their_figures_and_their_commit(self):
         published = self.results()
@@ -310,7 +317,7 @@ class Measuring(Results):
     @pytest.mark.nightly
     @unittest.skipIf(shutil.which(clusters.CURRENT_REDIS) is None, "needs tools/setup newer")
     def test_loads_against_the_current_redis(self):
-        for part in ("everyday", "sustained", "per-machine", "round-trips"):
+        for part in ("everyday", "scripts", "sustained", "per-machine", "round-trips"):
             found = figures.run_part(part, ["--build", BUILD, "--directory", self.directory, *figures.SMOKE.split()])
             for one in blocks.timed_runs(found):
                 self.assertLess(one["errors"], one["sent"], one)  # an election can cause some

@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from mailraft.bench import bitmaps, data_types, disks, memory, recovery, targets
-from mailraft.bench import chart, everyday, per_machine, replicated, round_trips, turns
+from mailraft.bench import chart, everyday, per_machine, replicated, round_trips, scripts, turns
 from mailraft.bench.spread import figure, spread
 from mailraft.stress import checks
 
@@ -129,6 +129,14 @@ def everyday_loads(results: Results) -> str:
     return rates + "\n\n" + measure_table("mailraft alone", [logged_publishes(rows), *remote_latencies(rows)])
 
 
+def script_table(rows: Rows, server: str = scripts.OURS) -> str:
+    return table([f"Load ({rounds_of(rows)} rounds)", f"{server} ops/s", "Redis ops/s", "÷ Redis",
+                  "The leader's CPU ÷ Redis", "Operations per sync"], (
+        [load, *(spread(values_of(rows, load, one)) for one in (server, "Redis")),
+         *(spread(ratios(rows, load, "Redis", key, server)) for key in ("rate", "leader_cpu")),
+         spread(values_of(rows, load, server, "per_sync"))] for load in load_names(rows)))
+
+
 def cost_per_machine(results: Results) -> str:
     rows = results["per-machine"]
     return table([f"The busiest server's CPU ÷ Redis ({rounds_of(rows)} rounds)", "Clients spread over all servers",
@@ -204,6 +212,12 @@ def show(part: str, rows: Rows) -> None:
     """Prints a part for raftbench."""
     turns.show_costs(rows)
     print(BLOCKS[part][1]({part: rows}) + "\n")
+
+
+def show_scripts(rows: Rows) -> None:
+    show("scripts", rows)
+    if any(row["server"] == scripts.OTHER for row in rows):
+        print(script_table(rows, scripts.OTHER) + "\n")
 
 
 def show_round_trips(found: dict[str, Any]) -> None:
@@ -399,6 +413,7 @@ BLOCKS: dict[str, tuple[str, Callable[[Results], str]]] = {
     "replicated": ("replicated", lambda results: comparison(results["replicated"])), "zones": ("zones", zones),
     "sustained": ("sustained", sustained), "everyday": ("everyday", everyday_loads),
     "per-machine": ("per-machine", cost_per_machine),
+    "scripts": ("scripts", lambda results: script_table(results["scripts"])),
     "round-trips": ("round-trips", lambda results: trips(results["round-trips"])),
     "everyday-chart": ("everyday", lambda _: f"![Throughput relative to one Redis, by load]({EVERYDAY_CHART})"),
 }

@@ -23,7 +23,7 @@ from functools import partial
 from mailraft.bench import applications, clusters, costs, fail_over, hostile, idle, loads, networks, reference
 from mailraft.bench import bitmaps, blocks, everyday, faults, memory, recovery, regression, replicated, scale, secure
 from mailraft.bench import data_types, disks, groups, large_values, locks, sentinel, snapshots, tails, targets, verdicts
-from mailraft.bench import per_machine, round_trips
+from mailraft.bench import per_machine, round_trips, scripts
 from mailraft.harness import BUILD, INSTALLED, inputs, open_standard_streams, progress, release
 
 # How it is measured and shown, in this order; by itself only what is marked so.
@@ -43,6 +43,7 @@ PARTS = {
     "small": (loads.small, loads.show, False),
     "headline": (loads.headline, loads.show, False),
     "everyday": (everyday.measure, partial(blocks.show, "everyday"), False),
+    "scripts": (scripts.measure, blocks.show_scripts, False),
     "replicated": (replicated.measure, partial(blocks.show, "replicated"), False),
     "zones": (partial(replicated.measure, in_zones=True), partial(blocks.show, "zones"), False),
     "sustained": (replicated.measure_sustained, blocks.show_sustained, False),
@@ -116,8 +117,9 @@ def read_options():
                         help="run only this part; repeatable. headline: SET and GET against Redis and etcd; faults: "
                              "writes lost here, in etcd and in Redis with Sentinel (needs root); power: the same, when "
                              "all hosts lose power; recovery: restart, "
-                             "catch-up and snapshots; memory: bytes per key; everyday: messages, jobs, scripts and "
-                             "large replies; replicated: against Redis with two replicas and WAITAOF; zones: the "
+                             "catch-up and snapshots; memory: bytes per key; everyday: messages, jobs and large "
+                             "replies; scripts: Lua scripts and BullMQ; "
+                             "replicated: against Redis with two replicas and WAITAOF; zones: the "
                              "same, 1 ms apart; sustained, sustained-zones: the same, through snapshots; "
                              "small: writes of one design; bound: variants of the "
                              "baseline; disks: 1 ms and 5 ms syncs; disk-targets: slow and stopped disks, with "

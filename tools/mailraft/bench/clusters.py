@@ -15,7 +15,8 @@ DESIGNS = list(launcher.DESIGNS)
 # A file of the log has to hold the largest command: with these settings 2 MiB are enough for it.
 SMALL_FILES = ["max-value-bytes 512KiB", "client-input-bytes 1MiB"]
 CURRENT_REDIS = os.environ.get("CURRENT_REDIS") or os.path.join(TOP, "build/references/redis/bin/redis-server")
-WITH_CURRENT_REDIS = {"everyday", "replicated", "zones", "sustained", "sustained-zones", "per-machine", "round-trips"}
+WITH_CURRENT_REDIS = {"everyday", "replicated", "zones", "sustained", "sustained-zones", "per-machine", "round-trips",
+                      "scripts"}
 
 
 class Contender:
@@ -204,7 +205,7 @@ def missing(build, parts):
     if set(parts) & WITH_CURRENT_REDIS:
         needs.append(CURRENT_REDIS)
         own.append("proxy")
-    if "everyday" in parts:
+    if set(parts) & {"everyday", "scripts"}:
         needs.append("node")
     if set(parts) & {"faults", "power"}:
         own += ["raftcheck", "raftdump", "proxy", "switch"]

@@ -1,5 +1,4 @@
-"""Messages, jobs, scripts and large replies, relative to one durable server of the current Redis."""
-import hashlib
+"""Messages, jobs and large replies, relative to one durable server of the current Redis."""
 import os
 import sys
 from collections.abc import Sequence
@@ -15,21 +14,9 @@ BODY = "v" * 100
 FOLLOWER = "FOLLOWER"  # in a load's options: the port of another server
 HERE = os.path.dirname(__file__)
 
-RATE_LIMIT = """local count = redis.call('INCR', KEYS[1])
-if count == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end
-return count"""
-JOB = "".join(f"local function step{i}(job, extra) if job.id then return job.id + extra + {i} end return extra end\n"
-              for i in range(60)) + """local job = cjson.decode(ARGV[1])
-for i = 1, 10 do redis.call('HSET', KEYS[1], 'field' .. i, step1(job, i)) end
-return job.id"""
-
 
 def command(words: str, reply: str) -> tuple[str, ...]:
     return "--command", words, "--expect", reply
-
-
-def script(source: str, words: str, reply: str) -> tuple[str, ...]:
-    return command(f"EVALSHA {hashlib.sha1(source.encode()).hexdigest()} 1 {words}", reply)
 
 
 def receivers(count: int, words: str, reply: str) -> tuple[str, ...]:
@@ -79,8 +66,6 @@ TARGETS: dict[Load, float | None] = {
     Load("GET, 1 client", 1, value=len(BODY), gets=100, keys=KEYS): 0.35,
     Load("GET, 8", 8, value=len(BODY), gets=100, keys=KEYS): 0.5,
     Load("GET, 1 client, at a follower", 1, value=len(BODY), gets=100, keys=KEYS, at_follower=True): None,
-    custom("Rate-limit script, 64 x 16", 64, 16, script(RATE_LIMIT, "rate:__rand_int__ 600000", ":")): 0.7,
-    custom("Job script of 6 KB, 32 x 4", 32, 4, script(JOB, 'job:__rand_int__ {"id":7,"name":"mail"}', ":7\r\n")): 0.7,
     custom("ZRANGE of 50 with scores, 32 x 8", 32, 8, command("ZRANGE ranks 1000 1049 WITHSCORES", "*100\r\n")): 0.85,
     Load("GET of 100 KB, 8", 8, value=LARGE_BYTES, gets=100, keys=LARGE_KEYS, first=turns.OTHER_KEYS): 0.85,
     custom("HGETALL of 20 fields, 32 x 8", 32, 8, command("HGETALL hash:__rand_int__", "*40\r\n"), HASHES): 0.85,
@@ -105,8 +90,6 @@ def prepare(run: turns.Turns, server: Any) -> None:
     fields = [word for field in range(20) for word in (f"field{field}", "v" * 30)]
     with resp.Connection(f"127.0.0.1:{server.find()[0]}", 30) as connection:
         connection.ask("XGROUP", "CREATE", "stream", "workers", 0, "MKSTREAM")
-        for source in (RATE_LIMIT, JOB):
-            connection.ask("SCRIPT", "LOAD", source)
         for first in range(0, MEMBERS, 500):
             connection.ask("ZADD", "ranks", *(word for rank in range(first, first + 500)
                                               for word in (str(rank * 1.37), f"member:{rank}")))

@@ -5,7 +5,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any, NamedTuple
 
-from mailraft.bench import applications, disks, everyday, locks, networks, replicated, turns
+from mailraft.bench import applications, disks, everyday, locks, networks, replicated, scripts, turns
 from mailraft.bench.spread import spread
 from mailraft.bench.turns import Load
 from mailraft.harness.patience import Stuck
@@ -36,6 +36,10 @@ def fill_everyday(run: Any, cluster: Any, rounds: int) -> None:
     everyday.prepare(run, cluster)
 
 
+def fill_scripts(run: Any, cluster: Any, rounds: int) -> None:
+    scripts.prepare(run, cluster)
+
+
 class Group(NamedTuple):
     """Loads that share a pair of clusters."""
     loads: Sequence[Load]
@@ -48,6 +52,7 @@ GROUPS = [Group([*turns.HEADLINE, *TRANSACTIONS, applications.PAIRS, application
           Group([applications.SLOW_TASKS], fill_keys, networks.Place("slow disks", 0, disks.SYNC_MS * 1000)),
           Group([load for load in everyday.TARGETS if load.name not in {one.name for one in turns.HEADLINE}],
                 fill_everyday),
+          Group(list(scripts.TARGETS), fill_scripts),
           Group(BACKLOG, fill_backlog, replicated.ZONES)]
 
 

@@ -4,7 +4,7 @@ from functools import partial
 from statistics import median
 from typing import Any
 
-from mailraft.bench import blocks, everyday, groups, locks, recovery, replicated, round_trips, targets, turns
+from mailraft.bench import blocks, everyday, groups, locks, recovery, replicated, round_trips, scripts, targets, turns
 from mailraft.bench.blocks import Rows
 from mailraft.bench.targets import AT_LEAST, AT_MOST
 
@@ -27,6 +27,15 @@ def of_everyday(rows: Rows) -> Targets:
     yield words, median(values), AT_LEAST, everyday.LOG_OF_SET
     for words, values in blocks.remote_latencies(rows):
         yield words, median(values), AT_MOST, everyday.REMOTE_P99_MS
+
+
+def of_scripts(rows: Rows) -> Targets:
+    for load, target in scripts.TARGETS.items():
+        yield from rate_against(rows, load.name, "Redis", target.rate_min)
+        shares = blocks.ratios(rows, load.name, "Redis", "leader_cpu", scripts.OURS)
+        yield f"{load.name}: the leader's CPU ÷ Redis", median(shares), AT_MOST, target.leader_cpu_max
+    counts = blocks.values_of(rows, scripts.JOB.name, scripts.OURS, "per_sync")
+    yield f"{scripts.JOB.name}: scripts per sync", median(counts), AT_LEAST, scripts.JOBS_PER_SYNC_MIN
 
 
 def of_replicated(rows: Rows) -> Targets:
@@ -67,7 +76,7 @@ def of_recovery(found: dict[str, Any]) -> Targets:
 PARTS: dict[str, Any] = {
     **targets.PARTS, "everyday": of_everyday, "replicated": of_replicated, "zones": of_zones,
     "sustained": of_sustained, "sustained-zones": lambda found: in_zones(of_sustained(found)), "recovery": of_recovery,
-    "round-trips": of_round_trips,
+    "round-trips": of_round_trips, "scripts": of_scripts,
     "locks": partial(of_one_load, limit=locks.TARGET), "groups": partial(of_one_load, limit=groups.TARGET)}
 
 
