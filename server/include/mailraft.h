@@ -187,7 +187,8 @@ struct mailraft_options {
     uint64_t restore_age_ms;
 
     /* Discards the stored state of a `machine` that has one, even another cluster's, and rebuilds
-     * it from the snapshot and the log. This applies to every start while it is set. */
+     * it from the snapshot and the log. This applies to every start while it is set. Without it,
+     * SALVAGE fails with MAILRAFT_MISMATCH if the stored state is ahead of the log in `from`. */
     bool rebuild_state;
 
     /* mailraft_join: the ID of a dead member, which is removed when this server has caught up and
@@ -231,6 +232,15 @@ void mailraft_destroy(struct mailraft *server);
  * Blocks. */
 enum mailraft_result mailraft_make(const struct mailraft_options *options,
                                    struct mailraft_answer *told, struct mailraft_error *error);
+
+/* Writes a backup for MAILRAFT_RESTORE from the stored state of options->machine, whose server must
+ * not be running (MAILRAFT_LOCKED). It needs neither a log nor a position, so it also admits an
+ * existing database. The library's sessions are not included. `told` receives notes for the
+ * operator, and may be NULL. MAILRAFT_MISSING if no state is stored; MAILRAFT_EXISTS if `path`
+ * exists. Blocks. */
+enum mailraft_result mailraft_backup_state(const struct mailraft_options *options, const char *path,
+                                           struct mailraft_answer *told,
+                                           struct mailraft_error *error);
 
 /* Recovers access to a key-value store whose admin passwords are lost. Generates a password for
  * user "rescue", which has full access to this server from its next start until the one after that.

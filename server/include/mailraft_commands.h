@@ -8,12 +8,14 @@
  *     static void apply(void *state, const struct mailraft_entry *entry, const void *command,
  *                       size_t size, struct mailraft_writer *answer)
  *     {
- *         mailraft_command_apply(commands, 2, state, entry, command, size, answer);
+ *         if (!mailraft_command_apply(commands, 2, state, entry, command, size, answer) &&
+ *             entry->logged_version > VERSION)
+ *             entry->refuse(entry, "unknown command: upgrade this program");
  *     }
  *
  * Callers encode commands with mailraft_command_make. Names persist in the log, so keep the old
- * name in the table when you rename a command. Deploy a new command to all servers before
- * submitting it, or their states diverge.
+ * name in the table when you rename a command. A new command needs a new mailraft_machine.version.
+ * Put it last, and leave it out of the count until entry->logged_version has reached that version.
  *
  * Thread: any. There is nothing to link. */
 #ifndef MAILRAFT_COMMANDS_H

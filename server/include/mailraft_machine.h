@@ -6,8 +6,11 @@
  * Servers compare a digest of all commands and replies, and raise MAILRAFT_EVENT_DIVERGED if it
  * differs. A difference that no reply of apply shows goes unnoticed.
  *
- * Thread: one at a time for each state. The whole server waits for the callbacks, so a long command
- * must report its progress. Blocking functions of mailraft.h return MAILRAFT_MISUSE there.
+ * Thread: one at a time for each state, but not always the same one. A batch stays on one thread,
+ * from its first apply to the sync or destroy that ends it, so it may hold a lock or a transaction.
+ * No other callback may hold one when it returns, unless another thread can release it. The whole
+ * server waits for the callbacks, so a long command must report its progress. Blocking functions of
+ * mailraft.h return MAILRAFT_MISUSE there.
  *
  * Every struct begins with its size, so that the application and the library can have different
  * versions: initialise with {.size = sizeof(struct ...)}. Times are in nanoseconds, sizes in
@@ -42,7 +45,21 @@ struct mailraft_entry {
     /* This server's commit index, at least `index`. It differs between servers and at replay: use
      * it for progress reports or to batch side effects, never in the state or in a reply. */
     uint64_t commit_index;
-    struct mailraft_progress *progress; /* never NULL; valid until the callback returns */
+    /* Never NULL. Valid until the callback returns, and after apply until its batch's sync does. */
+    struct mailraft_progress *progress;
+
+    /* The remaining fields exist since 0.6.0. */
+
+    /* The latest mailraft_machine.version in the log before this entry, equal on all servers. The
+     * leader logs a version when all members run it. 0: none has been logged. */
+    uint32_t logged_version;
+    /* Call this, and return, if this server cannot execute a command that others can: its disk has
+     * failed, or the command is unknown and logged_version is newer than the program. The entry
+     * does not count as applied, and the state is only destroyed. The server stops, or its start or
+     * salvage fails, with `why` in the error: MAILRAFT_MISMATCH if the versions differ, otherwise
+     * MAILRAFT_IO. Never refuse a command for being invalid, because all servers would stop.
+     * From read, it fails only the query. */
+    void (*refuse)(const struct mailraft_entry *entry, const char *why);
 };
 
 /* Receives a reply or a saved state. Call write any number of times. */
@@ -106,23 +123,26 @@ struct mailraft_machine {
 
     /* Change this whenever a release of the program changes a reply of apply. Replies are compared
      * only within one version. All versions must give a command the same effect on the state: a
-     * new effect needs a new command. Optional. */
+     * new effect needs a new command, which apply treats as unknown until entry->logged_version
+     * has reached its version. Optional. */
     uint32_t version;
 
     /* For a state on disk, which a start then need not rebuild. Optional, but define both or
      * neither; they require snapshots.
      *
-     * sync follows each batch of commands. It stores the changes and `position`, at most
-     * MAILRAFT_POSITION_SIZE_MAX opaque bytes, in one atomic step that need not wait for the disk.
-     * Return false if it fails; the server then stops. destroy discards what was not synced, and
-     * never deletes the stored state.
+     * sync follows each batch of commands, on the same thread. It stores the changes and
+     * `position`, at most MAILRAFT_POSITION_SIZE_MAX opaque bytes, in one atomic step that need not
+     * wait for the disk. Return false if it fails; the server then stops. destroy discards what was
+     * not synced, and never deletes the stored state.
      *
      * A state from create must not touch the stored state until its first sync, which replaces it
      * and must be durable; the replaced state may still be open. Before that sync, a state may
      * apply a whole log and be saved, so its snapshot must include the unsynced commands. */
     bool (*sync)(void *state, const void *position, size_t size);
-    /* Called at each start. Sets `*state` to the stored state and writes its position, or leaves
-     * `*state` NULL if none is stored. Return false if it cannot be read; the start then fails. */
+    /* Called at each start, before a salvage, and by mailraft_backup_state. Sets `*state` to the
+     * stored state and writes its position, or leaves `*state` NULL if none is stored. Write no
+     * position for existing data that sync has never stored. Return false if the state cannot be
+     * read; the call then fails. */
     bool (*reopen)(void *context, void **state, struct mailraft_writer *position);
 };
 

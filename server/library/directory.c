@@ -17,7 +17,7 @@
 #include "common/rng.h"
 #include "server/clients/access/written_users.h"
 #include "server/kv/lua/script.h"
-#include "server/library/salvage.h"
+#include "server/library/last_copy.h"
 #include "server/replica/lua_build.h"
 #include "server/rules/membership/bootstrap.h"
 #include "server/storage/data_files.h"
@@ -594,8 +594,11 @@ static enum error_code force_new_cluster(struct making *making, struct error *er
         code = machine_owner_check(&making->owner, making->from, NULL, error);
     if (code == ERROR_NONE)
         code = vfs_posix_create_read_only(making->from, &from, error);
+    if (code == ERROR_NONE && making->empty->ops->reopen != NULL)
+        code = error_forgive(error, vfs_lock(from, DATA_LOCK, error), ERROR_MISSING);
     if (code == ERROR_NONE)
-        code = salvage_read(&salvage, making->empty, from, making->settings->report, error);
+        code = (making->discards_stored ? salvage_read : last_copy_salvage)(
+            &salvage, making->empty, from, making->settings->report, error);
     if (code == ERROR_NONE && salvage.metadata_lost)
         assume_owner(making, &salvage);
     if (code == ERROR_NONE)

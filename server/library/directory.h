@@ -27,6 +27,7 @@ struct making {
     const char *from;            /* a snapshot's file, or the directory of a lost cluster */
     u64 age_ms;                  /* restore: as options.restore_age_ms */
     struct consent consent;
+    bool discards_stored; /* as options.rebuild_state */
     bool automatic; /* making_init: with permission to bootstrap (rules/membership/bootstrap.h) */
     struct buffer *told; /* what people should know is appended: sentences, a line each */
     /* restore: how far it is; NULL: nobody wants to know. As options.progress in mailraft.h */

@@ -21,6 +21,7 @@
 #include "server/library/inside.h"
 #include "server/library/misuse.h"
 #include "server/library/opening.h"
+#include "server/replica/stored_state.h"
 #include "server/settings/rewrite.h"
 #include "server/storage/data_files.h"
 
@@ -259,6 +260,8 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
         machine->ops->destroy(machine);
     if (code == ERROR_NONE)
         code = opening_check(server, error);
+    if (code == ERROR_NONE)
+        code = stored_state_end_start(server->server, error);
     if (code == ERROR_NONE && unrecorded)
         machine_owner_record(&owner, server->vfs, &server->report);
     return code;

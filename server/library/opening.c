@@ -126,6 +126,7 @@ enum error_code opening_make(struct mailraft *server, struct buffer *told, struc
                             .age_ms = options->restore_age_ms,
                             .consent = {(options->consent & MAILRAFT_MAY_LOSE) != 0,
                                         (options->consent & MAILRAFT_MAY_LACK) != 0},
+                            .discards_stored = options->rebuild_state,
                             .automatic = options->founding == MAILRAFT_AUTO,
                             .told = told,
                             .progress = options->progress,

@@ -83,6 +83,8 @@ void salvage_apply(struct salvage *salvage, const struct entry *entry)
         return;
     if (apply(salvage, entry) != ERROR_NONE)
         (void)error_add(&salvage->error, "entry %" PRIu64, entry->id.index);
+    if (salvage->machine->refusal != NULL)
+        salvage->error = *salvage->machine->refusal;
     salvage->head.last = entry->id;
     salvage->head.time_ns = entry->time_ns;
 }

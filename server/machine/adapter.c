@@ -1,6 +1,8 @@
 /* adapter.c - see adapter.h. What it stores is described in adapter_format.h. */
 #include "server/machine/adapter.h"
 
+#include <inttypes.h>
+
 #include "common/crc32c.h"
 #include "common/feature.h"
 #include "common/memory.h"
@@ -17,6 +19,13 @@ struct adapter {
     void *state;
     struct adapter_head head;
     struct buffer answer; /* the one that is being made */
+    bool has_batch;       /* it has applied commands since the last sync */
+    bool is_freed;        /* `state` has been destroyed */
+
+    /* Of the latest command or query. */
+    struct mailraft_progress progress;
+    struct machine_progress *progress_to; /* NULL at replay */
+    struct error refusal;
 
     /* While a state is taken. */
     bool saving;         /* save_begin was called, and save_end was not */
@@ -109,28 +118,48 @@ static const struct adapter *adapter_of_const(const struct machine *machine)
     return start;
 }
 
-struct progress_relay {
-    struct mailraft_progress progress;
-    struct machine_progress *to; /* NULL at replay */
-};
-
 static void report_progress(struct mailraft_progress *progress)
 {
-    struct machine_progress *to = CONTAINER_OF(progress, struct progress_relay, progress)->to;
+    struct machine_progress *to = CONTAINER_OF(progress, struct adapter, progress)->progress_to;
     if (to != NULL)
         to->report(to);
 }
 
-static struct mailraft_entry entry_of(const struct machine_context *context,
-                                      struct progress_relay *relay)
+/* Finds the adapter through `progress`, because the program may pass a copy of the entry. */
+static void refuse(const struct mailraft_entry *entry, const char *why)
 {
-    *relay = (struct progress_relay){{sizeof(relay->progress), report_progress}, context->progress};
+    struct adapter *self = CONTAINER_OF(entry->progress, struct adapter, progress);
+    if (self->refusal.code == ERROR_NONE)
+        (void)error_set(&self->refusal, ERROR_IO, "%s", why != NULL ? why : "no reason given");
+}
+
+static void refuse_command(struct adapter *self, u64 index)
+{
+    const struct error cause = self->refusal;
+    if (self->own.version == self->head.logged)
+        (void)error_set(&self->refusal, ERROR_IO, "the state machine refuses entry %" PRIu64 ": %s",
+                        index, cause.text);
+    else
+        (void)error_set(&self->refusal, ERROR_MISMATCH,
+                        "the state machine of version %" PRIu32 " refuses entry %" PRIu64
+                        ", which was logged under version %" PRIu32 ": %s",
+                        self->own.version, index, self->head.logged, cause.text);
+    self->machine.refusal = &self->refusal;
+}
+
+static struct mailraft_entry entry_of(struct adapter *self, const struct machine_context *context)
+{
+    ASSERT(self->machine.refusal == NULL && !self->is_freed);
+    self->progress = (struct mailraft_progress){sizeof(self->progress), report_progress};
+    self->progress_to = context->progress;
     return (struct mailraft_entry){.size = sizeof(struct mailraft_entry),
                                    .term = context->id.term,
                                    .index = context->id.index,
                                    .time_ns = context->time_ns,
                                    .server = context->taker,
-                                   .progress = &relay->progress,
+                                   .progress = &self->progress,
+                                   .logged_version = self->head.logged,
+                                   .refuse = refuse,
                                    .commit_index =
                                        u64_max(context->commit_index, context->id.index)};
 }
@@ -163,13 +192,17 @@ static void apply(struct machine *machine, const struct machine_context *context
                   size_t size, struct buffer *answer)
 {
     struct adapter *self = adapter_of(machine);
-    struct progress_relay relay;
-    struct mailraft_entry entry = entry_of(context, &relay);
+    struct mailraft_entry entry = entry_of(self, context);
     struct answer_writer writer = begin_answer(self, answer != NULL);
+    self->has_batch = true;
     depth++;
     self->own.apply(self->state, &entry, command, size, &writer.writer);
     depth--;
-    report_progress(&relay.progress); /* a series of commands can be long too */
+    if (self->refusal.code != ERROR_NONE) {
+        refuse_command(self, context->id.index);
+        return;
+    }
+    report_progress(&self->progress); /* a series of commands can be long too */
     struct adapter_head *head = &self->head;
     head->digest = digest_add(head->digest, (u64)crc32c(0, command, size) << 32 | writer.checksum);
     head->paused |= self->own.version != head->logged;
@@ -183,8 +216,7 @@ static void answer_question(struct machine *machine, const struct machine_contex
                             const u8 *question, size_t size, struct buffer *answer)
 {
     struct adapter *self = adapter_of(machine);
-    struct progress_relay relay;
-    struct mailraft_entry entry = entry_of(context, &relay);
+    struct mailraft_entry entry = entry_of(self, context);
     if (size == 0) {
         value_bytes(answer, NULL, 0);
         return;
@@ -197,8 +229,12 @@ static void answer_question(struct machine *machine, const struct machine_contex
     depth++;
     self->own.read(self->state, &entry, question, size, &writer.writer);
     depth--;
-    report_progress(&relay.progress);
-    give_answer(&writer, "the", answer);
+    report_progress(&self->progress);
+    if (self->refusal.code != ERROR_NONE)
+        value_error(answer, "ERR the state machine refuses the query: %s", self->refusal.text);
+    else
+        give_answer(&writer, "the", answer);
+    error_clear(&self->refusal);
     end_answer(self);
 }
 
@@ -355,7 +391,27 @@ static bool sync_state(struct machine *machine, const struct machine_position *p
     depth++;
     bool stored = self->own.sync(self->state, bytes, size);
     depth--;
+    self->has_batch &= !stored;
     return stored;
+}
+
+static void free_state(struct adapter *self)
+{
+    if (self->is_freed)
+        return;
+    snapshot_end(&self->machine);
+    depth++;
+    self->own.destroy(self->state);
+    depth--;
+    self->is_freed = true;
+}
+
+static bool abort_batch(struct machine *machine)
+{
+    struct adapter *self = adapter_of(machine);
+    if (self->has_batch)
+        free_state(self);
+    return self->has_batch;
 }
 
 static enum error_code reopen(const struct machine *machine, struct machine **stored,
@@ -376,7 +432,9 @@ static enum error_code reopen(const struct machine *machine, struct machine **st
     } else if (state != NULL) {
         struct adapter *self = allocate(own);
         self->state = state;
-        if (adapter_position_decode(bytes.data, bytes.size, position, &self->head)) {
+        *position = (struct machine_position){0};
+        if (bytes.size == 0 ||
+            adapter_position_decode(bytes.data, bytes.size, position, &self->head)) {
             pause_unless_recorded(self);
             *stored = &self->machine;
         } else {
@@ -399,10 +457,7 @@ static struct machine *create_empty(const struct machine *machine)
 static void destroy(struct machine *machine)
 {
     struct adapter *self = adapter_of(machine);
-    snapshot_end(machine);
-    depth++;
-    self->own.destroy(self->state);
-    depth--;
+    free_state(self);
     buffer_deinit(&self->restored);
     buffer_deinit(&self->answer);
     memory_free(self);
@@ -419,7 +474,7 @@ static void destroy(struct machine *machine)
 static const struct machine_ops ops_without_snapshots = {BASIC_OPS};
 static const struct machine_ops ops_in_memory = {BASIC_OPS, SNAPSHOT_OPS};
 static const struct machine_ops ops_on_disk = {BASIC_OPS, SNAPSHOT_OPS, .sync = sync_state,
-                                               .reopen = reopen};
+                                               .reopen = reopen, .abort_batch = abort_batch};
 
 /* As this version knows it: an older program's is shorter. */
 static struct mailraft_machine copy_of(const struct mailraft_machine *machine)

@@ -72,8 +72,8 @@ struct machine_anchor {
 struct machine_position {
     u64 cluster;        /* its UUID; 0: it had none yet */
     u64 directory;      /* the ID of the server's data directory */
-    struct entry_id id; /* the last entry that the state includes, */
-    u64 time_ns;        /* and its time */
+    struct entry_id id; /* the last entry that the state includes; index 0: sync never stored it */
+    u64 time_ns;        /* of that entry */
     bool is_invalid;    /* the state must be rebuilt */
 };
 
@@ -202,6 +202,10 @@ struct machine_ops {
      * Errors: ERROR_IO, ERROR_CORRUPT. Blocks. */
     enum error_code (*reopen)(const struct machine *machine, struct machine **stored,
                               struct machine_position *position, struct error *error);
+    /* Frees a state that has unsynced commands, on the thread that applied them, and returns
+     * whether it had any. The machine then supports only digest, version, snapshot_end and
+     * destroy. Required with sync. */
+    bool (*abort_batch)(struct machine *machine);
 
     /* Does a piece of what commands have put off, so that none of them stalls the server (freeing
      * what they removed), of about 0.1 ms. false: nothing is left. Commands do a little of it
@@ -221,6 +225,9 @@ struct machine_ops {
 struct machine {
     const struct machine_ops *ops;
     u64 seed; /* what hints are made with; only the machine changes it */
+    /* Set by `apply` if this server cannot execute the command. The state may hold a part of its
+     * effect, so it must not be applied to, read, saved or synced again. */
+    const struct error *refusal;
 };
 
 /* Destroys a machine that was in use, and gives its memory back to the system. All of it at once

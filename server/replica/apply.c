@@ -228,7 +228,9 @@ static void apply_command(struct server *server, const struct configuration *mem
     context.progress = &server->long_work.progress;
     server->machine->ops->apply(server->machine, &context, entry->payload, entry->payload_size,
                                 writer != NULL ? &server->answer : NULL);
-    if (writer != NULL)
+    if (writer != NULL && server->machine->refusal != NULL)
+        server_fail(server, writer, COMMAND_UNKNOWN_OUTCOME); /* other servers may execute it */
+    else if (writer != NULL)
         reply_to_write(server, writer, context.id.index, server->answer.data, server->answer.size);
 }
 
@@ -429,6 +431,8 @@ static void apply_batch(struct server *server, struct leader_pending *lead)
         struct command *writer =
             own_writes_take_writer(server, lead, entry.id, is_own ? entry.serial : 0);
         struct work_cost cost = server_apply(server, index, writer);
+        if (stored_state_note_refusal(server))
+            break;
         cost.bytes += log_bytes(&raft->log, index, index);
         work_batch_add(&batch, cost);
         raft->last_applied = index;
@@ -436,6 +440,7 @@ static void apply_batch(struct server *server, struct leader_pending *lead)
         if (entry.type == ENTRY_QUOTA && server->machine->ops->usage != NULL)
             note_usage(server); /* it may forbid this server to apply more */
     }
+    stored_state_sync(server); /* it can report progress too */
     long_work_end(server);
     u64 took_ns = clock_monotonic_ns() - batch.began_ns;
     server_snapshot_note_apply_time(server, took_ns);
@@ -454,7 +459,8 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
     /* A long entry needs keep-alives, and those need a term that is on disk. */
     if (before < raft->commit_index && !raft->metadata_unsaved)
         apply_batch(server, lead);
-    stored_state_sync(server);
+    else
+        stored_state_sync(server);
     sample_digest(server);
     const struct machine_ops *ops = server->machine->ops;
     raft->due_ns = ops->due_ns != NULL ? ops->due_ns(server->machine) : 0;

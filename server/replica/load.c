@@ -155,6 +155,10 @@ static void recover_entry(void *context, const struct entry *entry, const u8 *re
         if (!server_skip_stored(server, entry))
             unheard_row_add(&recovering->row, server->machine, &raft->sessions,
                             lineage_at(raft, entry->id.index), entry);
+        if (server->machine->refusal != NULL) {
+            recovering->error = *server->machine->refusal;
+            return;
+        }
         raft->commit_index = entry->id.index;
         raft->last_applied = entry->id.index;
         return;

@@ -47,6 +47,8 @@ static void report(struct machine_progress *progress)
     work->next_ns = now_ns + server->raft.heartbeat_ns;
     work->reported_ns = now_ns;
     liveness_begin_round(&server->liveness, now_ns);
+    if (atomic_load(&server->liveness.disk_ns) != 0) /* the state machine reports from its sync */
+        liveness_begin_wait(&server->liveness, now_ns);
     long_work_pause_clients(server, busy_ns, now_ns);
     send_keep_alives(server, busy_ns);
 }

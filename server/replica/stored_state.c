@@ -88,7 +88,11 @@ enum error_code stored_state_open(struct server *server, const struct metadata *
     }
     if (self->reopened == NULL)
         return ERROR_NONE;
-    if (is_of_directory(&self->position, metadata)) {
+    if (self->position.id.index == 0 && server->world.stored_state != STORED_STATE_RECOVER)
+        return error_set(error, ERROR_CORRUPT,
+                         "the stored state has no position. To bootstrap a cluster from it, call "
+                         "mailraft_backup_state, and restore that backup. " HOW_TO_DISCARD);
+    if (is_of_directory(&self->position, metadata) && self->position.id.index != 0) {
         if (self->position.is_invalid)
             choose_rebuild(server, "a repair had begun to replace it");
         return ERROR_NONE;
@@ -124,6 +128,15 @@ void stored_state_adopt(struct server *server, struct entry_id snapshot, u64 tim
     self->is_stored = true;
     self->is_ahead = true;
     (void)stored_state_skips(server, snapshot, time_ns);
+}
+
+enum error_code stored_state_end_start(struct server *server, struct error *error)
+{
+    if (stored_state_check(server, NULL))
+        stored_state_sync(server);
+    if (server->failure.code != ERROR_NONE)
+        *error = server->failure;
+    return server->failure.code;
 }
 
 void stored_state_deinit(struct server *server)
@@ -162,23 +175,32 @@ bool stored_state_check(struct server *server, const struct leader_pending *lead
     return !self->has_failed;
 }
 
+bool stored_state_note_refusal(struct server *server)
+{
+    if (server->machine->refusal == NULL)
+        return false;
+    server->failure = *server->machine->refusal;
+    stop(server);
+    return true;
+}
+
 /* ---- storing ---- */
 
-/* A restored cluster that has had no leader may still yield to another restore, and change its
+/* A restored cluster that has committed nothing may still yield to another restore, and change its
  * UUID (founding.h). */
 static bool may_replace_stored(const struct server *server)
 {
-    return !server->stored.awaits_cluster && server->raft.last_applied != 0 &&
-           server->raft.trust.own.origin.provisional_index == 0;
+    return !server->stored.awaits_cluster &&
+           server->raft.last_applied > server->raft.trust.own.origin.provisional_index;
 }
 
-void stored_state_sync(struct server *server)
+static void store(struct server *server)
 {
     struct server_stored_state *self = &server->stored;
     const struct raft *raft = &server->raft;
     struct machine *machine = server->machine;
-    if (machine->ops->sync == NULL || !stored_state_is_current(server) ||
-        server->snapshot.state_freed || server->failure.code != ERROR_NONE)
+    if (!stored_state_is_current(server) || server->snapshot.state_freed ||
+        server->failure.code != ERROR_NONE)
         return;
     /* The leader's snapshot may have the same index as the state that it is to replace. */
     bool is_invalid = server->repair.phase != REPAIR_NONE && server->repair.phase != REPAIR_FAILED;
@@ -202,6 +224,16 @@ void stored_state_sync(struct server *server)
                     ": check its disk, and restart the server",
                     raft->last_applied);
     stop(server);
+}
+
+void stored_state_sync(struct server *server)
+{
+    struct machine *machine = server->machine;
+    if (machine->ops->sync == NULL)
+        return;
+    store(server);
+    if (server->failure.code != ERROR_NONE && machine->ops->abort_batch(machine))
+        server->stored.has_failed = true;
 }
 
 void stored_state_note_install(struct server *server)

@@ -11,7 +11,10 @@
  *
  * A state that may be the last copy of other data is never replaced without the operator's order.
  *
- * Thread: the one that runs the server's rules. */
+ * A batch ends on the thread that began it: with a sync, or, if the server has failed, by freeing
+ * the state.
+ *
+ * Thread: the one that runs the server's rules, or that starts it. */
 #ifndef MAILRAFT_REPLICA_STORED_STATE_H
 #define MAILRAFT_REPLICA_STORED_STATE_H
 
@@ -31,7 +34,15 @@ bool stored_state_covers(const struct server *server, struct entry_id snapshot);
  * `snapshot` is {0, 0} if there is none. May set server->failure. */
 void stored_state_adopt(struct server *server, struct entry_id snapshot, u64 time_ns);
 
+/* Syncs what the start has replayed. Call it on the same thread, once the directory has passed all
+ * checks. Errors: as server->failure. Blocks. */
+WARN_UNUSED enum error_code stored_state_end_start(struct server *server, struct error *error);
+
 /* ---- afterwards ---- */
+
+/* Call after a command was applied. Returns true, with server->failure set, if the machine has
+ * refused it. This also concerns a machine in memory. */
+bool stored_state_note_refusal(struct server *server);
 
 /* Call for each committed entry, in order. Returns true if the machine must not apply it. Sets
  * server->failure if the entry shows that the state is from another history. */
@@ -48,7 +59,7 @@ void stored_state_sync(struct server *server);
 /* An installed snapshot has replaced the server's machine. */
 void stored_state_note_install(struct server *server);
 
-/* Whether the machine has exactly the state of last_applied. Always true for one in memory. */
+/* Whether the machine has exactly the state of last_applied. */
 static inline bool stored_state_is_current(const struct server *server)
 {
     return !server->stored.is_ahead && !server->stored.has_failed;

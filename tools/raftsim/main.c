@@ -608,6 +608,7 @@ int main(int argc, char **argv)
         (void)fclose(trace);
     if (code == 0 && !is_same_again(&arguments))
         code = 1;
+    guest_print_untested(arguments.play.guest, stdout);
     free(arguments.words);
     return code;
 }

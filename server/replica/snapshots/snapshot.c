@@ -110,11 +110,12 @@ static u64 enough_log(const struct server *server)
                    server->raft.snapshot.size / 100 * server->options.snapshot_ratio_percent);
 }
 
-/* Whether replaying the entries since the last snapshot would take longer than a new snapshot. */
+/* Whether replaying the entries since the last snapshot would take longer than a new snapshot. A
+ * state on disk does not replay them. */
 static bool is_replay_slow(const struct server *server)
 {
     u64 limit_ns = server->options.snapshot_apply_ns;
-    return limit_ns != 0 &&
+    return limit_ns != 0 && server->machine->ops->sync == NULL &&
            server->snapshot.apply_ns >= u64_max(limit_ns, server->snapshot.unhindered_ns);
 }
 
@@ -240,6 +241,8 @@ void server_snapshot_note_disk_busy(struct server *server)
 void server_snapshot_work(struct server *server)
 {
     stored_state_sync(server); /* an install or a repair may have come since the last batch */
+    if (server->stored.has_failed)
+        return;
     if (is_due(server))
         begin(server);
     if (server_snapshot_is_going_on(server))

@@ -268,6 +268,17 @@ class Machine(unittest.TestCase):
         self.assertEqual(text.count("3 seeds, 0 failed"), 3)
         self.assertIn("9 run twice, in two processes, with the same replies", text)
         self.assertNotIn("imports", told)
+        self.assertNotIn("NOT TESTED", text)
+
+    def test_the_verdict_says_that_sync_and_reopen_were_not_called(self):
+        machine = self.build(("= restore};", "= restore, .sync = (void *)abort, .reopen = (void *)abort};"))
+        code, text, told = raftsim(*self.CHAOS, "--machine", machine)
+        self.assertEqual(code, 0, text + told)
+        self.assertRegex(text.splitlines()[-1], "^NOT TESTED: .*sync and reopen")
+
+    def test_a_command_that_all_servers_refuse_is_found(self):
+        self.fails("no command stops every server",
+                   ("    say(answer, *from);", '    entry->refuse(entry, "no");\n    say(answer, *from);'))
 
     def test_who_asks_the_clock_is_warned_and_found(self):
         told = self.fails("deterministic replies",

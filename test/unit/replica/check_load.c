@@ -87,7 +87,7 @@ START_TEST(server_load__commands_are_applied_in_rows)
             log_append(&server->raft.log, i == 40 ? &noop : &entry, NULL, 0);
     ck_assert(server_save(server));
     stop();
-    struct machine *machine = malloc(sizeof(*machine));
+    struct machine *machine = calloc(1, sizeof(*machine));
     ops.apply_batch = apply_noted;
     machine->ops = &ops;
     ck_assert_int_eq(try_start(&options, machine, &error), ERROR_NONE);
@@ -135,7 +135,7 @@ START_TEST(server_load__an_entry_that_is_not_known_is_refused)
     (void)log_append(&server->raft.log, &entry, NULL, 0);
     ck_assert(server_save(server));
     stop();
-    struct machine *machine = malloc(sizeof(*machine));
+    struct machine *machine = calloc(1, sizeof(*machine));
     machine->ops = &machine_ops;
     ck_assert_int_eq(try_start(&options, machine, &error), ERROR_MISMATCH);
     ck_assert_ptr_nonnull(strstr(error.text, "entry 3 has type 77"));
@@ -169,7 +169,7 @@ START_TEST(server_load__another_servers_directory_is_refused)
     begin("1");
     stop();
     options.self = 2;
-    struct machine *machine = malloc(sizeof(*machine));
+    struct machine *machine = calloc(1, sizeof(*machine));
     machine->ops = &machine_ops;
     ck_assert_int_eq(try_start(&options, machine, &error), ERROR_MISMATCH);
     ck_assert_ptr_nonnull(strstr(error.text, "belongs to server 1, but --id is 2"));

@@ -245,6 +245,57 @@ START_TEST(recovery__leaves_a_state_alone_without_an_order)
 }
 END_TEST
 
+/* The refusal comes in a running server, or in the replay of a start. */
+START_TEST(refusal__stops_the_server_before_the_entry_counts)
+{
+    for (u64 seed = 1; seed <= 12; seed++) {
+        server_id follower = begin(seed);
+        server_id id = seed % 2 == 0 ? follower : cluster_leader(cluster);
+        u64 stored_index = guest_store_last_index(store_of(id));
+        if (seed % 3 == 0)
+            cluster_take_snapshot(cluster, id);
+        store_of(id)->refuses = true;
+        work(500);
+        for (u32 start = 0; start < 2; start++) {
+            ck_assert_int_eq(cluster_process(cluster, id), PROCESS_STOPPED);
+            ck_assert_ptr_nonnull(strstr(cluster_stop_reason(cluster, id)->text, "refuses entry"));
+            if (start == 0)
+                ck_assert_uint_eq(guest_store_last_index(store_of(id)), stored_index);
+            store_of(id)->policy = STORED_STATE_REBUILD;
+            store_of(id)->refuses = start == 0;
+            cluster_restart(cluster, id);
+            work(1000);
+        }
+        end();
+    }
+}
+END_TEST
+
+START_TEST(salvage__refuses_a_log_that_is_behind_the_stored_state)
+{
+    for (u64 seed = 1; seed <= 4; seed++) {
+        server_id id = begin(seed);
+        struct disk *disk = &cluster->servers[id].disk;
+        struct disk_copy *old = disk_copy_take(disk);
+        work(300);
+        recover(id, CLUSTER_FORCE_NEW);
+        struct disk_copy *whole = disk_copy_take(disk);
+        u64 stored_index = guest_store_last_index(store_of(id));
+        disk_copy_put_back(disk, old); /* before it runs */
+        cluster_run(cluster, 100 * NS_PER_MS);
+        ck_assert_msg(cluster_failure(cluster) == NULL, "%s", cluster_failure(cluster)->text);
+        ck_assert_ptr_nonnull(strstr(cluster_stop_reason(cluster, id)->text, "ahead of the log"));
+        ck_assert_uint_eq(guest_store_last_index(store_of(id)), stored_index);
+        disk_copy_put_back(disk, whole);
+        cluster_restart(cluster, id);
+        work(1500);
+        disk_copy_destroy(old);
+        disk_copy_destroy(whole);
+        end();
+    }
+}
+END_TEST
+
 START_TEST(chaos__holds)
 {
     const char *seeds = getenv("STORED_SEEDS");

@@ -97,12 +97,11 @@ UNIT_HELPER struct mailraft_machine cluster_machine = {.size = sizeof(struct mai
 
 /* ---- servers ---- */
 
-static struct mailraft *cluster_create(u32 id, const struct mailraft_machine *machine)
+/* Valid until the next call. */
+static struct mailraft_options cluster_options(u32 id, const struct mailraft_machine *machine)
 {
     static const char *const designs[] = {"per-state", "dispatch", "step"};
-    char data[1200];
-    struct mailraft *server;
-    struct mailraft_error error = MAILRAFT_ERROR;
+    static _Thread_local char data[1200];
     struct mailraft_options options = MAILRAFT_OPTIONS;
     (void)snprintf(data, sizeof(data), "%s/%u", cluster_root, id);
     options.id = id;
@@ -122,6 +121,14 @@ static struct mailraft *cluster_create(u32 id, const struct mailraft_machine *ma
         cluster_machines[id - 1].context = &cluster_told[id - 1];
         options.machine = &cluster_machines[id - 1];
     }
+    return options;
+}
+
+static struct mailraft *cluster_create(u32 id, const struct mailraft_machine *machine)
+{
+    struct mailraft *server;
+    struct mailraft_error error = MAILRAFT_ERROR;
+    const struct mailraft_options options = cluster_options(id, machine);
     ck_assert_msg(mailraft_create(&options, &server, &error) == MAILRAFT_OK, "%s", error.text);
     return server;
 }

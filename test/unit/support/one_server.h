@@ -166,7 +166,7 @@ static const struct machine_ops one_machine_ops = {.tidy = one_tidy,
 
 static inline struct machine *one_machine(void)
 {
-    struct machine *machine = malloc(sizeof(*machine));
+    struct machine *machine = calloc(1, sizeof(*machine));
     machine->ops = &one_machine_ops;
     return machine;
 }

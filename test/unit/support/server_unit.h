@@ -334,7 +334,7 @@ UNIT_HELPER enum error_code try_start(const struct server_options *options, stru
 UNIT_HELPER void start(const struct server_options *options)
 {
     struct error error;
-    struct machine *machine = with_kv ? kv_create() : malloc(sizeof(*machine));
+    struct machine *machine = with_kv ? kv_create() : calloc(1, sizeof(*machine));
     if (!with_kv)
         machine->ops = &machine_ops;
     ck_assert_msg(try_start(options, machine, &error) == ERROR_NONE, "%s", error.text);

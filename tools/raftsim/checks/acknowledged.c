@@ -250,8 +250,9 @@ static void witness_apply(struct machine *machine, const struct machine_context 
     struct buffer given; /* whether anybody waits for it or not */
     buffer_init(&given);
     server->witness.inner->apply(machine, context, command, size, &given);
-    guest_answered(server, context, command, size, &given);
-    if (answer != NULL)
+    if (machine->refusal == NULL)
+        guest_answered(server, context, command, size, &given);
+    if (answer != NULL && machine->refusal == NULL)
         buffer_append(answer, given.data, given.size);
     buffer_deinit(&given);
 }
@@ -269,6 +270,14 @@ static void witness_read(struct machine *machine, const struct machine_context *
     else if (!server->cluster->failed)
         oracle_read(server, context, question, size, answer->size > 0 && answer->data[0] == '-');
     server->witness.is_over_budget = false;
+}
+
+static void witness_set_version(struct machine *machine, u64 index, u32 version)
+{
+    struct sim_server *server = server_of(machine);
+    if (!server->stray)
+        guest_witness_version(server->cluster, index, version);
+    server->witness.inner->set_version(machine, index, version);
 }
 
 static void witness_snapshot_begin(struct machine *machine)
@@ -402,6 +411,8 @@ struct machine *acknowledged_watch(struct sim_server *server, struct machine *ma
         witness->ops.destroy = witness_destroy;
     }
     witness->ops.read = witness_read;
+    if (server->cluster->config.guest != NULL)
+        witness->ops.set_version = witness_set_version;
     if (server->cluster->config.guest != NULL && machine->ops->snapshot_begin != NULL)
         witness->ops.snapshot_begin = witness_snapshot_begin;
     if (server->cluster->config.plain_machine) {

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "common/clock.h"
-#include "server/library/salvage.h"
+#include "server/library/last_copy.h"
 #include "server/rules/membership/bootstrap.h"
 #include "tools/raftsim/world/inside.h"
 
@@ -124,7 +124,17 @@ enum error_code recovery_perform(struct sim_server *server, struct error *error)
     struct salvage salvage;
     server->disk.instant = true;
     u64 changes = server->disk.writes + server->disk.syncs;
-    enum error_code code = salvage_read(&salvage, empty, &server->disk.vfs, &server->report, error);
+    bool is_salvage = server->recovery == CLUSTER_FORCE_NEW;
+    enum error_code code = (is_salvage ? last_copy_salvage : salvage_read)(
+        &salvage, empty, &server->disk.vfs, &server->report, error);
+    u64 stored_index = guest_store_last_index(&server->guest_host.store);
+    bool loses_state = is_salvage && stored_index > salvage.head.last.index;
+    if (code == ERROR_NONE && loses_state)
+        cluster_fail(server->cluster, "a salvage keeps a newer stored state",
+                     cluster_set_of(server->id),
+                     "server %u salvages through entry %" PRIu64
+                     ", but its stored state includes entry %" PRIu64,
+                     server->id, salvage.head.last.index, stored_index);
     if (server->disk.writes + server->disk.syncs != changes)
         code = error_set(error, ERROR_IO, "the recovery wrote to its source");
     disk_process_ended(&server->disk);
@@ -134,6 +144,8 @@ enum error_code recovery_perform(struct sim_server *server, struct error *error)
     empty->ops->destroy(empty);
     disk_process_ended(&server->disk);
     server->disk.instant = false;
+    if (code != ERROR_NONE && loses_state)
+        return code; /* rightly refused: the next start tries again */
     server->recovery = CLUSTER_RECOVERY_NONE;
     if (code != ERROR_NONE)
         cluster_fail(server->cluster, "recovery", cluster_set_of(server->id), "%s", error->text);

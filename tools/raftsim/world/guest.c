@@ -19,6 +19,9 @@ struct guest_state {
     bool is_stored;               /* it has been reopened or synced */
     struct guest_journal changes; /* since then */
     u64 last;                     /* the index of its last command; 0: unknown */
+    u64 refused;                  /* the index of a command that its store has refused; 0: none */
+    const struct coroutine *batch_thread; /* NULL: it has no unsynced commands */
+    bool is_start_batch;                  /* the batch began before the server ran */
 };
 
 static const struct mailraft_machine *theirs(const struct guest_state *self)
@@ -41,9 +44,19 @@ static void *create(void *context)
     return self;
 }
 
-static void destroy(void *state)
+/* A simulated server starts and runs on one coroutine, but the library uses two threads. */
+static void check_thread(const struct guest_state *self, const char *call)
 {
-    struct guest_state *self = state;
+    const struct sim_server *server = self->host->server;
+    if (self->batch_thread != NULL && (self->batch_thread != server->cluster->world.running ||
+                                       (self->is_start_batch && server->server != NULL)))
+        cluster_fail(server->cluster, "a batch stays on one thread", cluster_set_of(server->id),
+                     "server %u applied entry " U64 " on one thread, and calls %s on another",
+                     server->id, self->last, call);
+}
+
+static void free_state(struct guest_state *self)
+{
     struct guest_state **at = &self->host->states;
     while (*at != self)
         at = &(*at)->next;
@@ -54,11 +67,27 @@ static void destroy(void *state)
     sim_free(self);
 }
 
+static void destroy(void *state)
+{
+    check_thread(state, "destroy");
+    free_state(state);
+}
+
+static void check_has_not_refused(const struct guest_state *self)
+{
+    const struct sim_server *server = self->host->server;
+    if (self->refused != 0)
+        cluster_fail(server->cluster, "a refusal stops the server", cluster_set_of(server->id),
+                     "server %u uses a state that has refused entry " U64, server->id,
+                     self->refused);
+}
+
 /* A process may end for want of memory while a machine writes its answer: that one is left as it
  * is. */
 static struct guest_state *enter(void *state)
 {
     struct guest_state *self = state;
+    check_has_not_refused(self);
     self->busy = true;
     return self;
 }
@@ -67,10 +96,20 @@ static void apply(void *state, const struct mailraft_entry *entry, const void *c
                   struct mailraft_writer *answer)
 {
     struct guest_state *self = enter(state);
+    const struct sim_server *server = self->host->server;
+    check_thread(self, "apply");
     self->last = entry->index;
-    if (is_durable(self))
+    if (is_durable(self)) {
+        self->batch_thread = server->cluster->world.running;
+        self->is_start_batch = server->server == NULL;
         guest_journal_add_command(&self->changes, entry, command, size);
-    theirs(self)->apply(self->state, entry, command, size, answer);
+    }
+    if (is_durable(self) && guest_store_refuses(server, entry->index)) {
+        self->refused = entry->index;
+        entry->refuse(entry, "injected fault");
+    } else {
+        theirs(self)->apply(self->state, entry, command, size, answer);
+    }
     self->busy = false;
 }
 
@@ -148,7 +187,8 @@ static bool save_next(void *state, size_t bytes_max, struct mailraft_writer *to)
 
 static void save_end(void *state)
 {
-    struct guest_state *self = enter(state);
+    struct guest_state *self = state; /* it may have refused a command */
+    self->busy = true;
     theirs(self)->save_end(self->state);
     self->busy = false;
 }
@@ -167,8 +207,13 @@ static bool sync_state(void *state, const void *position, size_t size)
 {
     struct guest_state *self = state;
     bool is_first = !self->is_stored;
+    check_has_not_refused(self);
+    check_thread(self, "sync");
     self->is_stored = true;
-    return guest_store_sync(self->host->server, &self->changes, is_first, position, size);
+    if (!guest_store_sync(self->host->server, &self->changes, is_first, position, size))
+        return false;
+    self->batch_thread = NULL;
+    return true;
 }
 
 static bool reopen(void *context, void **state, struct mailraft_writer *position)
@@ -218,7 +263,7 @@ struct machine *guest_machine(struct sim_server *server)
 void guest_end(struct guest_host *host)
 {
     while (host->states != NULL)
-        destroy(host->states);
+        free_state(host->states);
 }
 
 /* ---- what clients say ---- */
@@ -295,6 +340,12 @@ u32 guest_witness(struct cluster *cluster, const struct machine_context *context
     struct process *before = process_enter(&cluster->world, NULL);
     buffer_init(&answer);
     judge->witness->ops->apply(judge->witness, context, command, size, &answer);
+    if (judge->witness->refusal != NULL) {
+        cluster_fail(cluster, "no command stops every server", 0, "%s",
+                     judge->witness->refusal->text);
+        judge->witness->refusal = NULL; /* the failure's report may still query it */
+        value_bytes(&answer, NULL, 0);
+    }
     judge->newest = *context;
     judge->newest.progress = NULL; /* it ends with its process; a check is never a long command */
     const struct value value = value_of(&answer);
@@ -309,6 +360,13 @@ u32 guest_witness(struct cluster *cluster, const struct machine_context *context
     buffer_deinit(&answer);
     (void)process_enter(&cluster->world, before);
     return crc;
+}
+
+void guest_witness_version(struct cluster *cluster, u64 index, u32 version)
+{
+    struct machine *witness = cluster->guest.witness;
+    if (index > witness->ops->version(witness).logged_index)
+        witness->ops->set_version(witness, index, version);
 }
 
 void guest_answered(const struct sim_server *server, const struct machine_context *context,

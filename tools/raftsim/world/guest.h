@@ -50,6 +50,9 @@ WARN_UNUSED enum error_code guest_load(const char *path, FILE *complaints, struc
 WARN_UNUSED enum error_code guest_imports(const char *path, struct buffer *names,
                                           struct error *error);
 
+/* Ends a verdict with the callbacks that the simulator never calls, if any. `guest` may be NULL. */
+void guest_print_untested(const struct guest *guest, FILE *to);
+
 /* ---- guest.c ---- */
 
 struct guest_state;
@@ -120,6 +123,8 @@ void guest_judge_deinit(struct cluster *cluster);
 /* The witness is given a command; returns its answer's checksum. `refused`: it is an error. */
 u32 guest_witness(struct cluster *cluster, const struct machine_context *context, const u8 *command,
                   size_t size, bool *refused);
+/* A server applies an ENTRY_MACHINE_VERSION. */
+void guest_witness_version(struct cluster *cluster, u64 index, u32 version);
 /* `server`'s machine has answered a command of which the witness knows. */
 void guest_answered(const struct sim_server *server, const struct machine_context *context,
                     const u8 *command, size_t size, const struct buffer *answer);

@@ -167,3 +167,10 @@ enum error_code guest_load(const char *path, FILE *complaints, struct guest *gue
         return error_set(error, ERROR_FORMAT, "%s cannot be loaded: %s", path, dlerror());
     return find_machine(object, path, guest, error);
 }
+
+void guest_print_untested(const struct guest *guest, FILE *to)
+{
+    if (guest_is_durable(guest))
+        (void)fprintf(to, "NOT TESTED: the state machine's sync and reopen. The simulator stored "
+                          "the state itself, and called neither.\n");
+}

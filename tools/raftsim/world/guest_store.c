@@ -1,6 +1,7 @@
 /* guest_store.c - see guest_store.h. */
 #include "tools/raftsim/world/guest_store.h"
 
+#include "server/machine/adapter_format.h"
 #include "tools/raftsim/world/inside.h"
 
 /* ---- journals ---- */
@@ -74,11 +75,26 @@ bool guest_store_sync(struct sim_server *server, struct guest_journal *changes, 
     store->syncs =
         sim_grow(store->syncs, &store->sync_capacity, store->sync_count, sizeof(*store->syncs));
     struct guest_sync *sync = &store->syncs[store->sync_count++];
-    *sync = (struct guest_sync){.journal_size = store->journal.size, .position_size = size};
+    struct machine_position decoded;
+    struct adapter_head head;
     ASSERT(size <= sizeof(sync->position));
+    ASSERT(adapter_position_decode(position, size, &decoded, &head));
+    *sync = (struct guest_sync){
+        .journal_size = store->journal.size, .last_index = decoded.id.index, .position_size = size};
     memcpy(sync->position, position, size);
     pass_crash_point(&server->disk);
     return !server->disk.sync_fails;
+}
+
+/* A failed disk lets some commands pass, so that a refusal can come in the middle of a batch. */
+bool guest_store_refuses(const struct sim_server *server, u64 index)
+{
+    return server->guest_host.store.refuses || (server->disk.write_fails && index % 2 == 0);
+}
+
+u64 guest_store_last_index(const struct guest_store *store)
+{
+    return store->sync_count != 0 ? store->syncs[store->sync_count - 1].last_index : 0;
 }
 
 /* Mostly a few syncs are lost, so that the state stays close to the log and the snapshot. */
@@ -155,6 +171,12 @@ static void ignore_progress(struct mailraft_progress *progress)
     (void)progress;
 }
 
+/* The guest has accepted the same commands before. */
+static void ignore_refusal(const struct mailraft_entry *entry, const char *why)
+{
+    (void)entry, (void)why;
+}
+
 u64 guest_store_replay(const struct guest_store *store, const struct mailraft_machine *machine,
                        void *state, struct mailraft_writer *position)
 {
@@ -164,6 +186,7 @@ u64 guest_store_replay(const struct guest_store *store, const struct mailraft_ma
     for (u64 at = replay_snapshot(&store->journal, machine, state); at < store->journal.size;) {
         const u8 *command = next_record(&store->journal, &at, &record);
         record.entry.progress = &progress;
+        record.entry.refuse = ignore_refusal;
         machine->apply(state, &record.entry, command, record.size, &nowhere);
     }
     const struct guest_sync *newest = &store->syncs[store->sync_count - 1];

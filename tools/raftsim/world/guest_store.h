@@ -6,8 +6,8 @@
  *
  * The store is as weak as mailraft_machine.h allows. A power cut returns it to any sync since the
  * state became the stored one. It is a device of its own, so it survives whatever befalls the data
- * directory. It fails when the server's disk does, and a crash at a write can strike before or
- * after each sync.
+ * directory. It fails when the server's disk does: then apply refuses, or sync fails. A crash at a
+ * write can strike before or after each sync.
  *
  * Thread: as cluster.h. */
 #ifndef MAILRAFT_SIM_GUEST_STORE_H
@@ -27,6 +27,7 @@ struct guest_journal {
 
 struct guest_sync {
     u64 journal_size;
+    u64 last_index; /* of the last entry that the state includes */
     u8 position[MAILRAFT_POSITION_SIZE_MAX];
     size_t position_size;
 };
@@ -40,6 +41,7 @@ struct guest_store {
     enum stored_state_policy policy; /* of the operator's starts, until the state is replaced */
     u64 replacements;                /* since the run began */
     u64 power_cuts;
+    bool refuses; /* every command, as a program does that is too old for them */
 };
 
 /* Each records a call on the state. */
@@ -57,6 +59,12 @@ bool guest_store_sync(struct sim_server *server, struct guest_journal *changes, 
  * the index of its last command, or 0 if it has had none since its snapshot. */
 u64 guest_store_replay(const struct guest_store *store, const struct mailraft_machine *machine,
                        void *state, struct mailraft_writer *position);
+
+/* Whether the server's state machine refuses the command at this index. */
+bool guest_store_refuses(const struct sim_server *server, u64 index);
+
+/* The last entry that the stored state includes; 0: none is stored. */
+u64 guest_store_last_index(const struct guest_store *store);
 
 void guest_store_power_cut(struct sim_server *server);
 void guest_store_deinit(struct guest_store *store);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/crc32c.h"
+#include "server/replica/stored_state.h"
 #include "server/rules/entry.h"
 #include "server/rules/membership/lineage.h"
 #include "tools/raftsim/faults/malformed.h"
@@ -237,6 +238,10 @@ static void run_server(struct sim_server *server)
         port->attach(server, machine, &world);
     if (server_create(&options, &world, machine, &made, &server->stop_reason) != ERROR_NONE)
         return;
+    if (stored_state_end_start(made, &server->stop_reason) != ERROR_NONE) {
+        server_destroy(made);
+        return;
+    }
     options_reload(&made->options, &server->options); /* they may have changed during startup */
     server_apply_options(made);
     if (cluster->config.code != NULL)

@@ -7,7 +7,7 @@ static struct machine_ops ops;
 
 static struct machine *create_verifier(void)
 {
-    struct machine *machine = malloc(sizeof(*machine));
+    struct machine *machine = calloc(1, sizeof(*machine));
     ck_assert_ptr_nonnull(machine);
     machine->ops = &ops;
     return machine;

@@ -15,7 +15,8 @@ WASM_OMITTED := $(addprefix common/,tls% sha256.c process.c tcp.c vfs_posix.c li
 		live/live.c)
 WASM_SOURCES := $(filter-out $(WASM_OMITTED),$(COMMON_SOURCES) $(SERVER_SOURCES) $(SIM_SOURCES) $(PROTO_SOURCES) \
 	$(wildcard tools/lib/*/*.c $(LIVE)/*.c) tools/raftsim/why.c tools/raftsim/audit.c) \
-	$(addprefix server/peers/,codec.c faults.c frame.c message_fields.c secret.c) server/library/salvage.c \
+	$(addprefix server/peers/,codec.c faults.c frame.c message_fields.c secret.c) \
+	$(addprefix server/library/,last_copy.c salvage.c) \
 	$(addprefix server/clients/,access/access.c access/rule_names.c access/written_users.c commands/status_text.c) \
 	$(addprefix server/clients/push/,blocking_form.c blocking_steps.c keyspace_classes.c tracking_table.c waiters.c \
 		subscribers.c topic_table.c)
