@@ -1,7 +1,10 @@
 """The replicated SQLite example on three processes."""
 import contextlib
 import hashlib
+import os
+import shutil
 import sqlite3
+import subprocess
 import time
 import unittest
 from pathlib import Path
@@ -13,14 +16,21 @@ from cluster import CALM, SLOW, Case, wait_until
 from sqlite_cluster import ROWS_PER_MIB, ask, build, database, grow, insert_sql, launch, must, send, snapshot, stop
 
 SETTINGS = CALM + "admin-port yes\ntrailing-entries 0\nleader-wait 60s\nforward-timeout 60s\n"
-UPGRADE = ((".version = 1", ".version = 2"), ('"error: %s"', '"error: in SQL: %s"'))
+UPGRADE = (("VERSION = 2", "VERSION = 3"), ('"error: %s"', '"error: in SQL: %s"'))
+VERSION_1 = (("VERSION = 2, WORK_LIMIT_SINCE = 2", "VERSION = 1, WORK_LIMIT_SINCE = 9"),)
+# Servers then also compare how much work each command was.
+COMPARE_WORK = (("outcome == SUCCEEDED ? running.rows_hash : 1", "running.rows_hash + running.work"),)
+OTHER_STEP_COUNTS = (("running.work += STEPS_PER_CALL", "running.work += 3 * STEPS_PER_CALL"),)
+NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n {}) "
 
 
 @unittest.skipIf(SLOW > 1, "programs do not bring a sanitizer")
 class SqliteCase(Case):
+    CHANGES = ()
+
     def setUp(self):
         super().setUp()
-        self.program = build(self.directory, "version1")
+        self.program = build(self.directory, "program", self.CHANGES)
         self.servers = self.cluster(3, SETTINGS)
         self.peak_kib = 0
         for server in self.servers.servers:
@@ -33,6 +43,14 @@ class SqliteCase(Case):
 
     def kill(self, server):
         self.end(server, type(server).kill)
+
+    def restart(self, server, program=None, **environment):
+        stop(server)
+        launch(server, program or self.program, **environment)
+        must(server, "SELECT 1")
+
+    def wait_for_alarm(self, server):
+        wait_until("the alarm", lambda: "has diverged" in server.log_text())
 
     def transfer_to(self, server):
         with contextlib.suppress(redis.RedisError), self.servers.wait_for_leader().client() as client:
@@ -85,7 +103,7 @@ class SqliteCase(Case):
         launch(three, self.program)
         wait_until("the snapshot is installed", lambda: database(three) != file, 300)
 
-        upgraded = build(self.directory, "version2", UPGRADE)
+        upgraded = build(self.directory, "upgraded", UPGRADE)
         for server in (one, two, three):
             self.assertRegex(ask(server, "DROP TABLE absent"), "^error: .*no such table")
             self.end(server, stop)
@@ -142,6 +160,131 @@ class Small(SqliteCase):
         launch(three, self.program)
         must(three, "SELECT 1")
         self.assertEqual(self.check_files_are_equal(), 5)
+
+
+@pytest.mark.extended
+class Limits(SqliteCase):
+    CHANGES = COMPARE_WORK
+
+    def test_endless_statements_fail_alike_on_all_servers_and_in_a_replay(self):
+        one, two, three = self.servers.servers
+        self.restart(one, WORK_LIMIT="1000000")
+        must(one, "CREATE TABLE t(id INTEGER PRIMARY KEY, v);" + "".join(f"CREATE TABLE t{i}(v);" for i in range(99)))
+        self.restart(two, WORK_LIMIT="1")  # it has to load the schema, and its own limit is not the command's
+        stop(three)  # it gets all commands in few batches
+        endless = NUMBERS.format("")
+        for sql in (endless + "SELECT count(*) FROM n", endless + "INSERT INTO t(v) SELECT zeroblob(9000) FROM n",
+                    endless + "SELECT hex(zeroblob(9000)), i FROM n ORDER BY -i",
+                    "WITH RECURSIVE n(s) AS (SELECT '' UNION ALL SELECT s || hex(zeroblob(500)) FROM n) "
+                    "SELECT max(length(s)) FROM n"):
+            must(one, NUMBERS.format("LIMIT 100") + "INSERT INTO t(v) SELECT i FROM n")
+            self.assertRegex(ask(one, sql), "^error: work limit", sql)
+        self.assertLess(sum(file.stat().st_size for file in Path(one.data).glob("state-*")), 20 << 20)
+        launch(three, self.program, WORK_LIMIT="1000")
+        self.assertRegex(ask(three, f"SELECT ({endless} SELECT count(*) FROM n)"), "^error: work limit")
+        self.restart(two, REBUILD_STATE="1")
+        self.assertEqual(self.check_files_are_equal(), 400)
+
+    def test_temporary_files_are_beside_the_database(self):
+        one = self.servers[1]
+        elsewhere = Path(self.directory, "elsewhere")
+        elsewhere.mkdir()
+        self.restart(one, TMPDIR=str(elsewhere), SQLITE_TMPDIR=str(elsewhere))
+        os.utime(elsewhere, (0, 0))
+        grow(one, 4)
+        must(one, "UPDATE t SET v = zeroblob(4000)")
+        self.assertEqual(elsewhere.stat().st_mtime, 0)
+        self.assertEqual(self.check_files_are_equal(), 4 * ROWS_PER_MIB)
+
+
+@pytest.mark.extended
+class Differences(SqliteCase):
+    def test_a_wrong_row_raises_the_alarm(self):
+        one, _, three = self.servers.servers
+        must(three, "CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t VALUES(1, 100)")
+        must(three, "SELECT 1")
+        stop(three)
+        with contextlib.closing(sqlite3.connect(database(three))) as db, db:
+            db.execute("UPDATE t SET v = 99")
+        launch(three, self.program)
+        must(one, "UPDATE t SET v = v - 1")
+        self.wait_for_alarm(three)
+
+    def test_other_step_counts_raise_the_alarm_even_after_an_upgrade(self):
+        one, two, three = self.servers.servers
+        self.restart(one, WORK_LIMIT="30000")
+        must(one, "CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
+        self.restart(three, build(self.directory, "other", UPGRADE + OTHER_STEP_COUNTS))
+        wait_until("server 1 leads", lambda: self.transfer_to(one))
+        must(one, NUMBERS.format("LIMIT 600") + "INSERT INTO t(v) SELECT i FROM n")
+        upgraded = build(self.directory, "upgraded", UPGRADE)
+        for server in (one, two):
+            self.restart(server, upgraded)
+        wait_until("the alarm", lambda: must(one, "VALUES(1)") and "has diverged" in three.log_text())
+
+    def test_an_older_program_stops_at_a_newer_command(self):
+        one, _, three = self.servers.servers
+        must(one, "CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
+        stop(three)
+        must(one, "INSERT INTO t VALUES(1, 1)")
+        launch(three, build(self.directory, "older", VERSION_1))
+        self.assertEqual(three.process.wait(60), 1)
+        self.assertIn("logged under version 2: unknown command", three.log_text())
+        launch(three, self.program)
+        must(three, "SELECT 1")
+        self.assertEqual(self.check_files_are_equal(), 1)
+
+    def test_an_existing_database_becomes_a_cluster(self):
+        one, two, three = self.servers.servers
+        for server in self.servers.servers:
+            server.kill()
+            shutil.rmtree(server.data)
+        Path(one.data).mkdir()
+        with contextlib.closing(sqlite3.connect(Path(one.data, "state.db"))) as db:
+            db.executescript("CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t VALUES(1, 'old')")
+        backup = str(Path(self.directory, "backup"))
+        subprocess.run([self.program, "1", one.data, self.servers.config], env={"BACKUP_STATE": backup}, check=True,
+                       stdout=subprocess.DEVNULL)
+        launch(one, self.program, RESTORE=backup)
+        for server in (two, three):
+            launch(server, self.program)
+        must(three, "INSERT INTO t VALUES(2, 'new')")
+        self.assertEqual(must(two, "SELECT v FROM t"), "ok old new")
+        self.assertEqual(self.check_files_are_equal(), 2)
+
+
+@pytest.mark.extended
+class Upgrade(SqliteCase):
+    CHANGES = VERSION_1
+
+    def test_commands_get_a_limit_once_all_servers_know_it(self):
+        upgraded = build(self.directory, "upgraded")
+        must(self.servers[1], "CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
+        insert = NUMBERS.format("LIMIT 1000") + "INSERT INTO t(v) SELECT i FROM n"
+        for server in self.servers.servers:
+            must(server, insert)
+            self.restart(server, upgraded, WORK_LIMIT="1000", REBUILD_STATE="1")
+        self.wait_until_compared()
+        self.assertRegex(ask(self.servers[1], insert), "^error: work limit")
+        self.assertEqual(self.check_files_are_equal(), 3000)
+
+
+@pytest.mark.nightly
+class SlowDisk(SqliteCase):
+    """Each page takes 5 ms once the file `slow` exists."""
+    CHANGES = tuple((line, 'usleep(access("slow", F_OK) == 0 ? 5000 : 0);' + line) for line in
+                    ("return watched_of(file)->original->xRead(", "int code = watched->original->xWrite("))
+
+    def test_a_statement_without_steps_and_its_commit_keep_the_leader(self):
+        leader = self.servers.wait_for_leader()
+        grow(leader, 8)
+        must(leader, "SELECT 1")
+        term = leader.info()["raft_current_term"]
+        Path(leader.data, "slow").touch()
+        must(leader, "UPDATE t SET v = zeroblob(4000) WHERE id <= 1000")
+        must(leader, "DROP TABLE t")
+        must(leader, "SELECT 1")
+        self.assertEqual(leader.info()["raft_current_term"], term)
 
 
 @pytest.mark.nightly

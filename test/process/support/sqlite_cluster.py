@@ -1,4 +1,5 @@
 """Runs tools/examples/library/replicated_sqlite.c on the servers of a test cluster."""
+import os
 import re
 import subprocess
 from pathlib import Path
@@ -22,11 +23,11 @@ def build(directory, name, replacements=()):
     return str(program)
 
 
-def launch(server, program):
+def launch(server, program, **environment):
     with open(server.log_path, "ab") as log:
         server.process = subprocess.Popen([program, str(server.number), server.data, server.cluster.config],
                                           stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True,
-                                          preexec_fn=die_with_parent)
+                                          preexec_fn=die_with_parent, env={**os.environ, **environment})
 
 
 def send(server, sql):

@@ -8,22 +8,42 @@
  * and is not logged. A third argument names a configuration file.
  *
  * The database may be larger than memory, and a restart reopens it. Every state has a file of its
- * own, and the link DIRECTORY/state.db names the stored one. If a start refuses the stored state,
- * save that file, then start once with REBUILD_STATE=1 in the environment.
+ * own, and the link DIRECTORY/state.db names the stored one. Temporary files are in DIRECTORY too.
  *
  * Servers replicate the SQL text, so it must have the same result everywhere. Random numbers and
  * the current time are made deterministic, and what depends on a connection or a host is refused.
- * All servers need the same version of SQLite. Trust your clients: an endless statement stops them
- * all.
+ * That includes PRAGMA, so FOREIGN KEYS ARE NOT ENFORCED.
+ *
+ * A line fails when it exceeds its work limit, which counts SQLite's steps and the bytes of new
+ * rows, temporary files and large values. That ends an endless statement within seconds, unless its
+ * steps are very slow, so do not accept SQL from untrusted clients.
+ *
+ * Servers compare a checksum of all changed rows, so a wrong row raises an alarm once a write
+ * touches it. Run one version of SQLite everywhere: another one counts steps differently, and may
+ * fail a line that the others execute, which raises the alarm too. Raise VERSION to upgrade it.
+ * Version 1 skips the commands of version 2, so never return to it once all servers have run 2.
+ *
+ * Environment:
+ *     WORK_LIMIT=N       for the lines that this process reads; 100000000 by default
+ *     BACKUP_STATE=FILE  write a backup of state.db and exit. To replicate an existing database,
+ *                        copy it to DIRECTORY/state.db first
+ *     RESTORE=FILE       bootstrap a cluster from that backup, if DIRECTORY/raft does not exist
+ *     REBUILD_STATE=1    discard the stored state, even one that a start refuses
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE /* NOLINT: a feature test macro */
 #endif
+#define SQLITE_ENABLE_PREUPDATE_HOOK /* the library must have it, as Debian's does */
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
+#include <inttypes.h>
+#include <limits.h>
 #include <mailraft.h>
+#include <pthread.h>
+#include <semaphore.h>
 #include <sqlite3.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,9 +53,22 @@
 
 #define LINK "state.db"
 
-/* A command or query is the sender's clock in milliseconds, a space, and SQL. */
+enum { VERSION = 2, WORK_LIMIT_SINCE = 2 };
+
+/* These define a command's work, so other values need a new kind of command. */
+enum { STEPS_PER_CALL = 100, BYTES_PER_STEP = 8, LARGE_VALUE_BYTES = 256 << 10 };
+
+enum { CHECKSUM_DIGITS = 16, UNFLUSHED_BYTES_MAX = 8 << 20 };
+
+static uint64_t work_limit = 100000000; /* of new commands, and of the queries that run here */
+
+/* A command is "w", its work limit, the sender's clock in milliseconds, and SQL, with spaces
+ * between them. Its reply begins with the checksum. Queries and the commands of version 1 have only
+ * the clock and SQL. The limit is in the log, so that a replay has the same result. */
 struct command {
     uint64_t index;
+    uint64_t work_limit;
+    const char *clock; /* within `text` */
     struct command *next;
     char text[];
 };
@@ -48,24 +81,38 @@ struct state {
     sqlite3_int64 saved_bytes;
     struct command *batch; /* the successful commands of the open transaction, oldest first */
     struct command **batch_end;
+    struct mailraft_progress *batch_progress; /* NULL: nothing was applied since the last sync */
 
-    /* While a client's SQL runs. */
-    bool runs_client;
-    struct mailraft_progress *progress;
-    uint64_t random;
-    bool has_last_rowid;
+    /* Of the outcome and the changed rows of every command. It is stored, so a difference outlasts
+     * an upgrade, during which the library does not compare replies. */
+    uint64_t checksum;
 };
 
-static _Thread_local sqlite3_int64 now_ms;
-static _Thread_local bool is_disk_full;
+/* The client's SQL that this thread runs. */
+static _Thread_local struct running {
+    bool is_active;
+    sqlite3_int64 now_ms;
+    uint64_t random;
+    uint64_t work;
+    uint64_t work_limit;
+    uint64_t rows_hash;
+    bool has_last_rowid;
+    bool is_disk_full;
+} running;
 
-/* A reply must not depend on this server's disk or memory. A restart continues at the last sync. */
+static _Thread_local struct mailraft_progress *progress; /* NULL outside apply, query and sync */
+
+static const char *last_error(const struct state *state)
+{
+    return state->db != NULL ? sqlite3_errmsg(state->db) : strerror(errno);
+}
+
+/* For callbacks that cannot report a failure. A restart continues at the last sync. */
 static void require(bool holds, const struct state *state, const char *what)
 {
     if (holds)
         return;
-    fprintf(stderr, "replicated_sqlite: %s: cannot %s: %s\n", state->file, what,
-            state->db != NULL ? sqlite3_errmsg(state->db) : strerror(errno));
+    fprintf(stderr, "replicated_sqlite: %s: cannot %s: %s\n", state->file, what, last_error(state));
     _exit(74);
 }
 
@@ -74,9 +121,158 @@ static bool try_sql(struct state *state, const char *sql)
     return sqlite3_exec(state->db, sql, NULL, NULL, NULL) == SQLITE_OK;
 }
 
-static void must(struct state *state, const char *sql)
+/* ---- work and progress ---- */
+
+static void keep_alive(void)
 {
-    require(try_sql(state, sql), state, sql);
+    if (progress != NULL)
+        progress->report(progress);
+}
+
+static void count_bytes(int size)
+{
+    running.work += (uint64_t)size / BYTES_PER_STEP;
+}
+
+/* A nonzero result interrupts the statement. */
+static int count_steps(void *context)
+{
+    (void)context;
+    keep_alive();
+    running.work += STEPS_PER_CALL;
+    return running.is_active && running.work > running.work_limit;
+}
+
+/* One step can copy a value of megabytes. Smaller blocks include caches, which differ between
+ * servers. Each block begins with its size, because malloc's own idea of it differs too. */
+static void *reallocate(void *block, int size)
+{
+    sqlite3_int64 *start =
+        realloc(block != NULL ? (sqlite3_int64 *)block - 1 : NULL, sizeof(*start) + (size_t)size);
+    if (start == NULL)
+        return NULL;
+    if (size >= LARGE_VALUE_BYTES) {
+        count_bytes(size);
+        keep_alive();
+    }
+    *start = size;
+    return start + 1;
+}
+
+static void *allocate(int size)
+{
+    return reallocate(NULL, size);
+}
+
+static void release(void *block)
+{
+    free((sqlite3_int64 *)block - 1);
+}
+
+static int size_of(void *block)
+{
+    return (int)((sqlite3_int64 *)block)[-1];
+}
+
+/* Every file gets a copy of its methods, for three reasons. DROP TABLE, count(*) and a checkpoint
+ * take no steps, so they report progress from here. Sorting is work. And SQLITE_FULL means either a
+ * full disk or an exhausted AUTOINCREMENT, of which only the second is the same on all servers. */
+struct watched_methods {
+    sqlite3_io_methods methods;
+    const sqlite3_io_methods *original;
+    int flags;
+    int unflushed_bytes;
+};
+
+static sqlite3_vfs *system_vfs;
+
+static struct watched_methods *watched_of(sqlite3_file *file)
+{
+    return (void *)((char *)file + system_vfs->szOsFile);
+}
+
+static int read_watched(sqlite3_file *file, void *data, int size, sqlite3_int64 offset)
+{
+    keep_alive();
+    return watched_of(file)->original->xRead(file, data, size, offset);
+}
+
+static int write_watched(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)
+{
+    struct watched_methods *watched = watched_of(file);
+    int code = watched->original->xWrite(file, data, size, offset);
+    running.is_disk_full |= code == SQLITE_FULL;
+    if (watched->flags & (SQLITE_OPEN_TEMP_JOURNAL | SQLITE_OPEN_TRANSIENT_DB))
+        count_bytes(size);
+    if (watched->flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL))
+        watched->unflushed_bytes += size;
+    /* One large flush could not report its progress. */
+    if (code == SQLITE_OK && watched->unflushed_bytes >= UNFLUSHED_BYTES_MAX) {
+        watched->unflushed_bytes = 0;
+        code = watched->original->xSync(file, SQLITE_SYNC_NORMAL);
+    }
+    keep_alive();
+    return code;
+}
+
+static int open_watched(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags,
+                        int *out_flags)
+{
+    struct watched_methods *watched = watched_of(file);
+    int code = system_vfs->xOpen(system_vfs, name, file, flags, out_flags);
+    (void)vfs;
+    if (code == SQLITE_OK) {
+        *watched = (struct watched_methods){*file->pMethods, file->pMethods, flags, 0};
+        watched->methods.xRead = read_watched;
+        watched->methods.xWrite = write_watched;
+        file->pMethods = &watched->methods;
+    }
+    return code;
+}
+
+/* ---- the checksum ---- */
+
+static uint64_t mix(uint64_t hash, uint64_t more)
+{
+    hash = (hash ^ more) + 0x9e3779b97f4a7c15;
+    hash = (hash ^ hash >> 30) * 0xbf58476d1ce4e5b9;
+    hash = (hash ^ hash >> 27) * 0x94d049bb133111eb;
+    return hash ^ hash >> 31;
+}
+
+static uint64_t mix_value(uint64_t hash, sqlite3_value *value)
+{
+    int type = sqlite3_value_type(value);
+    if (type == SQLITE_INTEGER || type == SQLITE_FLOAT) { /* a column may hold 1.0 as either */
+        double real = sqlite3_value_double(value);
+        uint64_t bits;
+        memcpy(&bits, &real, sizeof(bits));
+        return mix(mix(hash, bits), (uint64_t)sqlite3_value_int64(value));
+    }
+    const unsigned char *bytes = sqlite3_value_blob(value);
+    for (int i = 0, size = bytes != NULL ? sqlite3_value_bytes(value) : 0; i < size; i++)
+        hash = (hash ^ bytes[i]) * 0x100000001b3;
+    return mix(hash, (uint64_t)type);
+}
+
+/* Adds the hashes, so that the order of the rows does not matter. */
+static void hash_row(void *context, sqlite3 *db, int operation, const char *database,
+                     const char *table, sqlite3_int64 old_rowid, sqlite3_int64 new_rowid)
+{
+    uint64_t hash = (uint64_t)operation;
+    (void)context, (void)database, (void)table, (void)old_rowid, (void)new_rowid;
+    for (int i = 0; running.is_active && i < sqlite3_preupdate_count(db); i++) {
+        sqlite3_value *value;
+        if (operation != SQLITE_INSERT && sqlite3_preupdate_old(db, i, &value) == SQLITE_OK)
+            hash = mix_value(hash, value);
+        if (operation != SQLITE_DELETE && sqlite3_preupdate_new(db, i, &value) == SQLITE_OK) {
+            hash = mix_value(hash, value);
+            if (sqlite3_value_type(value) == SQLITE_TEXT ||
+                sqlite3_value_type(value) == SQLITE_BLOB)
+                count_bytes(sqlite3_value_bytes(value));
+        }
+    }
+    running.rows_hash += hash;
 }
 
 /* ---- deterministic SQL ---- */
@@ -84,54 +280,22 @@ static void must(struct state *state, const char *sql)
 static int current_time(sqlite3_vfs *vfs, sqlite3_int64 *julian_ms)
 {
     (void)vfs;
-    *julian_ms = now_ms + 210866760000000; /* 1970 as a Julian date */
+    *julian_ms = running.now_ms + 210866760000000; /* 1970 as a Julian date */
     return SQLITE_OK;
 }
 
-/* SQLITE_FULL means either a full disk or an exhausted AUTOINCREMENT. Only the second is the same
- * on all servers, so every file gets a copy of its methods that notes the first. */
-struct watched_methods {
-    sqlite3_io_methods methods;
-    const sqlite3_io_methods *original;
-};
-
-static int write_watched(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)
-{
-    const struct watched_methods *watched = (const void *)file->pMethods;
-    int code = watched->original->xWrite(file, data, size, offset);
-    is_disk_full |= code == SQLITE_FULL;
-    return code;
-}
-
-static int open_watched(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int flags,
-                        int *out_flags)
-{
-    sqlite3_vfs *original = sqlite3_vfs_find(NULL);
-    struct watched_methods *watched = (void *)((char *)file + original->szOsFile);
-    int code = original->xOpen(original, name, file, flags, out_flags);
-    (void)vfs;
-    if (code == SQLITE_OK) {
-        *watched = (struct watched_methods){*file->pMethods, file->pMethods};
-        watched->methods.xWrite = write_watched;
-        file->pMethods = &watched->methods;
-    }
-    return code;
-}
-
 /* splitmix64, seeded with the log index. It is predictable, so do not make secrets from it. */
-static uint64_t next_random(sqlite3_context *context)
+static uint64_t next_random(void)
 {
-    struct state *state = sqlite3_user_data(context);
-    uint64_t mixed = state->random += 0x9e3779b97f4a7c15;
-    mixed = (mixed ^ mixed >> 30) * 0xbf58476d1ce4e5b9;
-    mixed = (mixed ^ mixed >> 27) * 0x94d049bb133111eb;
-    return mixed ^ mixed >> 31;
+    uint64_t number = mix(running.random, 0);
+    running.random += 0x9e3779b97f4a7c15;
+    return number;
 }
 
 static void sql_random(sqlite3_context *context, int count, sqlite3_value **values)
 {
     (void)count, (void)values;
-    sqlite3_result_int64(context, (sqlite3_int64)next_random(context));
+    sqlite3_result_int64(context, (sqlite3_int64)next_random());
 }
 
 static void sql_randomblob(sqlite3_context *context, int count, sqlite3_value **values)
@@ -142,14 +306,17 @@ static void sql_randomblob(sqlite3_context *context, int count, sqlite3_value **
         sqlite3_result_error_toobig(context);
         return;
     }
-    unsigned char *bytes = malloc((size_t)size);
+    unsigned char *bytes = sqlite3_malloc((int)size);
     uint64_t bits = 0;
-    require(bytes != NULL, sqlite3_user_data(context), "allocate");
+    if (bytes == NULL) {
+        sqlite3_result_error_nomem(context);
+        return;
+    }
     for (sqlite3_int64 i = 0; i < size; i++) {
-        bits = i % 8 == 0 ? next_random(context) : bits >> 8;
+        bits = i % 8 == 0 ? next_random() : bits >> 8;
         bytes[i] = (unsigned char)bits;
     }
-    sqlite3_result_blob(context, bytes, (int)size, free);
+    sqlite3_result_blob(context, bytes, (int)size, sqlite3_free);
 }
 
 static void sql_refuse(sqlite3_context *context, int count, sqlite3_value **values)
@@ -166,8 +333,7 @@ static bool is_named(const char *name, const char *wanted)
 static int authorize(void *context, int action, const char *first, const char *second,
                      const char *database, const char *trigger)
 {
-    const struct state *state = context;
-    (void)trigger;
+    (void)context, (void)trigger;
     /* ALTER TABLE uses quick_check to test a new constraint. */
     bool is_pragma = action == SQLITE_PRAGMA && !is_named(first, "quick_check");
     bool is_of_connection = is_pragma || action == SQLITE_ATTACH || action == SQLITE_TRANSACTION ||
@@ -179,27 +345,18 @@ static int authorize(void *context, int action, const char *first, const char *s
         is_named(first, "sqlite_sequence") &&
         (action == SQLITE_INSERT || (action == SQLITE_UPDATE && is_named(second, "seq")));
     bool is_refused = is_of_connection || is_position || sets_sequence;
-    return state->runs_client && is_refused ? SQLITE_DENY : SQLITE_OK;
+    return running.is_active && is_refused ? SQLITE_DENY : SQLITE_OK;
 }
 
 /* After the highest rowid, SQLite picks random ones. */
 static void note_row(void *context, int operation, const char *database, const char *table,
                      sqlite3_int64 rowid)
 {
-    struct state *state = context;
-    (void)operation, (void)database, (void)table;
-    state->has_last_rowid |= rowid == INT64_MAX;
+    (void)context, (void)operation, (void)database, (void)table;
+    running.has_last_rowid |= rowid == INT64_MAX;
 }
 
-static int keep_alive(void *context)
-{
-    const struct state *state = context;
-    if (state->runs_client)
-        state->progress->report(state->progress);
-    return 0;
-}
-
-static void make_deterministic(struct state *state)
+static bool make_deterministic(sqlite3 *db)
 {
     static const char *const refused[] = {"changes",
                                           "total_changes",
@@ -210,21 +367,21 @@ static void make_deterministic(struct state *state)
                                           "sqlite_compileoption_used",
                                           "fts3_tokenizer"};
     static const char *modules[] = {"json_each", "json_tree", NULL};
-    sqlite3 *db = state->db;
     int code = sqlite3_drop_modules(db, modules);
-    code |= sqlite3_create_function(db, "random", 0, SQLITE_UTF8, state, sql_random, NULL, NULL);
-    code |= sqlite3_create_function(db, "randomblob", 1, SQLITE_UTF8, state, sql_randomblob, NULL,
-                                    NULL);
+    code |= sqlite3_create_function(db, "random", 0, SQLITE_UTF8, NULL, sql_random, NULL, NULL);
+    code |=
+        sqlite3_create_function(db, "randomblob", 1, SQLITE_UTF8, NULL, sql_randomblob, NULL, NULL);
     for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
         for (int count = 0; count <= 2; count++)
             code |= sqlite3_create_function(db, refused[i], count, SQLITE_UTF8, NULL, sql_refuse,
                                             NULL, NULL);
     }
-    require(code == SQLITE_OK, state, "replace functions");
     sqlite3_limit(db, SQLITE_LIMIT_LENGTH, 16 << 20);
-    sqlite3_set_authorizer(db, authorize, state);
-    sqlite3_update_hook(db, note_row, state);
-    sqlite3_progress_handler(db, 1000, keep_alive, state);
+    sqlite3_set_authorizer(db, authorize, NULL);
+    sqlite3_update_hook(db, note_row, NULL);
+    sqlite3_preupdate_hook(db, hash_row, NULL);
+    sqlite3_progress_handler(db, STEPS_PER_CALL, count_steps, NULL);
+    return code == SQLITE_OK;
 }
 
 /* ---- states and their files ---- */
@@ -254,6 +411,19 @@ static void remove_database(const char *file)
     unlink(file);
 }
 
+/* The table raft_position has the library's position in row 1, and the checksum in row 2. */
+static bool load_checksum(struct state *state)
+{
+    sqlite3_stmt *load = NULL;
+    bool loaded = sqlite3_prepare_v2(state->db, "SELECT max(bytes) FROM raft_position WHERE id = 2",
+                                     -1, &load, NULL) == SQLITE_OK &&
+                  sqlite3_step(load) == SQLITE_ROW;
+    if (loaded)
+        state->checksum = (uint64_t)sqlite3_column_int64(load, 0);
+    sqlite3_finalize(load);
+    return loaded;
+}
+
 /* With synchronous=NORMAL a power failure loses the latest transactions, which the log replays. */
 static bool open_database(struct state *state)
 {
@@ -263,11 +433,13 @@ static bool open_database(struct state *state)
         return false;
     if (sqlite3_open_v2(state->file, &state->db, SQLITE_OPEN_READWRITE, "replicated") != SQLITE_OK)
         return false;
-    make_deterministic(state);
-    return try_sql(state,
+    return make_deterministic(state->db) &&
+           try_sql(state,
                    "PRAGMA locking_mode=EXCLUSIVE; PRAGMA journal_mode=WAL;"
+                   "PRAGMA foreign_keys=OFF; PRAGMA secure_delete=FAST;"
                    "PRAGMA synchronous=NORMAL; PRAGMA journal_size_limit=16777216;"
-                   "CREATE TABLE IF NOT EXISTS raft_position(id INTEGER PRIMARY KEY, bytes)");
+                   "CREATE TABLE IF NOT EXISTS raft_position(id INTEGER PRIMARY KEY, bytes)") &&
+           load_checksum(state);
 }
 
 static void forget_batch(struct state *state)
@@ -299,31 +471,21 @@ static int run_statement(sqlite3_stmt *statement, sqlite3_str *reply)
     int code;
     if (sqlite3_stmt_isexplain(statement)) /* its output can contain addresses */
         return SQLITE_AUTH;
-    while ((code = sqlite3_step(statement)) == SQLITE_ROW) {
+    while ((code = sqlite3_step(statement)) == SQLITE_ROW &&
+           sqlite3_str_errcode(reply) == SQLITE_OK) {
         for (int i = 0; i < sqlite3_column_count(statement); i++) {
             const unsigned char *text = sqlite3_column_text(statement, i);
             sqlite3_str_appendf(reply, "%s%s", i == 0 ? " " : "|",
                                 text != NULL ? (const char *)text : "NULL");
         }
     }
-    return code == SQLITE_DONE ? sqlite3_str_errcode(reply) : code;
+    return code == SQLITE_DONE || code == SQLITE_ROW ? sqlite3_str_errcode(reply) : code;
 }
 
-/* Returns whether all statements succeeded. `answer` may be NULL. */
-static bool run(struct state *state, const struct command *command, bool may_write,
-                struct mailraft_writer *answer)
+static int run_statements(struct state *state, const char *sql, bool may_write, sqlite3_str *reply)
 {
-    sqlite3_str *reply = sqlite3_str_new(state->db);
-    char *after_clock;
-    now_ms = strtoll(command->text, &after_clock, 10);
-    state->random = command->index * 0xd1342543de82ef95;
-    is_disk_full = false;
-    state->has_last_rowid = false;
-    state->runs_client = true;
-    sqlite3_set_last_insert_rowid(state->db, 0);
-    sqlite3_str_appendall(reply, "ok");
     int code = SQLITE_OK;
-    for (const char *sql = after_clock; code == SQLITE_OK && *sql != '\0';) {
+    while (code == SQLITE_OK && *sql != '\0') {
         sqlite3_stmt *statement;
         code = sqlite3_prepare_v2(state->db, sql, -1, &statement, &sql);
         if (statement != NULL)
@@ -331,78 +493,186 @@ static bool run(struct state *state, const struct command *command, bool may_wri
                                                                  : SQLITE_READONLY;
         sqlite3_finalize(statement);
     }
-    state->runs_client = false;
-    bool is_sql_error = code == SQLITE_ERROR || code == SQLITE_CONSTRAINT || code == SQLITE_AUTH ||
-                        code == SQLITE_MISMATCH || code == SQLITE_TOOBIG ||
-                        (code == SQLITE_READONLY && !may_write) ||
-                        (code == SQLITE_FULL && !is_disk_full);
-    require(code == SQLITE_OK || is_sql_error, state, "run a statement");
-    bool succeeded = code == SQLITE_OK && !state->has_last_rowid;
-    if (!succeeded) {
-        const char *why =
-            code == sqlite3_errcode(state->db) ? sqlite3_errmsg(state->db) : sqlite3_errstr(code);
-        sqlite3_free(sqlite3_str_finish(reply));
-        reply = sqlite3_str_new(NULL);
-        sqlite3_str_appendf(reply, "error: %s",
-                            state->has_last_rowid ? "the highest rowid is reserved" : why);
-    }
-    if (answer != NULL)
-        answer->write(answer, sqlite3_str_value(reply), (size_t)sqlite3_str_length(reply));
-    sqlite3_free(sqlite3_str_finish(reply));
-    return succeeded;
+    return code;
 }
 
-static struct command *begin_command(struct state *state, const struct mailraft_entry *entry,
-                                     const void *text, size_t size)
+enum outcome {
+    SUCCEEDED,
+    REJECTED, /* as on every server */
+    BROKEN    /* by this server's disk or memory, on which no reply may depend */
+};
+
+/* Replaces the contents of `reply` by the rows, or by the error. */
+static enum outcome run(struct state *state, const struct command *command, bool may_write,
+                        sqlite3_str *reply)
+{
+    char *sql;
+    sqlite3_str_reset(reply);
+    /* Loads the schema if necessary, which must not count as the command's work. */
+    if (!try_sql(state, "SELECT 1 FROM raft_position")) {
+        sqlite3_str_appendall(reply, last_error(state));
+        return BROKEN;
+    }
+    running = (struct running){.is_active = true,
+                               .now_ms = strtoll(command->clock, &sql, 10),
+                               .random = command->index * 0xd1342543de82ef95,
+                               .work_limit = command->work_limit};
+    sqlite3_set_last_insert_rowid(state->db, 0);
+    sqlite3_str *rows = sqlite3_str_new(state->db);
+    sqlite3_str_appendall(rows, "ok");
+    int code = run_statements(state, sql, may_write, rows);
+    running.is_active = false;
+    bool is_sql_error = code == SQLITE_ERROR || code == SQLITE_CONSTRAINT || code == SQLITE_AUTH ||
+                        code == SQLITE_MISMATCH || code == SQLITE_TOOBIG ||
+                        code == SQLITE_INTERRUPT || (code == SQLITE_READONLY && !may_write) ||
+                        (code == SQLITE_FULL && !running.is_disk_full);
+    const char *why =
+        code == sqlite3_errcode(state->db) ? sqlite3_errmsg(state->db) : sqlite3_errstr(code);
+    enum outcome outcome = REJECTED;
+    if (code != SQLITE_OK && !is_sql_error) {
+        outcome = BROKEN;
+        sqlite3_str_appendall(reply, why);
+    } else if (running.has_last_rowid) {
+        sqlite3_str_appendall(reply, "error: the highest rowid is reserved");
+    } else if (code == SQLITE_INTERRUPT) {
+        sqlite3_str_appendall(reply, "error: work limit exceeded: do less, or raise WORK_LIMIT");
+    } else if (code != SQLITE_OK) {
+        sqlite3_str_appendf(reply, "error: %s", why);
+    } else {
+        outcome = SUCCEEDED;
+        sqlite3_str_append(reply, sqlite3_str_value(rows), sqlite3_str_length(rows));
+    }
+    sqlite3_free(sqlite3_str_finish(rows));
+    return sqlite3_str_errcode(reply) == SQLITE_OK ? outcome : BROKEN;
+}
+
+static struct command *copy_command(const struct mailraft_entry *entry, const void *text,
+                                    size_t size)
 {
     struct command *command = calloc(1, sizeof(*command) + size + 1);
-    require(command != NULL && open_database(state), state, "open the database");
+    if (command == NULL)
+        abort();
     command->index = entry->index;
+    command->work_limit = UINT64_MAX;
+    command->clock = command->text;
     memcpy(command->text, text, size);
-    state->progress = entry->progress;
     return command;
 }
 
-/* The commands between two syncs share one transaction, and each has a savepoint in it. */
+/* Returns false if the command is unknown. A new kind stays unknown until its version is in the
+ * log, so that it has no effect while older servers can be running. */
+static bool parse_command(const struct mailraft_entry *entry, struct command *command)
+{
+    char *after_limit;
+    if (command->text[0] != 'w' || entry->logged_version < WORK_LIMIT_SINCE)
+        return command->text[0] >= '0' && command->text[0] <= '9';
+    command->work_limit = strtoull(command->text + 1, &after_limit, 10);
+    command->clock = after_limit;
+    return true;
+}
+
+static bool undo_command(struct state *state)
+{
+    if (!sqlite3_get_autocommit(state->db))
+        return try_sql(state, "ROLLBACK TO one; RELEASE one");
+    /* An interrupt or INSERT OR ROLLBACK has undone the earlier commands too. */
+    sqlite3_str *ignored = sqlite3_str_new(NULL);
+    bool repeated = try_sql(state, "BEGIN");
+    for (const struct command *each = state->batch; repeated && each != NULL; each = each->next)
+        repeated = run(state, each, true, ignored) == SUCCEEDED;
+    sqlite3_free(sqlite3_str_finish(ignored));
+    return repeated;
+}
+
+static bool commit(struct state *state)
+{
+    char sql[80];
+    forget_batch(state);
+    snprintf(sql, sizeof(sql), "REPLACE INTO raft_position VALUES(2, %" PRId64 "); COMMIT",
+             (int64_t)state->checksum);
+    return sqlite3_get_autocommit(state->db) || try_sql(state, sql);
+}
+
+/* The commands between two syncs share one transaction, and each has a savepoint in it. Consumes
+ * `command`. Returns NULL, or why this server cannot execute it. */
+static const char *execute(struct state *state, struct command *command, sqlite3_str *reply)
+{
+    bool began = open_database(state) &&
+                 try_sql(state, sqlite3_get_autocommit(state->db) ? "BEGIN; SAVEPOINT one"
+                                                                  : "SAVEPOINT one");
+    enum outcome outcome = began ? run(state, command, true, reply) : BROKEN;
+    if (command->text[0] == 'w')
+        state->checksum = mix(state->checksum, outcome == SUCCEEDED ? running.rows_hash : 1);
+    if (outcome == SUCCEEDED) {
+        *state->batch_end = command;
+        state->batch_end = &command->next;
+    } else {
+        free(command);
+    }
+    if (outcome == BROKEN)
+        return sqlite3_str_length(reply) > 0 ? sqlite3_str_value(reply) : last_error(state);
+    bool ended = outcome == SUCCEEDED ? try_sql(state, "RELEASE one") : undo_command(state);
+    /* A state that is not stored yet may replay a whole log, and be saved without a sync. */
+    return ended && (state->is_stored || commit(state)) ? NULL : last_error(state);
+}
+
 static void apply(void *context, const struct mailraft_entry *entry, const void *text, size_t size,
                   struct mailraft_writer *answer)
 {
     struct state *state = context;
-    struct command *command = begin_command(state, entry, text, size);
-    must(state, sqlite3_get_autocommit(state->db) ? "BEGIN; SAVEPOINT one" : "SAVEPOINT one");
-    if (run(state, command, true, answer)) {
-        must(state, "RELEASE one");
-        *state->batch_end = command;
-        state->batch_end = &command->next;
-        command = NULL;
-    } else if (!sqlite3_get_autocommit(state->db)) {
-        must(state, "ROLLBACK TO one; RELEASE one");
-    } else { /* INSERT OR ROLLBACK has undone the earlier commands too */
-        must(state, "BEGIN");
-        for (const struct command *each = state->batch; each != NULL; each = each->next)
-            require(run(state, each, true, NULL), state, "repeat a command");
+    struct command *command = copy_command(entry, text, size);
+    sqlite3_str *reply = sqlite3_str_new(NULL);
+    const char *refusal = NULL;
+    progress = state->batch_progress = entry->progress;
+    if (parse_command(entry, command)) {
+        refusal = execute(state, command, reply);
+    } else {
+        free(command);
+        sqlite3_str_appendall(reply, "error: unknown command");
+        if (entry->logged_version > VERSION) /* the other servers may know it */
+            refusal = "unknown command: upgrade this program";
     }
-    free(command);
-    if (!state->is_stored) { /* it may replay a whole log, and be saved without a sync */
-        must(state, "COMMIT");
-        forget_batch(state);
+    progress = NULL;
+    if (refusal != NULL)
+        entry->refuse(entry, refusal);
+    if (size > 0 && *(const char *)text == 'w') {
+        char checksum[CHECKSUM_DIGITS + 1];
+        snprintf(checksum, sizeof(checksum), "%016" PRIx64, state->checksum);
+        answer->write(answer, checksum, CHECKSUM_DIGITS);
     }
+    answer->write(answer, sqlite3_str_value(reply), (size_t)sqlite3_str_length(reply));
+    sqlite3_free(sqlite3_str_finish(reply));
 }
 
+/* The query "v" asks for the logged version. */
 static void query(void *context, const struct mailraft_entry *entry, const void *text, size_t size,
                   struct mailraft_writer *answer)
 {
-    struct command *command = begin_command(context, entry, text, size);
-    run(context, command, false, answer);
+    struct command *command = copy_command(entry, text, size);
+    sqlite3_str *reply = sqlite3_str_new(NULL);
+    command->work_limit = work_limit;
+    progress = entry->progress;
+    if (command->text[0] == 'v')
+        sqlite3_str_appendf(reply, "%u", entry->logged_version);
+    else if (!open_database(context))
+        entry->refuse(entry, last_error(context));
+    else if (run(context, command, false, reply) == BROKEN)
+        entry->refuse(entry, sqlite3_str_value(reply));
+    progress = NULL;
+    answer->write(answer, sqlite3_str_value(reply), (size_t)sqlite3_str_length(reply));
+    sqlite3_free(sqlite3_str_finish(reply));
     free(command);
 }
 
 /* ---- the stored state ---- */
 
+/* An existing database that was copied here is a plain file. */
 static bool read_link(char file[32])
 {
     memset(file, 0, 32);
-    return readlink(LINK, file, 31) > 0;
+    if (readlink(LINK, file, 31) < 0 && errno == EINVAL)
+        memcpy(file, LINK, sizeof(LINK));
+    return file[0] != '\0';
 }
 
 static bool sync_directory(void)
@@ -415,7 +685,7 @@ static bool sync_directory(void)
 static bool replace_stored(struct state *state)
 {
     char replaced[32];
-    bool replaces = read_link(replaced);
+    bool replaces = read_link(replaced) && strncmp(replaced, "state-", 6) == 0;
     unlink(LINK ".new");
     if (symlink(state->file, LINK ".new") != 0 || !sync_directory() ||
         rename(LINK ".new", LINK) != 0)
@@ -432,6 +702,7 @@ static bool sync_state(void *context, const void *position, size_t size)
 {
     struct state *state = context;
     sqlite3_stmt *store = NULL;
+    progress = state->batch_progress; /* a large commit takes long */
     bool stored = open_database(state) &&
                   (state->is_stored || try_sql(state, "PRAGMA synchronous=FULL")) &&
                   sqlite3_prepare_v2(state->db, "REPLACE INTO raft_position VALUES(1, ?)", -1,
@@ -439,9 +710,9 @@ static bool sync_state(void *context, const void *position, size_t size)
                   sqlite3_bind_blob(store, 1, position, (int)size, SQLITE_STATIC) == SQLITE_OK &&
                   sqlite3_step(store) == SQLITE_DONE;
     sqlite3_finalize(store);
-    forget_batch(state);
-    return stored && (sqlite3_get_autocommit(state->db) || try_sql(state, "COMMIT")) &&
-           (state->is_stored || replace_stored(state));
+    stored = stored && commit(state) && (state->is_stored || replace_stored(state));
+    progress = state->batch_progress = NULL;
+    return stored;
 }
 
 /* A crash leaves the files of states that were never stored. */
@@ -463,8 +734,8 @@ static bool reopen(void *context, void **stored, struct mailraft_writer *positio
     state->is_stored = true;
     bool is_absent = !read_link(state->file) && errno == ENOENT;
     bool opened = state->file[0] != '\0' && open_database(state) &&
-                  sqlite3_prepare_v2(state->db, "SELECT bytes FROM raft_position", -1, &load,
-                                     NULL) == SQLITE_OK &&
+                  sqlite3_prepare_v2(state->db, "SELECT max(bytes) FROM raft_position WHERE id = 1",
+                                     -1, &load, NULL) == SQLITE_OK &&
                   sqlite3_step(load) == SQLITE_ROW;
     if (opened)
         position->write(position, sqlite3_column_blob(load, 0),
@@ -536,7 +807,7 @@ static bool restore_next(void *context, const void *data, size_t size)
 
 static const struct mailraft_machine machine = {.size = sizeof(machine),
                                                 .name = "sqlite",
-                                                .version = 1,
+                                                .version = VERSION,
                                                 .create = create,
                                                 .destroy = destroy,
                                                 .apply = apply,
@@ -548,64 +819,170 @@ static const struct mailraft_machine machine = {.size = sizeof(machine),
                                                 .save_end = save_end,
                                                 .restore_next = restore_next};
 
-static void serve(struct mailraft *server, const char *line)
+/* Version 1 replies to "v" with an SQL error. A new cluster logs its version within moments. */
+static enum mailraft_result find_logged_version(struct mailraft *server, unsigned long *version,
+                                                struct mailraft_error *error)
 {
     struct mailraft_answer reply = MAILRAFT_ANSWER;
+    enum mailraft_result result = MAILRAFT_OK;
+    for (int i = 0; i < 200 && (result = mailraft_read(server, "v", 1, &reply, error)) == 0; i++) {
+        *version = strtoul(reply.data, NULL, 10);
+        if (strcmp(reply.data, "0") != 0)
+            break;
+        usleep(50000);
+    }
+    mailraft_answer_free(&reply);
+    return result;
+}
+
+static void serve(struct mailraft *server, const char *line)
+{
+    static unsigned long logged_version;
+    struct mailraft_answer reply = MAILRAFT_ANSWER;
     struct mailraft_error error = MAILRAFT_ERROR;
+    enum mailraft_result result = MAILRAFT_OK;
     struct timespec now;
+    char limit[32] = "";
     char *command;
+    bool is_read = sqlite3_strnicmp(line, "SELECT", 6) == 0;
+    if (!is_read && logged_version < WORK_LIMIT_SINCE)
+        result = find_logged_version(server, &logged_version, &error);
+    if (result == MAILRAFT_UNKNOWN) /* of that query: the command was not sent */
+        result = MAILRAFT_NO_LEADER;
+    if (!is_read && logged_version >= WORK_LIMIT_SINCE)
+        snprintf(limit, sizeof(limit), "w%" PRIu64 " ", work_limit);
     clock_gettime(CLOCK_REALTIME, &now);
-    int size = asprintf(&command, "%lld %s", now.tv_sec * 1000LL + now.tv_nsec / 1000000, line);
+    int size =
+        asprintf(&command, "%s%lld %s", limit, now.tv_sec * 1000LL + now.tv_nsec / 1000000, line);
     if (size < 0)
         abort();
-    bool is_read = sqlite3_strnicmp(line, "SELECT", 6) == 0;
-    if ((is_read ? mailraft_read : mailraft_do)(server, command, (size_t)size, &reply, &error))
-        printf("%s: %s\n", mailraft_result_word(error.result), error.text);
+    if (result == MAILRAFT_OK)
+        result =
+            (is_read ? mailraft_read : mailraft_do)(server, command, (size_t)size, &reply, &error);
+    bool has_checksum = limit[0] != '\0' && reply.data_size >= CHECKSUM_DIGITS;
+    if (result != MAILRAFT_OK)
+        printf("%s: %s\n", mailraft_result_word(result), error.text);
     else
-        printf("%s\n", (const char *)reply.data);
+        printf("%s\n", (const char *)reply.data + (has_checksum ? CHECKSUM_DIGITS : 0));
     fflush(stdout);
     mailraft_answer_free(&reply);
     free(command);
 }
 
-int main(int argc, char **argv)
+static sem_t finished; /* the input has ended, or the server has stopped by itself */
+static atomic_bool has_input = true;
+
+static void finish(void *context)
 {
-    static sqlite3_vfs vfs;
-    struct mailraft_options options = MAILRAFT_OPTIONS;
+    (void)context;
+    sem_post(&finished);
+}
+
+static void *serve_input(void *server)
+{
+    char *line = NULL;
+    for (size_t room = 0; getline(&line, &room, stdin) > 0;)
+        serve(server, line);
+    free(line);
+    has_input = false;
+    finish(NULL);
+    return NULL;
+}
+
+static int run_server(const struct mailraft_options *options)
+{
     struct mailraft_error error = MAILRAFT_ERROR;
     struct mailraft *server;
-    if (argc < 3) {
-        fprintf(stderr, "usage: replicated_sqlite ID DIRECTORY [CONFIG_FILE]\n");
-        return 64;
+    pthread_t input;
+    sem_init(&finished, 0, 0);
+    if (mailraft_create(options, &server, &error) || mailraft_start(server, &error)) {
+        fprintf(stderr, "replicated_sqlite: %s\n", error.text);
+        mailraft_destroy(server);
+        return 1;
     }
-    if (argc == 3)
-        options.config =
-            "server 1 127.0.0.1:7251\nserver 2 127.0.0.1:7252\nserver 3 127.0.0.1:7253\n";
-    else if ((options.config_file = realpath(argv[3], NULL)) == NULL)
-        return perror(argv[3]), 66;
-    if ((mkdir(argv[2], 0700) != 0 && errno != EEXIST) || chdir(argv[2]) != 0)
-        return perror(argv[2]), 73;
-    setenv("TZ", "UTC", 1); /* for the modifier 'localtime' */
-    vfs = *sqlite3_vfs_find(NULL);
+    if (pthread_create(&input, NULL, serve_input, server) != 0)
+        abort();
+    while (sem_wait(&finished) != 0)
+        continue;
+    bool failed = mailraft_stop(server, &error) != MAILRAFT_OK;
+    if (failed)
+        fprintf(stderr, "replicated_sqlite: %s\n", error.text);
+    if (has_input) /* the other thread may still use the server */
+        _exit(failed);
+    pthread_join(input, NULL);
+    mailraft_destroy(server);
+    return failed;
+}
+
+static int back_up(const struct mailraft_options *options, const char *path)
+{
+    struct mailraft_answer told = MAILRAFT_ANSWER;
+    struct mailraft_error error = MAILRAFT_ERROR;
+    bool failed = mailraft_backup_state(options, path, &told, &error) != MAILRAFT_OK;
+    if (failed)
+        fprintf(stderr, "replicated_sqlite: %s\n", error.text);
+    else
+        fputs(told.data, stdout);
+    mailraft_answer_free(&told);
+    return failed;
+}
+
+static void configure_sqlite(void)
+{
+    static sqlite3_vfs vfs;
+    sqlite3_mem_methods memory;
+    setenv("TZ", "UTC", 1);          /* for the modifier 'localtime' */
+    setenv("SQLITE_TMPDIR", ".", 1); /* the journal of one UPDATE can be as large as the table */
+    sqlite3_config(SQLITE_CONFIG_GETMALLOC, &memory);
+    memory.xMalloc = allocate;
+    memory.xRealloc = reallocate;
+    memory.xFree = release;
+    memory.xSize = size_of;
+    sqlite3_config(SQLITE_CONFIG_MALLOC, &memory);
+    system_vfs = sqlite3_vfs_find(NULL);
+    vfs = *system_vfs;
     vfs.zName = "replicated";
     vfs.szOsFile += (int)sizeof(struct watched_methods);
     vfs.xOpen = open_watched;
     vfs.xCurrentTimeInt64 = current_time;
     sqlite3_vfs_register(&vfs, 0);
+}
+
+/* Returns a path that is still right after chdir, or NULL for NULL. */
+static const char *absolute(const char *path, char to[PATH_MAX])
+{
+    if (path == NULL || path[0] == '/' || getcwd(to, PATH_MAX) == NULL)
+        return path;
+    snprintf(to + strlen(to), PATH_MAX - strlen(to), "/%s", path);
+    return to;
+}
+
+int main(int argc, char **argv)
+{
+    char paths[3][PATH_MAX];
+    struct mailraft_options options = MAILRAFT_OPTIONS;
+    const char *backup = absolute(getenv("BACKUP_STATE"), paths[0]);
+    const char *limit = getenv("WORK_LIMIT");
+    if (limit != NULL)
+        work_limit = limit[strspn(limit, "0123456789")] == '\0' ? strtoull(limit, NULL, 10) : 0;
+    if (argc < 3 || work_limit == 0) {
+        fprintf(stderr, "usage: [WORK_LIMIT=STEPS] replicated_sqlite ID DIRECTORY [CONFIG_FILE]\n");
+        return 64;
+    }
+    if (argc == 3)
+        options.config =
+            "server 1 127.0.0.1:7251\nserver 2 127.0.0.1:7252\nserver 3 127.0.0.1:7253\n";
+    options.config_file = absolute(argv[3], paths[1]);
+    options.from = absolute(getenv("RESTORE"), paths[2]);
+    if ((mkdir(argv[2], 0700) != 0 && errno != EEXIST) || chdir(argv[2]) != 0)
+        return perror(argv[2]), 73;
+    configure_sqlite();
     options.id = (uint32_t)strtoul(argv[1], NULL, 10);
     options.data = "raft";
-    options.founding = MAILRAFT_AUTO;
+    options.founding = options.from != NULL ? MAILRAFT_RESTORE : MAILRAFT_AUTO;
     options.machine = &machine;
     options.rebuild_state = getenv("REBUILD_STATE") != NULL;
     options.say = mailraft_say_stderr;
-    bool started = !mailraft_create(&options, &server, &error) && !mailraft_start(server, &error);
-    char *line = NULL;
-    for (size_t room = 0; started && getline(&line, &room, stdin) > 0;)
-        serve(server, line);
-    free(line);
-    bool failed = !started || mailraft_stop(server, &error) != MAILRAFT_OK;
-    if (failed)
-        fprintf(stderr, "replicated_sqlite: %s\n", error.text);
-    mailraft_destroy(server);
-    return failed;
+    options.ended = finish;
+    return backup != NULL ? back_up(&options, backup) : run_server(&options);
 }
