@@ -11,10 +11,14 @@ from typing import Any
 RESULTS = Path("docs/figures/restarts.json")
 BLOCK = re.compile(r"(?<=<!-- restart table -->\n).*?(?=<!-- end -->)", re.S)
 # By the name of the test in test/process/redis/test_restarts.py.
-COLUMNS = {"test_restart_haproxy_near": "Restart, HAProxy", "test_restart_haproxy_far": "The same, 20 ms",
-           "test_restart_haproxy_plain": "The same, 0 ms, no TLS", "test_restart_sentinel_near": "Restart, Sentinel",
-           "test_restart_sentinel_far": "The same, 20 ms", "test_restart_name": "Restart, one name",
-           "test_crash_haproxy": "Crash, HAProxy", "test_crash_learner": "Crash, local learner"}
+COLUMNS = {"test_restart_haproxy_near": "Restart, HAProxy",
+           "test_restart_haproxy_far": "Restart, HAProxy, 20 ms",
+           "test_restart_haproxy_plain": "Restart, HAProxy, no TLS",
+           "test_restart_sentinel_near": "Restart, Sentinel",
+           "test_restart_sentinel_far": "Restart, Sentinel, 20 ms",
+           "test_restart_name": "Restart, one name",
+           "test_crash_haproxy": "Crash, HAProxy",
+           "test_crash_learner": "Crash, local learner"}
 HARM = {"errors": "{} error{}", "unanswered": "**{} call{} hung**", "duplicates": "**{} duplicate{}**",
         "lost": "**{} lost**", "lost_updates": "**{} lost update{}**", "exits": "**{} exit{}**", "missed": "{} missed"}
 SUMMARY = {"errors": "reported errors", "unanswered": "hung", "stopped": "stopped working",
