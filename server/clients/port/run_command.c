@@ -228,6 +228,7 @@ static bool confirm_login(struct clients *clients, struct connection *connection
     *result = DISPATCH_WAIT;
     if (!checks_may_take(clients, connection, TAKE_ALONE))
         return false;
+    connection->last_command = info != NULL ? info->name : local->name;
     if (!dispatch_refuses(clients, connection, &why)) {
         if (!login_check_users(clients, connection))
             return false;

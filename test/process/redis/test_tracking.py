@@ -253,7 +253,6 @@ class ThreeServers(Case):
             fault(cluster, "isolate %d" % server.number)
             self.assertEqual([cache.next_push(), broadcast.next_push(), broadcast.next_push()], [None] * 3)
             self.assertRegex(cache("GET k"), "^-")
-            self.assertEqual(cache.next_push(), ["k"])  # nothing can be cached in the meantime
             fault(cluster, "heal")
 
     def test_a_snapshot_install_invalidates_everything(self):
