@@ -70,7 +70,7 @@ def summary(results: dict[str, Any]) -> str:
     sentences.append(f"WATCH lost {lost_updates or 'no'} update{'s' * (lost_updates > 1)}.")
     return (f"**Upgrades.** In [{sum(run['faults'] for run in runs.values())} graceful restarts]"
             "(docs/failures.md#what-each-library-sees) under load, with TLS and round trips of up to 20 ms, "
-            + "\n".join(sentences) + "\nSubscribers miss messages while they reconnect. "
+            + " ".join(sentences) + " Subscribers miss messages while they reconnect. "
             "If its own server *crashes*, a library can write twice, and a worker can lose a job.\n")
 
 
