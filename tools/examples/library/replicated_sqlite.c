@@ -16,11 +16,13 @@
  *
  * A line fails when it exceeds its work limit, which counts SQLite's steps and the bytes of new
  * rows, temporary files and large values. That ends an endless statement within seconds, unless its
- * steps are very slow, so do not accept SQL from untrusted clients.
+ * steps are very slow, so do not accept SQL from untrusted clients. The default limit lets a line
+ * write 800 MB of rows. Keep several times that free, because a server with a full disk stops.
  *
- * Servers compare a checksum of all changed rows, so a wrong row raises an alarm once a write
- * touches it. Run one version of SQLite everywhere: another one counts steps differently, and may
- * fail a line that the others execute, which raises the alarm too. Raise VERSION to upgrade it.
+ * Servers compare a checksum of the rows that commands write, so a wrong row raises an alarm once
+ * it affects a write. Run one version of SQLite everywhere: another one counts steps differently,
+ * and may fail a line that the others execute. That raises the alarm too, as other differences can.
+ * Raise VERSION when you upgrade SQLite, because its error messages change.
  * Version 1 skips the commands of version 2, so never return to it once all servers have run 2.
  *
  * Environment:
@@ -255,22 +257,24 @@ static uint64_t mix_value(uint64_t hash, sqlite3_value *value)
     return mix(hash, (uint64_t)type);
 }
 
-/* Adds the hashes, so that the order of the rows does not matter. */
+/* Hashes a new row, or the rowid and first column of a deleted one: versions of SQLite disagree on
+ * the old values of added columns. Adds the hashes, so that the order of the rows does not matter.
+ */
 static void hash_row(void *context, sqlite3 *db, int operation, const char *database,
                      const char *table, sqlite3_int64 old_rowid, sqlite3_int64 new_rowid)
 {
-    uint64_t hash = (uint64_t)operation;
-    (void)context, (void)database, (void)table, (void)old_rowid, (void)new_rowid;
-    for (int i = 0; running.is_active && i < sqlite3_preupdate_count(db); i++) {
-        sqlite3_value *value;
-        if (operation != SQLITE_INSERT && sqlite3_preupdate_old(db, i, &value) == SQLITE_OK)
-            hash = mix_value(hash, value);
-        if (operation != SQLITE_DELETE && sqlite3_preupdate_new(db, i, &value) == SQLITE_OK) {
-            hash = mix_value(hash, value);
-            if (sqlite3_value_type(value) == SQLITE_TEXT ||
-                sqlite3_value_type(value) == SQLITE_BLOB)
-                count_bytes(sqlite3_value_bytes(value));
-        }
+    bool is_delete = operation == SQLITE_DELETE;
+    uint64_t hash = mix((uint64_t)operation, (uint64_t)(is_delete ? old_rowid : new_rowid));
+    sqlite3_value *value;
+    (void)context, (void)database, (void)table;
+    if (is_delete && sqlite3_preupdate_old(db, 0, &value) == SQLITE_OK)
+        hash = mix_value(hash, value);
+    for (int i = 0; !is_delete && i < sqlite3_preupdate_count(db); i++) {
+        if (sqlite3_preupdate_new(db, i, &value) != SQLITE_OK)
+            continue;
+        hash = mix_value(hash, value);
+        if (sqlite3_value_type(value) == SQLITE_TEXT || sqlite3_value_type(value) == SQLITE_BLOB)
+            count_bytes(sqlite3_value_bytes(value));
     }
     running.rows_hash += hash;
 }
