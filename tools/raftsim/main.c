@@ -144,7 +144,7 @@ static const struct argp_option options[] = {
     {"seconds", 'T', "N", 0, "virtual seconds of faults (default: 30)", 1},
     {"load", OPTION_LOAD, "N", 0, "commands per second (default: 100)", 1},
     {"port", OPTION_PORT, "WHEN", 0,
-     "test the client port: always or never (default: if the seed is a multiple of 7)", 1},
+     "test the client port: always or never (default: in two of seven seeds)", 1},
     {"jobs", 'j', "N", 0, "chaos: parallel processes (default: 1)", 1},
     {"keep-going", 'k', NULL, 0, "chaos: continue after a failure", 1},
     {"no-shrink", OPTION_SHRINK, NULL, 0, "chaos, differ: do not minimise a failure", 1},
@@ -380,10 +380,13 @@ static int chaos_of_design(struct arguments *arguments, bool *interrupted)
     if (result.interrupted)
         (void)printf("interrupted: %" PRIu64 " of ", result.seeds);
     (void)printf("%" PRIu64 " seeds, %" PRIu64 " failed, %" PRIu64 " virtual s, %" PRIu64
-                 " operations, %" PRIu64 " events (%" PRIu64 " a second)\n",
+                 " operations, %" PRIu64 " events (%" PRIu64 " a second)",
                  result.interrupted ? count : result.seeds, result.failures,
                  result.virtual_ns / NS_PER_S, result.operations, result.events,
                  result.events * 1000 / u64_max(1, result.wall_ns / NS_PER_MS));
+    if (result.lost_jobs > 0)
+        (void)printf("; jobs lost by blocking pops: %" PRIu64, result.lost_jobs);
+    (void)printf("\n");
     (void)fflush(stdout);
     return result.failures == 0 ? 0 : 1;
 }

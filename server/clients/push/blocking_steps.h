@@ -1,7 +1,7 @@
 /* blocking_steps.h - the decisions of a blocking command, without connections or I/O.
  *
- * blocking.h describes the steps. The client port and the simulator both submit them, and pass each
- * reply back. Times are on the server's monotonic clock.
+ * blocking.h describes the steps. The client port submits them, and passes each reply back.
+ * Times are on the server's monotonic clock.
  *
  * Thread: the port's. */
 #ifndef MAILRAFT_CLIENTS_BLOCKING_STEPS_H

@@ -9,8 +9,7 @@
  * cancels the registration of a read in flight, and a read that completes without its registration
  * is followed by an invalidation. Eviction, lost history and a stale server use the same rule.
  *
- * As in Redis, keys are tracked by name, whatever their database. The table knows no connections,
- * so that the simulator can run it.
+ * As in Redis, keys are tracked by name, whatever their database. The table knows no connections.
  *
  * Thread: the port's. */
 #ifndef MAILRAFT_CLIENTS_TRACKING_TABLE_H

@@ -46,6 +46,33 @@ START_TEST(chaos_plan_init__draws_every_kind_in_varying_subsets)
 }
 END_TEST
 
+START_TEST(chaos_plan_init__with_lulls_draws_every_kind_and_planned_runs)
+{
+    struct chaos_scope scope = everything;
+    bool is_drawn[CHAOS_KIND_END] = {false};
+    u32 planned_faults = 0;
+    scope.lulls = true;
+    for (u64 seed = 1; seed <= 600; seed++) {
+        struct chaos_plan plan;
+        scope.upgrade = seed % 2 == 0;
+        chaos_plan_init(&plan, seed, 30 * NS_PER_S, &scope);
+        for (u32 i = 0; i < plan.count; i++) {
+            const struct chaos_fault *fault = &plan.faults[i];
+            is_drawn[fault->kind] = true;
+            if (!plan.is_planned)
+                continue;
+            planned_faults++;
+            ck_assert(fault->kind == CHAOS_STOP_ANY || fault->kind == CHAOS_TRANSFER);
+            ck_assert(i == 0 || fault[-1].at_ns + fault[-1].for_ns < fault->at_ns);
+        }
+        chaos_plan_deinit(&plan);
+    }
+    for (u32 kind = 0; kind < CHAOS_KIND_END; kind++)
+        ck_assert_msg(is_drawn[kind], "%s is never drawn", chaos_kind_word(kind));
+    ck_assert_uint_gt(planned_faults, 50);
+}
+END_TEST
+
 START_TEST(chaos_plan_init__a_shorter_plan_is_a_prefix)
 {
     struct chaos_plan shorter;

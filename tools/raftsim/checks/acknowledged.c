@@ -147,7 +147,7 @@ static void extend(struct sim_server *server, const struct machine_context *cont
     if (cluster->config.guest != NULL)
         answer.number = guest_witness(cluster, context, command, size, &answer.refused);
     else if (came_through_port(cluster, command, size))
-        cluster->config.port->applied(cluster, id.index, command, size);
+        (void)oracle_apply(server, context, NULL, 0); /* apply_for_port passes the command on */
     else
         answer = oracle_apply(server, context, command, size);
     if (cluster->config.guest == NULL)
@@ -232,11 +232,50 @@ static void see_applied(struct sim_server *server, struct machine *machine,
     server->witness.is_over_budget = false;
 }
 
+/* The model lacks the keys of the port's clients, but they count against the quota. */
+static void measure_port_keys(struct sim_server *server, const struct machine *machine)
+{
+    struct checks *checks = &server->cluster->checks;
+    if (server->cluster->ports != NULL)
+        checks->oracle.port_bytes = server->witness.inner->usage(machine).used_bytes -
+                                    checks->acknowledged.model.used_bytes;
+}
+
+static bool is_new_from_port(const struct sim_server *server, const struct machine_context *context,
+                             const u8 *command, size_t size)
+{
+    return context->id.index > server->cluster->checks.acknowledged.last &&
+           came_through_port(server->cluster, command, size);
+}
+
+/* The port's witness needs the reply, whether a client waits for it here or not. */
+static void apply_for_port(struct machine *machine, const struct machine_context *context,
+                           const u8 *command, size_t size, struct buffer *answer)
+{
+    struct sim_server *server = server_of(machine);
+    struct cluster *cluster = server->cluster;
+    struct buffer reply;
+    buffer_init(&reply);
+    server->witness.inner->apply(machine, context, command, size, &reply);
+    if (answer != NULL)
+        buffer_append(answer, reply.data, reply.size);
+    see(server, machine, context, command, size);
+    if (cluster->checks.acknowledged.last == context->id.index) {
+        measure_port_keys(server, machine);
+        cluster->config.port->applied(cluster, context->id.index, command, size, &reply);
+    }
+    buffer_deinit(&reply);
+}
+
 static void witness_apply(struct machine *machine, const struct machine_context *context,
                           const u8 *command, size_t size, struct buffer *answer)
 {
     struct sim_server *server = server_of(machine);
     long_command_apply(server, context);
+    if (is_new_from_port(server, context, command, size)) {
+        apply_for_port(machine, context, command, size, answer);
+        return;
+    }
     if (has_tiny_budget(server, command, size)) {
         server->witness.inner->apply(machine, context, command, size, answer);
         see_applied(server, machine, context, command, size);
@@ -298,8 +337,17 @@ static u32 witness_apply_batch(struct machine *machine, struct machine_command *
     long_command_apply(server, &commands[0].context);
     u32 done = 0;
     do { /* a batch ends after a tiny budget, but one without a work limit must be applied whole */
+        struct machine_command *first = &commands[done];
+        if (is_new_from_port(server, &first->context, first->data, first->size)) {
+            apply_for_port(machine, &first->context, first->data, first->size,
+                           first->waits ? answers : NULL);
+            commands[done++].answer_end = answers->size;
+            continue;
+        }
         u32 end = done + 1;
         while (end < count &&
+               !is_new_from_port(server, &commands[end].context, commands[end].data,
+                                 commands[end].size) &&
                !has_tiny_budget(server, commands[end - 1].data, commands[end - 1].size))
             end++;
         end = done + server->witness.inner->apply_batch(machine, commands + done, end - done,
@@ -307,7 +355,9 @@ static u32 witness_apply_batch(struct machine *machine, struct machine_command *
         for (; done < end; done++)
             see_applied(server, machine, &commands[done].context, commands[done].data,
                         commands[done].size);
-    } while (done < count && work_max == UINT64_MAX);
+    } while (done < count && (work_max == UINT64_MAX ||
+                              is_new_from_port(server, &commands[done].context, commands[done].data,
+                                               commands[done].size)));
     return done;
 }
 
@@ -315,7 +365,8 @@ static void witness_pass_time(struct machine *machine, const struct machine_cont
 {
     struct sim_server *server = server_of(machine);
     struct acknowledged *acknowledged = &server->cluster->checks.acknowledged;
-    if (!server->cluster->failed && context->id.index > acknowledged->passed) {
+    bool is_new = !server->cluster->failed && context->id.index > acknowledged->passed;
+    if (is_new) {
         acknowledged->passed = context->id.index;
         (void)oracle_apply(server, context, NULL, 0);
         checks_date(server, context, context->date_ms * NS_PER_MS);
@@ -323,6 +374,8 @@ static void witness_pass_time(struct machine *machine, const struct machine_cont
     }
     if (server->witness.inner->pass_time != NULL)
         server->witness.inner->pass_time(machine, context);
+    if (is_new)
+        measure_port_keys(server, machine);
 }
 
 static void witness_set_quota(struct machine *machine, const struct machine_context *context,

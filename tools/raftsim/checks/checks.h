@@ -123,6 +123,7 @@ struct checks {
     struct acknowledged acknowledged;
     struct oracle oracle;
     struct causes causes[CLUSTER_SERVERS_MAX + 1];
+    bool has_endless_reads; /* ports that allow local reads keep sending barriers */
     struct healthy healthy;
     struct bounded_commands bounded[CLUSTER_SERVERS_MAX + 1];
     bool trusts_wrong_state; /* see diverge_sent_snapshot */

@@ -228,16 +228,17 @@ static void look_at_rest(struct cluster *cluster, const struct sim_server *serve
     const struct server *live = server->server;
     const struct leader_pending *lead = lead_of(live);
     const struct snapshot_thread *snapshots = &live->snapshot.thread;
+    bool reads_rest = !cluster->checks.has_endless_reads;
     struct {
         const char *what;
         u64 count;
     } waits[] = {
-        {"commands wait for a leader", live->parked.count},
+        {"commands wait for a leader", reads_rest ? live->parked.count : 0},
         {"bytes of a snapshot are to be written", snapshots->take_bytes},
         {"bytes of a received snapshot are to be written", snapshots->receive_bytes},
         {"messages wait for the disk", outbox_is_empty(&live->outbox) ? 0 : 1},
         {"writes wait", lead != NULL ? lead->writes.count : 0},
-        {"reads wait", lead != NULL ? lead->reads.count : 0},
+        {"reads wait", lead != NULL && reads_rest ? lead->reads.count : 0},
         {"reads wait for reply queue space", ways_back_waiting(&live->ways_back)},
         {"commands are held", lead != NULL ? lead->held.count : 0},
         {"bytes are uncommitted", lead != NULL ? lead->leadership.uncommitted_bytes : 0},

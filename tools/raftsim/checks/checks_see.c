@@ -383,6 +383,8 @@ void checks_faults_changed(struct cluster *cluster)
     cluster_set repairing = 0;
     cluster_set with_log = 0; /* blank servers wait for the one that bootstraps */
     healthy_disturb(cluster);
+    if (cluster->ports != NULL)
+        cluster->config.port->faults_changed(cluster);
     checks->snapshot_bytes_max = checks->entries_max = 0;
     for (server_id id = 1; id <= cluster->count; id++) {
         const struct sim_server *server = &cluster->servers[id];

@@ -6,8 +6,7 @@
 #include "server/storage/inside.h"
 #include "tools/raftsim/checks/checks_see.h"
 
-/* The longest acceptable wait: forwarding, queueing, replication and a new log segment. */
-static u64 wait_limit_ns(const struct cluster *cluster)
+u64 healthy_wait_limit_ns(const struct cluster *cluster)
 {
     const struct cluster_config *config = &cluster->config;
     return config->election_timeout.max_ns + 10 * config->latency.max_ns +
@@ -150,7 +149,7 @@ static bool has_caught_up(struct cluster *cluster, server_id id, server_id leade
     struct healthy_member *member = &cluster->checks.healthy.members[id];
     u64 last_index = cluster_last_index(cluster, leader);
     if (member->target_index == 0 ||
-        cluster->world.now_ns > member->target_ns + wait_limit_ns(cluster)) {
+        cluster->world.now_ns > member->target_ns + healthy_wait_limit_ns(cluster)) {
         member->target_index = last_index;
         member->target_ns = cluster->world.now_ns;
     }
@@ -162,7 +161,7 @@ static bool has_caught_up(struct cluster *cluster, server_id id, server_id leade
 static void admit(struct cluster *cluster, struct healthy *healthy)
 {
     u64 now_ns = cluster->world.now_ns;
-    u64 grace_ns = cluster->config.election_timeout.max_ns + wait_limit_ns(cluster);
+    u64 grace_ns = cluster->config.election_timeout.max_ns + healthy_wait_limit_ns(cluster);
     bool may_lack_space = note_shortages(cluster);
     if (healthy->since_ns == 0 &&
         (may_lack_space || is_bulk_loading(cluster) || is_transferring(cluster)))
@@ -219,7 +218,9 @@ static u64 queued_rounds(const struct sim_server *server)
  * growing is stalled, not overloaded. */
 static bool is_overloaded(const struct cluster *cluster)
 {
-    enum { ROUNDS_MAX = 4 }; /* a write passes the queue up to four times: see wait_limit_ns */
+    enum {
+        ROUNDS_MAX = 4
+    }; /* a write passes the queue up to four times: see healthy_wait_limit_ns */
     for (cluster_set rest = serving(cluster); rest != 0; rest &= rest - 1) {
         const struct sim_server *server = &cluster->servers[cluster_set_first(rest)];
         u64 idle_ns = cluster->world.now_ns - cluster->checks.servers[server->id].log_changed_ns;
@@ -292,7 +293,7 @@ static void check_waits(struct cluster *cluster, server_id id, u64 since_ns)
             continue;
         const struct ledger_operation *operation = &ledger->operations[oldest->operation];
         u64 waited_ns = now_ns - u64_max(operation->invoked_ns, connection->advanced_ns);
-        if (waited_ns > wait_limit_ns(cluster) && !may_be_dropped(cluster, operation) &&
+        if (waited_ns > healthy_wait_limit_ns(cluster) && !may_be_dropped(cluster, operation) &&
             !is_left_open(cluster, oldest))
             cluster_fail(cluster, "no long wait while healthy", 0,
                          "a %s of client %s has waited " U64
@@ -316,28 +317,26 @@ void healthy_tick(struct cluster *cluster)
         server_id id = cluster_set_first(rest);
         u64 since_ns = covered_since_ns(healthy, id);
         since_ns = u64_max(since_ns, cluster->long_command.until_ns);
-        if (now_ns > since_ns && now_ns - since_ns > wait_limit_ns(cluster))
+        if (now_ns > since_ns && now_ns - since_ns > healthy_wait_limit_ns(cluster))
             check_waits(cluster, id, since_ns);
     }
 }
 
-/* A leader that is configured to keep less than a segment of log compacts without waiting for
- * followers. They then install snapshots, which do not contain replies. */
-static bool is_caused_by_settings(const struct cluster *cluster, const char *text)
+bool healthy_may_lose_replies(const struct cluster *cluster)
 {
     server_id leader = cluster_leader(cluster);
     if (leader == SERVER_NONE)
         return false;
     const struct server *server = cluster->servers[leader].server;
-    return strcmp(text, failure_words(COMMAND_ANSWER_LOST)) == 0 &&
-           server->options.snapshot_log_bytes < server->options.segment_bytes;
+    return server->options.snapshot_log_bytes < server->options.segment_bytes;
 }
 
 void healthy_error(struct cluster *cluster, const struct ledger_operation *operation,
                    const char *text)
 {
     if (operation->invoked_ns >= covered_since_ns(&cluster->checks.healthy, operation->server) &&
-        !is_caused_by_settings(cluster, text))
+        !(strcmp(text, failure_words(COMMAND_ANSWER_LOST)) == 0 &&
+          healthy_may_lose_replies(cluster)))
         cluster_fail(cluster, "no error while healthy", 0,
                      "server %u replies \"%s\" to client %s; the cluster has been healthy for " U64
                      " ms",

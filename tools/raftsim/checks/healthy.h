@@ -41,6 +41,11 @@ void healthy_forwarded(struct cluster *cluster, server_id id,
 void healthy_tick(struct cluster *cluster);
 /* Whether a period has begun, and every member is serving. */
 bool healthy_is_complete(const struct cluster *cluster);
+/* The longest acceptable wait: forwarding, queueing, replication and a new log segment. */
+u64 healthy_wait_limit_ns(const struct cluster *cluster);
+/* A leader that is configured to keep less than a segment of log compacts without waiting for
+ * followers. They then install snapshots, which do not contain replies. */
+bool healthy_may_lose_replies(const struct cluster *cluster);
 /* The operation failed with an error that the model does not predict. */
 void healthy_error(struct cluster *cluster, const struct ledger_operation *operation,
                    const char *text);

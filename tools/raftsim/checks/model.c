@@ -17,15 +17,16 @@ enum { WATCH_EXISTED = 8, WATCH_KEY_SIZE = 9, WATCH_KEY = 13 };
 /* ---- quotas ---- */
 
 /* Simulated clients store too little to notice what a derived quota deducts for each key. */
-static struct model_answer quota_error(const struct model *model)
+struct model_answer model_quota_error(const struct model *model)
 {
+    u64 used_bytes = model->used_bytes + model->port_bytes;
     const struct quota *quota = &model->quota;
     u64 limit = model->maxmemory != MAXMEMORY_AUTO ? model->maxmemory : quota->configured_bytes;
     if (limit == MAXMEMORY_AUTO && !quota->advisory)
         limit = quota->derived_bytes;
-    if (limit != 0 && model->used_bytes > limit)
+    if (limit != 0 && used_bytes > limit)
         return model_error("OOM");
-    if (!quota->advisory && quota->disk_bytes != 0 && model->used_bytes > quota->disk_bytes)
+    if (!quota->advisory && quota->disk_bytes != 0 && used_bytes > quota->disk_bytes)
         return model_error("NOSPACE");
     return model_number(MODEL_OK);
 }
@@ -44,7 +45,7 @@ static struct model_answer admit(const struct model *model, enum kv_command code
     /* Simulated clients store too little to use up the overdraft of consumers. */
     if ((code == KV_RPOPLPUSH || code == KV_BRPOPLPUSH) && model->now.level >= FEATURE_REFUSALS)
         return model_number(MODEL_OK);
-    return grows[code] ? quota_error(model) : model_number(MODEL_OK);
+    return grows[code] ? model_quota_error(model) : model_number(MODEL_OK);
 }
 
 static struct model_answer raft_maxmemory(struct model *model, const struct model_call *call)

@@ -69,6 +69,7 @@ struct model {
     u64 flushes;     /* FLUSHALL commands executed */
     u64 changes;     /* sum of model_change over all changes so far */
 
+    u64 port_bytes;     /* logical size of the keys that came through the client port */
     u64 used_bytes;     /* logical size of all keys */
     u64 maxmemory;      /* set by RAFT.MAXMEMORY */
     struct quota quota; /* logged by the leader; the caller sets it */

@@ -27,6 +27,9 @@ static inline struct model_answer model_error(const char *code)
     return (struct model_answer){.refused = true, .number = crc32c(0, code, strlen(code))};
 }
 
+/* The error for a command that needs space, or OK. */
+struct model_answer model_quota_error(const struct model *model);
+
 /* Accepts only the canonical decimal form. */
 bool model_parse(const struct kv_argument *text, i64 *number);
 /* The argument at `position`, which must be a number. */

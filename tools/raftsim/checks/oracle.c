@@ -51,6 +51,7 @@ static struct model_answer replay(const struct oracle *oracle, const struct orac
                                   struct model *model)
 {
     model->quota = entry->quota;
+    model->port_bytes = entry->port_bytes;
     model_pass_time(model, &entry->context);
     if (entry->size == 0)
         return (struct model_answer){0};
@@ -67,8 +68,9 @@ struct model_answer oracle_apply(struct sim_server *server, const struct machine
     oracle->entries = sim_grow(oracle->entries, &oracle->entry_capacity, oracle->entry_count,
                                sizeof(*oracle->entries));
     struct oracle_entry *entry = &oracle->entries[oracle->entry_count++];
-    *entry = (struct oracle_entry){
-        *context, oracle->quota, oracle->commands_size, size, 0, server->witness.is_over_budget};
+    *entry =
+        (struct oracle_entry){*context, oracle->quota,      oracle->commands_size,         size,
+                              0,        oracle->port_bytes, server->witness.is_over_budget};
     oracle->commands_size += size;
     oracle->commands =
         sim_grow(oracle->commands, &oracle->commands_capacity, oracle->commands_size, 1);

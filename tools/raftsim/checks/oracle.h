@@ -20,6 +20,7 @@ struct oracle_entry {
     u64 offset;          /* of its command in oracle.commands */
     u64 size;            /* 0: no command */
     u64 changes;         /* model.changes after the entry */
+    u64 port_bytes;      /* as in struct model, before the entry */
     bool is_over_budget; /* see tiny_budgets.h */
 };
 
@@ -29,6 +30,7 @@ struct oracle {
     u64 entry_count, entry_capacity;
     struct quota quota; /* from the latest quota entry */
     u64 quota_index;
+    u64 port_bytes; /* as in struct model, after the latest entry */
     u8 *commands;
     u64 commands_size, commands_capacity;
     struct model past; /* replayed on demand, for reads at a leader that has been succeeded */

@@ -227,8 +227,6 @@ static void call_answered(struct sim_server *server, struct client_call *call, c
         flight->answered = true;
         flight->reply = reply;
         flight_take_answer(flight, data, size);
-        if (client->see_reply != NULL)
-            client->see_reply(client->observer, data, size);
         acknowledged_answered(server, flight);
         read_is_answered(client, flight);
         answer_leaves(server, client, call->serial);

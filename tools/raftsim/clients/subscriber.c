@@ -40,7 +40,7 @@ static void resume(struct watch_subscriber *subscriber, struct sim_server *serve
     while (valid && kv_reader_next(&reader, &change)) {
         valid = change.revision >= revision;
         revision = change.revision;
-        if (change.kind >= KV_CHANGE_EXPIRES) /* noted for the caches */
+        if (change.kind >= KV_CHANGE_EXPIRES) /* noted for tracking */
             continue;
         sum += model_change(revision, &change.key,
                             change.kind == KV_CHANGE_SET ? &change.value : NULL);

@@ -124,6 +124,7 @@ struct chaos_plan {
     struct chaos_fault *faults; /* in order of time */
     u32 count;
     u64 duration_ns; /* no fault begins later */
+    bool is_planned; /* it has only graceful stops and transfers, one at a time */
     u64 victim;      /* selects a member that attracts half of the faults; 0: none */
 };
 
@@ -135,6 +136,8 @@ struct chaos_scope {
     bool recovery;
     bool overrun; /* one fault may last a minute, beyond the plan's duration */
     bool absence; /* one server may be away until the plan ends */
+    bool lulls; /* most plans leave seconds between faults, and some have none or only planned ones
+                 */
 };
 
 /* Each seed enables its own subset of the kinds (swarm testing). The plan for a shorter duration is
@@ -156,7 +159,7 @@ const char *chaos_kind_word(enum chaos_kind kind);
 
 /* ---- a whole run: load and chaos, then healing, progress and judgement ---- */
 
-/* Whether a run tests the client port (port/port.h), in place of all faults and workloads. */
+/* Whether the servers of a run have the client port (port/port.h), and clients that speak RESP. */
 enum chaos_port { CHAOS_PORT_BY_SEED, CHAOS_PORT_ALWAYS, CHAOS_PORT_NEVER };
 
 struct chaos_options {
@@ -185,6 +188,7 @@ struct chaos_result {
     u64 events;
     u64 virtual_ns;
     u64 operations; /* of clients */
+    u64 lost_jobs;  /* elements that blocking pops took, and that reached no client */
     u64 digest;     /* of a guest: changes with all that its machines were told and have answered */
 };
 

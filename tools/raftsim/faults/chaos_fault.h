@@ -108,6 +108,8 @@ void chaos_majority_first(struct cluster *cluster);
 /* Kills so many voters that the rest, with `id` and the leader, is a bare majority. Returns them.
  * Lets time pass. */
 cluster_set chaos_kill_minority(struct cluster *cluster, server_id id);
+/* Writes more than a segment, unless the run has large values. Lets time pass. */
+void chaos_fill_a_segment(struct cluster *cluster);
 /* Compacts the logs beyond what the killed voters have. A leader keeps entries for a silent
  * follower for ten election timeouts, so this lets time pass. */
 void chaos_compact_past(struct cluster *cluster, cluster_set killed);
@@ -136,6 +138,8 @@ void chaos_add_recovery_space(struct cluster *cluster);
 
 /* ---- chaos_settings.c ---- */
 
+/* Draws the settings of the client port, before the cluster is created. */
+void chaos_settings_add_port(struct cluster_config *config);
 /* Draws the initial settings of all servers, before any has run. */
 void chaos_settings_init(struct cluster *cluster);
 

@@ -94,6 +94,38 @@ static void add_series(struct chaos_plan *plan, const struct swarm *swarm, u64 s
     }
 }
 
+/* Many checks of the client port need a healthy period, and most of its timeouts are seconds. */
+static void add_lulls(struct chaos_plan *plan, u64 seed)
+{
+    enum { NO_FAULTS, PLANNED, SPARSE, DENSE };
+    static const u8 styles[] = {NO_FAULTS, PLANNED, SPARSE, SPARSE, DENSE, DENSE};
+    struct rng rng;
+    rng_init(&rng, seed);
+    u8 style = styles[rng_range(&rng, 0, ARRAY_LENGTH(styles) - 1)];
+    u64 free_from_ns = style == NO_FAULTS ? TIME_NEVER : 0;
+    u32 kept = 0;
+    if (style == DENSE)
+        return;
+    plan->is_planned = style != SPARSE;
+    for (u32 i = 0; i < plan->count; i++) {
+        struct chaos_fault fault = plan->faults[i];
+        if (fault.kind == CHAOS_UPGRADE) {
+            plan->is_planned = false;
+        } else if (fault.at_ns < free_from_ns) {
+            continue;
+        } else {
+            if (style == PLANNED)
+                fault.kind = rng_chance(&rng, 3, 4) ? CHAOS_STOP_ANY : CHAOS_TRANSFER;
+            u64 for_ns = rng_range(&rng, 100, 4500) * NS_PER_MS;
+            if (fault.kind != CHAOS_MEMBERS)
+                fault.for_ns = u64_min(for_ns, plan->duration_ns - fault.at_ns);
+            free_from_ns = fault.at_ns + fault.for_ns + 3 * NS_PER_S;
+        }
+        plan->faults[kept++] = fault;
+    }
+    plan->count = kept;
+}
+
 void chaos_plan_init(struct chaos_plan *plan, u64 seed, u64 duration_ns,
                      const struct chaos_scope *scope)
 {
@@ -128,6 +160,8 @@ void chaos_plan_init(struct chaos_plan *plan, u64 seed, u64 duration_ns,
         u64 at_ns = rng_range(&rng, NS_PER_S, 15 * NS_PER_S);
         add(plan, kind, at_ns, MINUTE_NS - 1, rng_next(&rng));
     }
+    if (scope->lulls)
+        add_lulls(plan, rng_next(&rng));
 }
 
 void chaos_plan_deinit(struct chaos_plan *plan)

@@ -71,7 +71,7 @@ void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan, u6
     rng_init(&rng, world_stream(&cluster->world, "disk sizes", 0));
     u32 level = cluster->config.feature;
     if (!rng_chance(&rng, 1, 3) || cluster_has_guest(cluster) || cluster->config.plain_machine ||
-        (level != 0 && level < FEATURE_QUOTAS))
+        cluster->config.has_large_values || (level != 0 && level < FEATURE_QUOTAS))
         return;
     u64 segment_bytes = cluster->servers[1].options.segment_bytes;
     u64 share = shares[rng_range(&rng, 0, ARRAY_LENGTH(shares) - 1)];

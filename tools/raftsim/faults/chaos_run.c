@@ -6,7 +6,8 @@
 #include "tools/raftsim/faults/flip.h"
 
 enum { KEYS = 8, CLIENTS = 6, PIPING_CLIENTS = 3, PIPELINE = 8, SEARCHED_ONE_IN = 16 };
-enum { PORT_ONE_IN = 7 /* prime, so that the other shares by seed stay as they are */ };
+/* Two of so many seeds have the client port. A prime keeps the other shares by seed as they are. */
+enum { PORT_CYCLE = 7 };
 
 /* The hardware and the build that a seed runs on. */
 static void vary(struct cluster_config *config, struct rng *rng)
@@ -141,7 +142,7 @@ static bool tests_port(const struct chaos_options *options)
 {
     if (options->port != CHAOS_PORT_BY_SEED)
         return options->port == CHAOS_PORT_ALWAYS;
-    return options->guest == NULL && options->seed % PORT_ONE_IN == 0;
+    return options->guest == NULL && options->seed % PORT_CYCLE < 2;
 }
 
 /* The configuration and the plan of a run: all that its seed decides beforehand. */
@@ -168,12 +169,15 @@ static void prepare(const struct chaos_options *options, struct cluster_config *
                                       .settings = true,
                                       .recovery = true,
                                       .overrun = true,
-                                      .absence = options->servers >= 3};
+                                      .absence = options->servers >= 3,
+                                      .lulls = tests_port(options)};
     u64 spares = scope.members ? rng_range(&rng, 3, 12) : 1;
     config->spares = (u32)u64_min(spares, CLUSTER_SERVERS_MAX - options->servers);
     chaos_plan_init(plan, rng_next(&rng), options->duration_ns, &scope);
-    if (tests_port(options))
-        port_chaos_prepare(config, plan);
+    if (tests_port(options)) {
+        port_workload_configure(config);
+        chaos_settings_add_port(config);
+    }
     for (u32 i = 0; i < plan->count && i < options->left_out_count; i++)
         plan->faults[i].left_out = options->left_out[i];
 }
@@ -194,6 +198,8 @@ static u64 load_of(const struct chaos_options *options)
     struct rng rng;
     rng_init(&rng, options->seed ^ 0x6c6f6164ULL);
     u64 load = options->load_per_second;
+    if (tests_port(options)) /* most commands come through the port */
+        return (load + 4) / 5;
     return rng_chance(&rng, 1, 4) ? (load + 19) / 20 : load;
 }
 
@@ -216,8 +222,7 @@ static void load_with_leases(const struct chaos_options *options, struct cluster
         cluster_leases(cluster, options->duration_ns + 2 * NS_PER_S);
 }
 
-/* Half of the runs add transactions, sessions and users; half of those add RAFT.WATCH, and half
- * of those client-side caches. */
+/* Half of the runs add transactions, sessions and users; half of those add RAFT.WATCH. */
 static void load_with_scripts(const struct chaos_options *options, struct cluster *cluster)
 {
     struct rng rng;
@@ -225,26 +230,16 @@ static void load_with_scripts(const struct chaos_options *options, struct cluste
     if (rng_chance(&rng, 1, 2))
         return;
     workload_start(cluster, load_of(options), options->duration_ns);
-    if (!rng_chance(&rng, 1, 2))
-        return;
-    subscriber_start(cluster, options->duration_ns + 2 * NS_PER_S);
     if (rng_chance(&rng, 1, 2))
-        caches_start(cluster, options->duration_ns);
-}
-
-/* A quarter of the runs add blocking pops. */
-static void load_with_consumers(const struct chaos_options *options, struct cluster *cluster)
-{
-    struct rng rng;
-    rng_init(&rng, options->seed ^ 0x626c706f70ULL);
-    if (rng_chance(&rng, 1, 4))
-        consumers_start(cluster, options->duration_ns + NS_PER_S);
+        subscriber_start(cluster, options->duration_ns + 2 * NS_PER_S);
 }
 
 static void settle_and_check(const struct chaos_options *options, struct cluster *cluster)
 {
     if (!cluster->failed)
         healthy_probe(cluster, load_of(options));
+    if (!cluster->failed && cluster->ports != NULL)
+        port_workload_finish(cluster);
     if (!cluster->failed)
         demand_progress(cluster);
     cluster_finish(cluster);
@@ -257,10 +252,15 @@ static void inject_last_fault(const struct chaos_options *options, struct cluste
     bool restored = false;
     while (chaos_backup_restore(backup)) {
         restored = true;
-        workload_start(cluster, load_of(options), 2 * NS_PER_S);
+        if (cluster->ports == NULL)
+            workload_start(cluster, load_of(options), 2 * NS_PER_S);
+        else
+            cluster_load(cluster, load_of(options), 2 * NS_PER_S, CLIENTS, KEYS);
         cluster_run(cluster, 2 * NS_PER_S);
         settle_and_check(options, cluster);
     }
+    if (!restored && cluster->ports != NULL && port_workload_add_last_fault(cluster))
+        return;
     cluster->checks.healthy.enabled = false; /* these expect errors */
     if (!restored && !chaos_rollback(cluster) && !chaos_supply(cluster) &&
         !chaos_block_snapshot(cluster)) {
@@ -301,11 +301,14 @@ static u64 run_workloads(struct cluster *cluster, const struct chaos_options *op
     chaos_settings_init(cluster);
     chaos_size_disks(cluster, plan, load_of(options) * options->duration_ns / NS_PER_S);
     cluster_load(cluster, load_of(options), options->duration_ns + 2 * NS_PER_S, CLIENTS, KEYS);
-    load_with_pipelines(options, cluster);
-    if (options->guest == NULL) {
+    /* The other workloads would flush the keys of the port's clients, and replace their users. */
+    if (cluster->ports != NULL)
+        port_workload_start(cluster, options, plan);
+    else
+        load_with_pipelines(options, cluster);
+    if (cluster->ports == NULL && options->guest == NULL) {
         load_with_leases(options, cluster);
         load_with_scripts(options, cluster);
-        load_with_consumers(options, cluster);
     }
     sim_archiver_start(cluster, options->duration_ns + 2 * NS_PER_S);
     cluster->checks.healthy.enabled = true;
@@ -321,6 +324,8 @@ static u64 run_workloads(struct cluster *cluster, const struct chaos_options *op
         options->look.see(options->look.context, cluster);
     inject_last_fault(options, cluster, &backup);
     chaos_backup_deinit(&backup);
+    if (cluster->ports != NULL)
+        return cluster->checks.oracle.ledger.count + port_workload_end(cluster);
     u64 told = cluster->checks.acknowledged.count + cluster->guest.read_count;
     return options->guest != NULL ? told : cluster->checks.oracle.ledger.count;
 }
@@ -340,14 +345,14 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
     struct looking looking = {&options->look, cluster};
     if (options->look.see != NULL && options->look.time_ns != 0)
         cluster_at(cluster, options->look.time_ns, see, &looking);
-    u64 operations = config.port != NULL ? port_chaos_run(cluster, options, &plan)
-                                         : run_workloads(cluster, options, &plan);
+    u64 operations = run_workloads(cluster, options, &plan);
     *result = (struct chaos_result){.held = !cluster->failed,
                                     .failure = cluster->failure,
                                     .faults = plan.count,
                                     .events = cluster_event_count(cluster),
                                     .virtual_ns = cluster_now_ns(cluster),
                                     .operations = operations,
+                                    .lost_jobs = port_workload_lost_jobs(cluster),
                                     .digest = cluster_guest_digest(cluster)};
     if (cluster->failed && options->complaints != NULL)
         tell_failure(options, cluster, &plan);

@@ -9,23 +9,44 @@ enum { CHOICES = 4 };
 static const struct {
     const char *key;
     const char *values[CHOICES];
+    const char *for_large_values; /* replaces them in such a run; NULL: nothing does */
 } settings[] = {
-    {"segment-bytes", {"16KiB", "16KiB", "32KiB", "128KiB"}},
-    {"log-memory-bytes", {"1KiB", "8KiB", "64KiB", "1MiB"}},
-    {"message-bytes", {"512B", "2KiB", "4KiB", "4KiB"}},
-    {"round-bytes", {"1KiB", "8KiB", "1MiB", "1MiB"}},
-    {"snapshot-log-bytes", {"1KiB", "4KiB", "32KiB", "1024MiB"}},
-    {"snapshot-ratio", {"0", "200", "1000", "3000"}},
-    {"trailing-entries", {"0", "0", "3", "40"}},
-    {"maxmemory", {"0", "0", "100000", "1200"}},
-    {"memory-bytes", {"64MiB", "4096MiB", "65536MiB", "65536MiB"}},
-    {"slow-sync", {"0ms", "0ms", "20ms", "200ms"}},
-    {"heartbeat", {"25ms", "50ms", "50ms", "50ms"}},
-    {"election-timeout", {"150ms..300ms", "150ms..300ms", "150ms..240ms", "210ms..300ms"}},
-    {"read-lease", {"0ms", "20ms", "100ms", "250ms"}},
-    {"message-entries", {"0", "0", "4", "16"}},
-    {"background-sync", {"0ms", "1us", "1us", "1ms"}},
-    {"ttl-counts-outages", {"no", "no", "no", "yes"}},
+    {"segment-bytes", {"16KiB", "16KiB", "32KiB", "128KiB"}, "512KiB"},
+    {"log-memory-bytes", {"1KiB", "8KiB", "64KiB", "1MiB"}, NULL},
+    {"message-bytes", {"512B", "2KiB", "4KiB", "4KiB"}, "64KiB"},
+    {"round-bytes", {"1KiB", "8KiB", "1MiB", "1MiB"}, NULL},
+    {"snapshot-log-bytes", {"1KiB", "4KiB", "32KiB", "1024MiB"}, NULL},
+    {"snapshot-ratio", {"0", "200", "1000", "3000"}, NULL},
+    {"trailing-entries", {"0", "0", "3", "40"}, NULL},
+    {"maxmemory", {"0", "0", "100000", "1200"}, "0"},
+    {"memory-bytes", {"64MiB", "4096MiB", "65536MiB", "65536MiB"}, NULL},
+    {"slow-sync", {"0ms", "0ms", "20ms", "200ms"}, NULL},
+    {"heartbeat", {"25ms", "50ms", "50ms", "50ms"}, NULL},
+    {"election-timeout", {"150ms..300ms", "150ms..300ms", "150ms..240ms", "210ms..300ms"}, NULL},
+    {"read-lease", {"0ms", "20ms", "100ms", "250ms"}, NULL},
+    {"message-entries", {"0", "0", "4", "16"}, NULL},
+    {"background-sync", {"0ms", "1us", "1us", "1ms"}, NULL},
+    {"ttl-counts-outages", {"no", "no", "no", "yes"}, NULL},
+};
+
+/* The client port reads these when it starts. Its limits are small, so that they are reached. */
+static const struct {
+    const char *key;
+    const char *values[CHOICES];
+} port_settings[] = {
+    {"clients-memory-bytes", {"1MiB", "1MiB", "1536KiB", "2MiB"}},
+    {"client-output-bytes", {"16KiB", "128KiB", "512KiB", "512KiB"}},
+    {"client-mail-bytes", {"256KiB", "256KiB", "4MiB", "4MiB"}},
+    {"client-stall-timeout", {"1s", "1s", "2s", "4s"}},
+    {"watch-history-bytes", {"256KiB", "256KiB", "256KiB", "4MiB"}},
+    {"tracking-table-max-keys", {"4", "4", "1000", "1000"}},
+    {"max-clients", {"8", "1000", "1000", "1000"}},
+    {"publish-path", {"direct", "direct", "direct", "log"}},
+    {"redis-mode", {"all", "all", "all", "standalone"}},
+    {"shed-clients", {"yes", "yes", "no", "no"}},
+    {"requirepass", {NULL, NULL, NULL, PORT_PASSWORD}},
+    {"readonly-reads", {NULL, NULL, "local", "local"}},
+    {"stop-grace", {"0ms", "200ms", "1s", "1s"}},
 };
 
 /* These make commands wait or fail, so they count as a fault while they last. */
@@ -54,8 +75,23 @@ static void configure(struct cluster *cluster, cluster_set set, const char *key,
 
 static void draw_setting(struct cluster *cluster, struct rng *rng, cluster_set set, size_t which)
 {
-    configure(cluster, set, settings[which].key,
-              settings[which].values[rng_range(rng, 0, CHOICES - 1)]);
+    const char *value = settings[which].values[rng_range(rng, 0, CHOICES - 1)];
+    if (cluster->config.has_large_values && settings[which].for_large_values != NULL)
+        value = settings[which].for_large_values;
+    configure(cluster, set, settings[which].key, value);
+}
+
+void chaos_settings_add_port(struct cluster_config *config)
+{
+    struct rng rng;
+    rng_init(&rng, config->seed ^ 0x706f7274ULL);
+    config->has_large_values = rng_chance(&rng, 1, 2);
+    for (size_t i = 0; i < ARRAY_LENGTH(port_settings); i++) {
+        const char *value = port_settings[i].values[rng_range(&rng, 0, CHOICES - 1)];
+        if (value != NULL)
+            config->options[config->option_count++] =
+                (struct cluster_option){port_settings[i].key, value};
+    }
 }
 
 void chaos_settings_init(struct cluster *cluster)
@@ -66,7 +102,7 @@ void chaos_settings_init(struct cluster *cluster)
         atomic_store(&cluster->servers[1].report.level,
                      rng_chance(&rng, 1, 2) ? REPORT_ERROR : REPORT_DEBUG);
     bool differ = rng_chance(&rng, 1, 2);
-    if (world_stream(&cluster->world, "chunks", 0) % 4 == 0)
+    if (world_stream(&cluster->world, "chunks", 0) % 4 == 0 && !cluster->config.has_large_values)
         cluster->chunk_bytes = 24 << world_stream(&cluster->world, "chunks", 1) % 3;
     for (size_t i = 0; i < ARRAY_LENGTH(settings); i++) {
         draw_setting(cluster, &rng, ~(cluster_set)0, i);

@@ -18,7 +18,7 @@ cluster_set chaos_kill_minority(struct cluster *cluster, server_id id)
     return killed;
 }
 
-static void fill_a_segment(struct cluster *cluster)
+void chaos_fill_a_segment(struct cluster *cluster)
 {
     enum { VALUE_BYTES = 3500, WRITES = 48 }; /* more than the largest segment */
     char value[VALUE_BYTES + 1] = "";
@@ -35,7 +35,7 @@ static void fill_a_segment(struct cluster *cluster)
 
 void chaos_compact_past(struct cluster *cluster, cluster_set killed)
 {
-    fill_a_segment(cluster);
+    chaos_fill_a_segment(cluster);
     cluster_run(cluster, 10 * cluster->config.election_timeout.max_ns);
     chaos_each(cluster, cluster_voters(cluster) & ~killed, cluster_take_snapshot);
     cluster_run(cluster, NS_PER_S);
@@ -93,7 +93,7 @@ bool chaos_block_snapshot(struct cluster *cluster)
     server_id id = cluster_pick(rng, cluster_voters(cluster) & ~cluster_set_of(leader));
     cluster_disk(cluster, id, CLUSTER_DISK_SIZE, 64 * MIB); /* so that it reports a capacity */
     cluster_disk(cluster, id, CLUSTER_DISK_WRITE_ENOSPC, 0);
-    fill_a_segment(cluster);
+    chaos_fill_a_segment(cluster);
     cluster_take_snapshot(cluster, leader);
     cluster_run(cluster, rng_range(rng, NS_PER_S, 2 * NS_PER_S));
     enum cluster_damage damage = (enum cluster_damage)rng_range(rng, CLUSTER_FLIP, CLUSTER_REMOVE);

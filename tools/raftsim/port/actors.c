@@ -1,4 +1,5 @@
 /* actors.c - the life of an actor: it connects, takes turns, and leaves in one of several ways. */
+#include "server/rules/membership/lineage.h"
 #include "tools/raftsim/port/commands.h"
 #include "tools/raftsim/port/roles.h"
 
@@ -6,7 +7,7 @@ static void take_turn(struct actor *actor)
 {
     bool logs_in_itself = actor->role == &roles[ROLE_BROKEN] || actor->role == &roles[ROLE_LOGIN];
     if (actor->turn == 0 && actor->workload->has_password && !logs_in_itself)
-        (void)send_ok(actor, "AUTH " PASSWORD);
+        (void)send_ok(actor, "AUTH " PORT_PASSWORD);
     if (actor->turn == 0 && actor->workload->has_local_reads && !logs_in_itself &&
         rng_chance(&actor->rng, 1, 2))
         send_read_mode(actor, true);
@@ -35,7 +36,7 @@ static void moved(struct resp_client *client)
     if (client->is_closed || actor->is_leaving || actor->is_ending || actor->pending != NULL ||
         now_ns >= actor->leaves_ns)
         return;
-    bool has_just_logged_in = actor->role == &roles[ROLE_LOGIN] && actor->turn == 1;
+    bool has_just_logged_in = actor->last != NULL && actor->last->kind == REQUEST_LOGIN;
     if (actor->next_turn_ns == 0 && !has_just_logged_in)
         actor->next_turn_ns =
             now_ns + rng_range(&actor->rng, 1, actor->role->pause_ms_max * NS_PER_MS);
@@ -107,10 +108,17 @@ void actor_tick(struct actor *actor)
 
 static server_id draw_server(struct workload *workload, enum role_id role)
 {
-    if (role != ROLE_LOGIN && rng_chance(&workload->rng, 2, 3))
+    if (role != ROLE_LOGIN && role != ROLE_POOLED && rng_chance(&workload->rng, 2, 3))
         return workload->favourite;
     return cluster_pick(&workload->rng, cluster_members_now(workload->ports->cluster) |
                                             cluster_set_of(workload->favourite));
+}
+
+static bool has_all_features(const struct sim_port *port)
+{
+    const struct raft *raft = &port->live->raft;
+    return !port->server->stray && raft->last_applied > 0 &&
+           lineage_at(raft, raft->last_applied)->feature == FEATURE_NEWEST;
 }
 
 struct actor *actor_start(struct workload *workload, enum role_id role, server_id server)
@@ -129,12 +137,16 @@ struct actor *actor_start(struct workload *workload, enum role_id role, server_i
     }
     actor->workload = workload;
     actor->role = &roles[role];
-    actor->is_light = roles[role].is_light;
+    /* Pages take turns while memory is short, and on a slow network each turn takes long. */
+    actor->is_light =
+        is_small ||
+        (roles[role].is_light && workload->ports->cluster->config.latency.max_ns <= 10 * NS_PER_MS);
     actor->is_impatient = rng_chance(rng, 1, 5);
     actor->protocol = 2;
     rng_init(&actor->rng, rng_next(rng));
     actor->opened_ns = actor->progress_ns = actor->next_turn_ns = actor_now_ns(actor);
     actor->client.socket.note_end = stops_note_end;
+    actor->has_all_features = has_all_features(actor->client.socket.port);
     actor->began_healthy = actor_is_covered(actor);
     actor->leaves_ns = actor->opened_ns + rng_range(rng, 200, 2500) * NS_PER_MS;
     if (role != ROLE_PRODUCER && rng_chance(rng, 1, 3))
@@ -158,8 +170,8 @@ static bool store_large_values(struct workload *workload)
         return true;
     workload->stores_from_ns = actor->opened_ns + 2 * NS_PER_S;
     if (workload->has_password)
-        (void)send_ok(actor, "AUTH " PASSWORD);
-    (void)send_set(actor, REGISTER_PAGE, PAGE_BYTES);
+        (void)send_ok(actor, "AUTH " PORT_PASSWORD);
+    (void)send_set(actor, REGISTER_PAGE, workload->page_bytes);
     (void)send_set(actor, REGISTER_LARGE, workload->large_bytes);
     actor->turn = 1;
     return true;

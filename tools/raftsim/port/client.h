@@ -78,7 +78,8 @@ const char *script_client_act(struct cluster *cluster, const char *name, server_
                               const struct scenario_client *line);
 bool script_client_look(struct cluster *cluster, const char *name, u32 nth,
                         struct port_client_state *state);
-void witness_port_applied(struct cluster *cluster, u64 index, const u8 *command, size_t size);
+void witness_port_applied(struct cluster *cluster, u64 index, const u8 *command, size_t size,
+                          const struct buffer *reply);
 /* The port's drain has returned. */
 void deadlines_check_drained(struct sim_port *port);
 /* NULL is a no-op. */

@@ -56,20 +56,30 @@ struct request *send_event(struct actor *actor)
     return request;
 }
 
-struct request *send_push(struct actor *actor)
+struct request *send_push(struct actor *actor, u8 queue)
 {
-    u8 key = (u8)draw(actor, 0, QUEUES - 1);
-    return with_key(request_send(actor, REQUEST_PUSH, 0, "RPUSH q%u $", key), key);
+    if (queue >= QUEUE_STREAM)
+        return with_key(request_send(actor, REQUEST_PUSH, 0, "XADD q%u NOMKSTREAM * f $", queue),
+                        queue);
+    return with_key(request_send(actor, REQUEST_PUSH, 0, "RPUSH q%u $", queue), queue);
 }
 
-/* The second key never exists, and carries the token. */
-struct request *send_pop(struct actor *actor)
+/* The token is the name of the consumer, or a second key that never exists. */
+struct request *send_pop(struct actor *actor, u8 queue)
 {
-    u8 key = (u8)draw(actor, 0, QUEUES - 1);
     u32 ms = draw(actor, 0, 3) == 0 ? 0 : (u32)draw(actor, 1, 900);
-    struct request *request = request_send(actor, REQUEST_POP, 0, "BLPOP q%u @ 0.%03u", key, ms);
+    struct request *request =
+        queue >= QUEUE_STREAM
+            ? request_send(actor, REQUEST_POP, 0,
+                           "XREADGROUP GROUP g @ COUNT 1 NOACK BLOCK %u STREAMS q%u >", ms, queue)
+            : request_send(actor, REQUEST_POP, 0, "BLPOP q%u @ 0.%03u", queue, ms);
     request->timeout_ns = ms * NS_PER_MS;
-    return with_key(request, key);
+    return with_key(request, queue);
+}
+
+struct request *send_drop_stream(struct actor *actor, u8 queue)
+{
+    return with_key(request_send(actor, REQUEST_DROP_STREAM, 0, "DEL q%u @", queue), queue);
 }
 
 struct request *send_publish(struct actor *actor, u8 topic, u32 size)
@@ -177,7 +187,7 @@ static void send_muted(struct actor *actor)
 static void send_rare(struct actor *actor)
 {
     u64 kind = draw(actor, 0, 7);
-    if (kind == 0)
+    if (kind == 0 && actor->has_all_features)
         send_select(actor, (u8)draw(actor, 0, DATABASES - 1));
     else if (kind == 1)
         send_mistake(actor);
@@ -185,10 +195,10 @@ static void send_rare(struct actor *actor)
         send_muted(actor);
     else if (kind == 3)
         (void)request_send(actor, REQUEST_ROLE, 0, "ROLE");
-    else if (kind == 4 && actor->workload->has_failing_scripts)
+    else if (kind == 4 && actor->workload->has_failing_scripts && actor->has_all_features)
         (void)send_failing_script(actor, small_key(actor));
     else if (kind == 5 && actor->database == 0 && actor->is_light)
-        (void)send_push(actor);
+        (void)send_push(actor, QUEUE_SHARED);
     else
         (void)request_send(actor, REQUEST_ECHO, small_size(actor), "ECHO $");
 }

@@ -12,12 +12,15 @@ struct request *send_get(struct actor *actor, u8 key);
 struct request *send_set(struct actor *actor, u8 key, u32 size);
 /* As GETSET or as a script. */
 struct request *send_swap(struct actor *actor, u8 key, u32 size);
-/* A script that sets the key, and fails with words like the server's own. */
+/* A script that sets the key, and fails with words like the server's own. Below
+ * FEATURE_VERSIONS, a follower cannot tell the two apart. */
 struct request *send_failing_script(struct actor *actor, u8 key);
 /* Sets a new key, whose keyspace event names the request. */
 struct request *send_event(struct actor *actor);
-struct request *send_push(struct actor *actor);
-struct request *send_pop(struct actor *actor);
+/* The actor must have selected the queue's database. */
+struct request *send_push(struct actor *actor, u8 queue);
+struct request *send_pop(struct actor *actor, u8 queue);
+struct request *send_drop_stream(struct actor *actor, u8 queue);
 struct request *send_publish(struct actor *actor, u8 topic, u32 size);
 void send_subscribe(struct actor *actor, u8 topics);
 /* READONLY or READWRITE. */

@@ -26,6 +26,11 @@ bool deadlines_may_cut_off(const struct actor *actor)
         return true;
     if (actor->is_slow && now_ns >= actor->opened_ns + options->stall_ns_max)
         return true;
+    /* The server's own pause or fast clock can make a client look stalled. */
+    if (port->unwell_ns >= actor->opened_ns &&
+        now_ns >= actor->opened_ns + options->stall_ns_max / 2 &&
+        socket->in.read < resp_client_queued(&actor->client))
+        return true;
     /* A reply that was dropped at the limit ends its connection a moment later. */
     if (!actor->is_light && port->limit_ns != 0 && now_ns < port->limit_ns + 20 * NS_PER_MS)
         return true;
@@ -41,6 +46,9 @@ static void judge_close(struct actor *actor)
     /* Subscribers are cut off after a gap, and strangers if their login has failed. */
     actor->is_owed_replies = actor->topics == 0 && actor->is_served;
     if (actor->is_ending || actor->client.ending == ENDING_SHUTDOWN || !actor_is_covered(actor))
+        return;
+    /* A snapshot install skips the entries whose messages a subscriber would get. */
+    if (actor->topics != 0 && healthy_may_lose_replies(actor->workload->ports->cluster))
         return;
     actor_fail(actor, actor->pending,
                actor->topics != 0 ? "port: subscribers stay connected"
@@ -64,6 +72,7 @@ void deadlines_note_close(struct actor *actor)
                    "the server closed the connection in the middle of a reply");
     for (struct request *each = actor->pending; each != NULL; each = each->next) {
         each->settled_ns = actor->closed_ns;
+        jobs_check_loss(each);
         if (!has_read_all || each->is_muted || each->exec != NULL)
             continue;
         request_ban(each, BAN_UNANSWERED);
@@ -78,9 +87,16 @@ void deadlines_note_close(struct actor *actor)
 
 static void check_finished(const struct actor *actor)
 {
+    /* The port gives up after an election timeout, and a login takes a few round trips. */
+    const struct cluster_config *config = &actor->workload->ports->cluster->config;
+    if (6 * config->latency.max_ns > config->election_timeout.min_ns)
+        return;
     for (const struct request *each = actor->first; each != NULL; each = each->next) {
-        if (each->kind == REQUEST_PUSH && each->index == 0 &&
-            (each->exec != NULL ? each->exec : each)->end <= actor->client.socket.in.read)
+        const struct request *last = each->exec != NULL ? each->exec : each;
+        if (each->kind == REQUEST_PUSH && each->index == 0 && !last->is_refused &&
+            actor->has_all_features &&
+            actor->workload->over_quota_ns + actor_patience_ns(actor) < each->created_ns &&
+            last->end <= actor->client.socket.in.read)
             actor_fail(actor, each, "port: commands that were read are finished",
                        "a complete command was read before its client left, and never executed");
     }
@@ -90,13 +106,13 @@ static bool check_closed(const struct actor *actor, u64 healthy_ns)
 {
     const struct sim_socket *socket = &actor->client.socket;
     u64 now_ns = actor_now_ns(actor);
-    if (now_ns < actor->closed_ns + PATIENCE_NS)
+    if (now_ns < actor->closed_ns + actor_patience_ns(actor))
         return true;
     if (socket->closer == CLOSED_BY_NOBODY) {
         /* An orderly close is not seen behind input that waits for memory. */
         u64 since_ns = u64_max(actor->closed_ns, actor->is_light ? 0 : socket->port->short_ns);
         if (healthy_ns != TIME_NEVER && now_ns > healthy_ns + RECOVERY_NS &&
-            now_ns > since_ns + 2 * PATIENCE_NS)
+            now_ns > since_ns + 2 * actor_patience_ns(actor))
             actor_fail(actor, NULL, freed,
                        "the port keeps a socket that was closed %" PRIu64 " ms ago",
                        (now_ns - actor->closed_ns) / NS_PER_MS);
@@ -115,11 +131,14 @@ static void check_blocked(const struct actor *actor, u64 since_ns)
     const struct request *pop = actor->pending;
     const struct model_queue *queue = &actor->workload->queues[pop->key];
     u64 now_ns = actor_now_ns(actor);
-    if (queue->length > 0 && now_ns > u64_max(since_ns, queue->filled_ns) + PATIENCE_NS / 2)
+    /* A login check, a probe and the pop each cross the network four times. */
+    u64 limit_ns =
+        actor_patience_ns(actor) / 2 + 12 * actor->workload->ports->cluster->config.latency.max_ns;
+    if (queue->length > 0 && now_ns > u64_max(since_ns, queue->filled_ns) + limit_ns)
         actor_fail(actor, pop, "port: blocked clients are woken",
                    "a client waits for a list that has had elements for %" PRIu64 " ms",
                    (now_ns - queue->filled_ns) / NS_PER_MS);
-    if (pop->timeout_ns != 0 && now_ns > since_ns + pop->timeout_ns + PATIENCE_NS / 2)
+    if (pop->timeout_ns != 0 && now_ns > since_ns + pop->timeout_ns + limit_ns)
         actor_fail(actor, pop, "port: blocked clients are woken", "a timeout has not fired");
 }
 
@@ -136,7 +155,7 @@ static void check_wait(const struct actor *actor, u64 healthy_ns)
     u64 now_ns = actor_now_ns(actor);
     if (actor->pending->kind == REQUEST_POP && actor->pending->result == NULL)
         check_blocked(actor, since_ns);
-    else if (now_ns > since_ns + PATIENCE_NS)
+    else if (now_ns > since_ns + actor_patience_ns(actor))
         actor_fail(actor, actor->pending,
                    port->short_ns > since_ns ? "port: light clients do not wait for memory"
                                              : "port: no long wait without faults",
@@ -154,14 +173,15 @@ static bool holds_up_write(const struct actor *actor)
     u64 since_ns = u64_max(actor->progress_ns, socket->port->short_ns);
     return actor->client.reads_from_ns == TIME_NEVER && last != NULL && last->kind == REQUEST_SET &&
            last->index == 0 && last->end <= socket->in.read &&
-           actor_now_ns(actor) > since_ns + 2 * options_for(actor)->stall_ns_max + PATIENCE_NS / 2;
+           actor_now_ns(actor) >
+               since_ns + 2 * options_for(actor)->stall_ns_max + actor_patience_ns(actor) / 2;
 }
 
 static void check_must_close(const struct actor *actor)
 {
     u64 idle_ns = actor_now_ns(actor) - u64_max(actor->progress_ns, actor->lagged_ns);
     if (actor->is_stuck && actor->pending == NULL &&
-        idle_ns > 2 * options_for(actor)->stall_ns_max + PATIENCE_NS / 2)
+        idle_ns > 2 * options_for(actor)->stall_ns_max + actor_patience_ns(actor) / 2)
         actor_fail(actor, NULL, "port: stalled clients are closed",
                    "half a command has been waiting for %" PRIu64 " ms", idle_ns / NS_PER_MS);
     if (holds_up_write(actor))
@@ -169,7 +189,7 @@ static void check_must_close(const struct actor *actor)
                    "a client reads nothing while its next command waits");
     if (actor->is_subscribed && actor->client.reads_from_ns == TIME_NEVER)
         pushes_check_limit(actor);
-    if (actor->is_ending && idle_ns > PATIENCE_NS &&
+    if (actor->is_ending && idle_ns > actor_patience_ns(actor) &&
         (actor->pending == NULL || actor->pending->ban == BAN_AFTER_END))
         actor_fail(actor, NULL, freed, "the connection is open after QUIT or a protocol error");
 }
@@ -186,30 +206,14 @@ static void check_shed(const struct actor *actor)
 {
     const struct sim_port *port = actor->client.socket.port;
     const struct server_options *server = &port->server->options;
-    u64 limit_ns = 3 * server->election_timeout_ns_max + server->leader_wait_ns + PATIENCE_NS / 2;
+    u64 limit_ns =
+        3 * server->election_timeout_ns_max + server->leader_wait_ns + actor_patience_ns(actor) / 2;
     if (options_for(actor)->sheds_clients && (actor->is_served || actor->is_subscribed) &&
         port->isolated_ns != 0 && actor_now_ns(actor) > port->isolated_ns + limit_ns &&
-        is_idle(actor, PATIENCE_NS / 2))
+        is_idle(actor, actor_patience_ns(actor) / 2))
         actor_fail(actor, NULL, "port: isolated servers shed clients",
                    "a data connection is open after %" PRIu64 " ms of isolation",
                    (actor_now_ns(actor) - port->isolated_ns) / NS_PER_MS);
-}
-
-void deadlines_note_faults(struct workload *workload)
-{
-    struct cluster *cluster = workload->ports->cluster;
-    for (server_id id = 1; id <= cluster->count; id++) {
-        struct sim_port *port = workload->ports->current[id];
-        cluster_set others = cluster->members.all & ~cluster_set_of(id);
-        if (port == NULL)
-            continue;
-        bool is_isolated = others != 0 && sim_server_is_healthy(port->server);
-        port->has_been_disturbed |= port->is_draining && !sim_server_is_healthy(port->server);
-        for (; others != 0; others &= others - 1)
-            is_isolated &= cluster_link(cluster, cluster_set_first(others), id)->cut;
-        if (!is_isolated || port->isolated_ns == 0)
-            port->isolated_ns = is_isolated ? cluster->world.now_ns : 0;
-    }
 }
 
 void deadlines_check_drained(struct sim_port *port)
@@ -218,7 +222,7 @@ void deadlines_check_drained(struct sim_port *port)
     for (const struct actor *actor = workload->active; actor != NULL; actor = actor->next_active) {
         if (actor->client.socket.port == port && !actor->client.is_closed &&
             !port->has_been_disturbed && actor->topics == 0 && !actor->tracks &&
-            is_idle(actor, PATIENCE_NS))
+            is_idle(actor, actor_patience_ns(actor)))
             actor_fail(actor, NULL, "port: a drain closes idle clients",
                        "the drain has ended with an idle connection open");
     }
@@ -227,7 +231,7 @@ void deadlines_check_drained(struct sim_port *port)
 bool deadlines_check(struct actor *actor)
 {
     const struct sim_socket *socket = &actor->client.socket;
-    u64 healthy_ns = ports_healthy_since_ns(actor->workload->ports);
+    u64 healthy_ns = sim_port_healthy_since_ns(socket->port);
     if (actor->client.is_closed)
         return check_closed(actor, healthy_ns);
     if (actor->is_slow && socket->out.read < socket->out.written)
@@ -235,6 +239,9 @@ bool deadlines_check(struct actor *actor)
     if (socket->closer != CLOSED_BY_NOBODY)
         return true;
     check_shed(actor);
+    jobs_check_waiter(actor);
+    stops_check_wait(actor);
+    pushes_check_settled(actor);
     if (healthy_ns == TIME_NEVER)
         return true;
     if (actor_is_covered(actor))

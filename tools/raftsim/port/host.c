@@ -65,6 +65,7 @@ static void destroy(struct cluster *cluster)
     for (struct sim_port *port = ports->newest, *older; port != NULL; port = older) {
         older = port->older;
         port_links_deinit(port);
+        sim_free(port->flying);
         sim_free(port->sockets);
         sim_free(port);
     }
@@ -94,6 +95,13 @@ static void follow_members(void *context, const struct configuration *configurat
     port->inner.follow_members(port->inner.follow_context, configuration);
     if (port->clients != NULL)
         clients_follow_members(port->clients, configuration);
+}
+
+static void note_removed(void *context)
+{
+    struct sim_port *port = context;
+    port->is_removed = true;
+    port->inner.removed(port->inner.removed_context);
 }
 
 static void tell_stall(void *context)
@@ -128,7 +136,18 @@ static void attach(struct sim_server *server, struct machine *machine, struct se
     port->inner = *world;
     world->tell = tell_event;
     world->follow_members = follow_members;
-    world->tell_context = world->follow_context = port;
+    world->removed = note_removed;
+    world->tell_context = world->follow_context = world->removed_context = port;
+}
+
+/* As raftd, which exits if its port cannot start a thread. */
+static void give_up(struct sim_port *port, const struct error *error)
+{
+    struct sim_server *server = port->server;
+    if (!server->shortages[RESOURCE_THREADS].came)
+        PORT_FAIL(port, "action", "server %u cannot open its port: %s", server->id, error->text);
+    server->asked_to_stop = server->told_to_stop = true;
+    (void)mail_post(server_slot(port->live), mail_create(MAIL_STOP));
 }
 
 static void open_port(struct sim_server *server)
@@ -161,7 +180,7 @@ static void open_port(struct sim_server *server)
             ERROR_NONE ||
         watcher_start(&port->watcher, &live->liveness, &server->report, &watcher_ops, port,
                       &error) != ERROR_NONE)
-        PORT_FAIL(port, "action", "server %u cannot open its port: %s", server->id, error.text);
+        give_up(port, &error);
 }
 
 static void stop_input(struct sim_port *port)
@@ -179,7 +198,8 @@ static void run_drain(void *argument)
     const struct drain_plan plan = {.began_ns = now_ns,
                                     .grace_ns =
                                         u64_min(values->stop_grace, values->stop_timeout / 2),
-                                    .deadline_ns = now_ns + values->stop_timeout};
+                                    .deadline_ns = now_ns + values->stop_timeout,
+                                    .refuses = port->is_removed};
     port->grace_ends_ns = ports_now_ns(port->ports) + plan.grace_ns;
     port->has_timed_out = !clients_drain(port->clients, plan);
     if (port->ports->workload != NULL)
@@ -246,5 +266,6 @@ const struct port_ops port_ops = {.check_setting = check_setting,
                                   .drain = drain,
                                   .down = down,
                                   .applied = witness_port_applied,
+                                  .faults_changed = conditions_note_faults,
                                   .act = script_client_act,
                                   .look = script_client_look};

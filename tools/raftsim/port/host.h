@@ -16,6 +16,17 @@
 struct resp_client;
 struct workload;
 
+/* The keys that blocking pops wait for. Lists are in database 0, and streams in STREAM_DATABASE. */
+enum queue_id {
+    QUEUE_SHARED,  /* any client may push to it */
+    QUEUE_SCARCE,  /* gets elements only when it is empty, so that clients wait */
+    QUEUE_BACKLOG, /* is refilled before it runs out */
+    QUEUE_EMPTY,   /* never gets an element */
+    QUEUE_STREAM,  /* has one consumer group */
+    QUEUE_EMPTY_STREAM,
+    QUEUES
+};
+
 /* One direction between two ports, for published messages. */
 struct port_link {
     struct parcel *first; /* in flight */
@@ -44,6 +55,7 @@ struct sim_port {
     struct watcher watcher;
     struct thread drainer;
     u64 grace_ends_ns; /* of its drain, in the world's time */
+    bool is_removed;
     bool is_draining;
     bool has_timed_out;      /* the drain has ended at stop-timeout */
     bool has_been_disturbed; /* its host has had a fault during the drain */
@@ -70,7 +82,9 @@ struct sim_port {
     struct command_sink_ops sink_ops;
     struct command_sink sink;
     struct command_sink *inner_sink; /* the port's own; NULL: it has submitted nothing yet */
-    u64 flying_bytes[2];             /* of commands that the server has: others, writes */
+    struct flying_command *flying;   /* commands that the server has */
+    u64 flying_count, flying_capacity;
+    u64 flying_bytes[2]; /* of those: others, writes */
     u64 largest_command;
     bool may_have_refused; /* there has been a fault since it last submitted a write */
     bool has_stalled;      /* at any time in this life */
@@ -78,7 +92,22 @@ struct sim_port {
     u64 limit_ns;          /* and near the limit */
 
     struct port_link links[CLUSTER_SERVERS_MAX + 1]; /* by receiver */
-    u64 isolated_ns;                                 /* since when it has no link; 0: it has */
+
+    /* conditions.c: times of the world */
+    u64 isolated_ns;    /* since when it has no link; 0: it has */
+    u64 cut_off_ns;     /* since when no quorum can reach it, although it runs well; 0: one may */
+    u64 unwell_ns;      /* when it was last seen paused, or with a fast clock */
+    u64 round_ns;       /* when its thread last returned from the poller */
+    u64 applied_index;  /* its server's, when last sampled */
+    u64 applied_ns;     /* when that was seen to rise */
+    u64 settled_index;  /* applied so long ago that the port has acted on it; 0: unknown */
+    u64 settled_ns;     /* when that was sampled */
+    u64 settling_index; /* the next one */
+    u64 settling_ns;    /* when that was sampled; 0: it was not */
+
+    /* jobs.c, by queue */
+    u32 attempts[QUEUES];     /* steps of blocked clients that the server has */
+    u64 attempted_ns[QUEUES]; /* when the last one ended */
 };
 
 /* All ports of a cluster, and their clients. */
@@ -92,6 +121,8 @@ struct ports {
     u64 socket_capacity;
     u32 socket_count;
     struct resp_client *clients; /* newest first */
+    bool is_delaying;            /* some link delivers late */
+    u64 delayed_ns;              /* when one last did */
     struct workload *workload;   /* NULL: a scenario scripts the clients */
 };
 
@@ -117,16 +148,32 @@ static inline u64 ports_healthy_since_ns(const struct ports *ports)
 {
     const struct cluster *cluster = ports->cluster;
     const struct healthy *healthy = &cluster->checks.healthy;
-    if (ports->workload == NULL || !healthy_is_complete(cluster))
+    if (ports->workload == NULL || !healthy->enabled || !healthy_is_complete(cluster) ||
+        cluster->world.now_ns < cluster->long_command.until_ns)
         return TIME_NEVER;
-    u64 since_ns = healthy->since_ns;
+    u64 since_ns = u64_max(healthy->since_ns, cluster->long_command.until_ns);
     for (server_id id = 1; id <= cluster->count; id++)
         since_ns = u64_max(since_ns, healthy->members[id].serving_ns);
     return since_ns;
 }
 
+/* The same for one port; TIME_NEVER also if its server is no member. */
+static inline u64 sim_port_healthy_since_ns(const struct sim_port *port)
+{
+    return cluster_set_has(port->ports->cluster->members.all, port->server->id)
+               ? ports_healthy_since_ns(port->ports)
+               : TIME_NEVER;
+}
+
 #define PORT_FAIL(port, property, ...) \
     cluster_fail((port)->ports->cluster, property, cluster_set_of((port)->server->id), __VA_ARGS__)
+
+/* ---- conditions.c ---- */
+
+/* As port_ops.faults_changed. */
+void conditions_note_faults(struct cluster *cluster);
+/* The port's thread begins a round. */
+void conditions_note_round(struct sim_port *port);
 
 /* ---- meter.c ---- */
 

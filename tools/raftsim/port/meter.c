@@ -19,9 +19,33 @@ static u64 size_of(const struct command *command)
     return (u64)COMMAND_SIZE + command->body.size;
 }
 
-static u64 *flying_of(struct sim_port *port, const struct command *command)
+/* The server may release a command's body before it replies. */
+struct flying_command {
+    const struct command *command;
+    u64 size;
+    bool is_write;
+    const struct request *pop; /* of which it is a step; may be NULL */
+};
+
+static void begin_flight(struct sim_port *port, const struct command *command)
 {
-    return &port->flying_bytes[command->class == COMMAND_WRITE];
+    const struct flying_command flight = {
+        command, size_of(command), command->class == COMMAND_WRITE, jobs_note_step(port, command)};
+    port->flying =
+        sim_grow(port->flying, &port->flying_capacity, port->flying_count, sizeof(flight));
+    port->flying[port->flying_count++] = flight;
+    port->flying_bytes[flight.is_write] += flight.size;
+}
+
+static void end_flight(struct sim_port *port, const struct command *command)
+{
+    struct flying_command *flight = port->flying;
+    while (flight->command != command)
+        flight++;
+    port->flying_bytes[flight->is_write] -= flight->size;
+    if (flight->pop != NULL)
+        jobs_note_step_end(port, flight->pop);
+    *flight = port->flying[--port->flying_count];
 }
 
 static bool set_metered(bool is_metered)
@@ -38,7 +62,7 @@ static bool set_metered(bool is_metered)
 static struct command_sink *give_back(struct command *command)
 {
     struct sim_port *port = CONTAINER_OF(command->sink, struct sim_port, sink);
-    *flying_of(port, command) -= size_of(command);
+    end_flight(port, command);
     command->sink = port->inner_sink;
     return command->sink;
 }
@@ -132,7 +156,7 @@ static void take(struct sim_port *port, struct command *command)
         wrap_sink(port, command->sink);
     if (command->sink == port->inner_sink) {
         command->sink = &port->sink;
-        *flying_of(port, command) += size_of(command);
+        begin_flight(port, command);
     }
     port->largest_command = u64_max(port->largest_command, size_of(command));
     memory_unmeter(command->block);
@@ -146,7 +170,8 @@ static bool try_post(struct mail_slot *slot, struct mail *mail)
 {
     struct sim_port *port = CONTAINER_OF(slot, struct sim_port, slot);
     ASSERT(mail->kind == MAIL_COMMANDS && !port->is_stopping);
-    sim_poller_note_work(port, "submitted a command");
+    if (mail->as.commands.first->sink->ops->answer_all != NULL) /* the port's own follow timers */
+        sim_poller_note_work(port, "submitted a command");
     memory_unmeter(mail);
     for (struct command *each = mail->as.commands.first; each != NULL; each = each->next)
         take(port, each);
@@ -224,7 +249,8 @@ void meter_check(struct sim_port *port, bool sleeps)
     u64 slack = (u64)port->socket_count * CONNECTION_SLACK +
                 (port->has_stalled || port->is_draining ? UNSUBMITTED_BYTES : 0);
     /* A refused write can begin a shared block, which is the port's until it submits another. */
-    port->may_have_refused |= ports_healthy_since_ns(port->ports) == TIME_NEVER;
+    port->may_have_refused |= sim_port_healthy_since_ns(port) == TIME_NEVER ||
+                              port->live->raft.configuration.feature < FEATURE_NEWEST;
     u64 scratch = SCRATCH_BYTES + (port->may_have_refused ? UNSUBMITTED_BYTES : 0);
     u64 account = port->read_account(port->clients);
     u64 held = port->server->process->metered_bytes;

@@ -53,7 +53,7 @@ static void probe_wakeups(void *object, u64 unused)
     (void)unused;
     struct sim_port *port = object;
     if (!port->is_up || port->sleeper == NULL || port->server->server == NULL ||
-        ports_healthy_since_ns(port->ports) == TIME_NEVER || port->live->liveness.round_ns != 0)
+        sim_port_healthy_since_ns(port) == TIME_NEVER || port->live->liveness.round_ns != 0)
         return;
     u64 now_ns = skewed_clock_local_ns(&port->server->clock, ports_now_ns(port->ports));
     if (port->sleeps_until_ns < now_ns + PROBED_SLEEP_NS_MIN)
@@ -147,6 +147,7 @@ int poller_wait(struct poller *poller, struct epoll_event *events, int capacity,
     } else {
         coroutine_sleep(world, 5 * NS_PER_US); /* a busy port must not stop the time */
     }
+    conditions_note_round(port);
     return collect(port, poller, events, capacity);
 }
 

@@ -7,6 +7,8 @@
 
 #include "tools/raftsim/world/cluster.h"
 
+#define PORT_PASSWORD "secret" /* of chaos runs with requirepass */
+
 struct chaos_options;
 struct chaos_plan;
 struct machine;
@@ -41,8 +43,11 @@ struct port_ops {
     void (*drain)(struct sim_server *server);
     /* The server's process is ending. `closed`: its kernel closes the connections. */
     void (*down)(struct sim_server *server, bool closed);
-    /* The first server applies a command that a port has submitted. */
-    void (*applied)(struct cluster *cluster, u64 index, const u8 *command, size_t size);
+    /* The first server has applied a command that a port has submitted. */
+    void (*applied)(struct cluster *cluster, u64 index, const u8 *command, size_t size,
+                    const struct buffer *reply);
+    /* A fault has begun or ended. */
+    void (*faults_changed)(struct cluster *cluster);
 
     /* Carries out a scenario's `client` line. Returns NULL, or why it cannot. */
     const char *(*act)(struct cluster *cluster, const char *name, server_id via,
@@ -54,11 +59,23 @@ struct port_ops {
 
 extern const struct port_ops port_ops;
 
-/* Turns a chaos run into one that tests the port: draws its settings, and adapts the plan. */
-void port_chaos_prepare(struct cluster_config *config, struct chaos_plan *plan);
-/* Runs clients and faults, heals, and ends with the final checks. Returns the number of commands
- * sent. */
-u64 port_chaos_run(struct cluster *cluster, const struct chaos_options *options,
-                   struct chaos_plan *plan);
+/* ---- the clients of a chaos run (workload.h), in the order of the calls ---- */
+
+/* Adds the port, with the settings that these clients rely on. */
+void port_workload_configure(struct cluster_config *config);
+/* Clients arrive from now on. Call before the servers take their first step. */
+void port_workload_start(struct cluster *cluster, const struct chaos_options *options,
+                         const struct chaos_plan *plan);
+/* Once all faults are healed: requires that every member serves, that all clients finish, and that
+ * the ports free what they held. Lets time pass. */
+void port_workload_finish(struct cluster *cluster);
+/* In some seeds, replaces the leader while many keys expire, revokes a user while a follower's disk
+ * is full, interrupts busy workers, or installs a snapshot behind waiting clients. Returns whether
+ * in this one. Call after cluster_finish. Lets time pass. */
+bool port_workload_add_last_fault(struct cluster *cluster);
+/* Stops all servers, which must free everything. Returns the number of commands sent. */
+u64 port_workload_end(struct cluster *cluster);
+/* As in struct chaos_result; 0 without a port. */
+u64 port_workload_lost_jobs(const struct cluster *cluster);
 
 #endif

@@ -75,7 +75,7 @@ u64 pushes_backlog(const struct actor *actor)
         const struct request *request = workload->requests[id];
         u64 settled_ns = deciding(request)->settled_ns;
         if (is_missing(actor, request) &&
-            (settled_ns == 0 || settled_ns + PATIENCE_NS >= actor->opened_ns))
+            (settled_ns == 0 || settled_ns + actor_patience_ns(actor) >= actor->opened_ns))
             bytes += (request->topic == TOPIC_EVENTS ? 0 : request->size) + (u64)MESSAGE_OVERHEAD;
     }
     return bytes;
@@ -101,7 +101,7 @@ static void check_messages(struct actor *actor, u64 due_ns)
 void pushes_check_limit(const struct actor *actor)
 {
     const struct workload *workload = actor->workload;
-    u64 due_ns = actor_now_ns(actor) - PATIENCE_NS / 2;
+    u64 due_ns = actor_now_ns(actor) - actor_patience_ns(actor) / 2;
     u64 bytes = 0;
     u64 largest = 0;
     for (u32 id = actor->checked_id + 1; id <= workload->request_count; id++) {
@@ -134,17 +134,37 @@ static void take_invalidation(struct actor *actor, struct resp_cursor keys)
     }
 }
 
-void pushes_check_cache(const struct actor *actor, u8 key, u64 index, const char *when)
+static void check_cache(const struct actor *actor, u8 key, u64 index, const char *when)
 {
     for (u8 each = 0; each < (u8)REGISTERS; each++) {
         const struct cached *cached = &actor->cache[each];
         if (!cached->is_valid || (key != REGISTERS && key != each))
             continue;
         u64 replaced = witness_replaced_index(actor->workload, each, cached->write);
-        if (replaced != 0 && replaced <= index && actor_is_covered(actor))
+        if (replaced != 0 && replaced <= index)
             actor_fail(actor, NULL, invalidated,
                        "r%u changed at index %" PRIu64 ", and no invalidation came before %s", each,
                        replaced, when);
+    }
+}
+
+void pushes_check_cache(const struct actor *actor, u8 key, u64 index, const char *when)
+{
+    if (actor_is_covered(actor) && actor->has_all_features)
+        check_cache(actor, key, index, when);
+}
+
+void pushes_check_settled(const struct actor *actor)
+{
+    const struct sim_socket *socket = &actor->client.socket;
+    const struct sim_port *port = socket->port;
+    /* An invalidation may follow the replies that are still owed. */
+    if (!actor->tracks || actor->pending != NULL || socket->out.read < socket->out.written ||
+        socket->out.is_ended || actor->is_ending)
+        return;
+    for (u8 key = 0; key < (u8)REGISTERS; key++) {
+        if (actor->cache[key].since_ns + NS_PER_MS * 20 < actor_now_ns(actor))
+            check_cache(actor, key, port->settled_index, "its server had long applied that");
     }
 }
 
@@ -181,10 +201,10 @@ void pushes_take(struct actor *actor, struct resp_cursor push)
 void pushes_check_due(struct actor *actor)
 {
     u64 now_ns = actor_now_ns(actor);
-    if (now_ns < actor->lagged_ns + PATIENCE_NS || !actor_is_covered(actor))
+    if (now_ns < actor->lagged_ns + actor_patience_ns(actor) || !actor_is_covered(actor))
         return;
     if (actor->is_subscribed)
-        check_messages(actor, now_ns - PATIENCE_NS);
+        check_messages(actor, now_ns - actor_patience_ns(actor));
     if (actor->tracks)
-        check_invalidations(actor, now_ns - PATIENCE_NS / 2);
+        check_invalidations(actor, now_ns - actor_patience_ns(actor) / 2);
 }

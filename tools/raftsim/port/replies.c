@@ -16,6 +16,34 @@ static int shown(const struct resp_value *value)
 
 /* ---- errors ---- */
 
+/* Errors that follow from the state of the store, or from settings. */
+static bool is_caused_by_state(const struct request *request, const struct resp_value *error)
+{
+    const struct workload *workload = request->actor->workload;
+    const struct cluster *cluster = workload->ports->cluster;
+    u64 since_ns =
+        request->created_ns - u64_min(request->created_ns, actor_patience_ns(request->actor));
+    if (resp_begins(error, "EXECABORT") && request->kind == REQUEST_EXEC) {
+        if (request->guard != NULL && request->actor->has_had_error) /* its WATCH may have failed */
+            return true;
+        for (const struct request *each = request->first; each != request; each = each->next) {
+            if (!each->has_succeeded) /* that error has been checked */
+                return true;
+        }
+    }
+    if (contains(error, "OOM ") || contains(error, "NOSPACE "))
+        return workload->over_quota_ns > since_ns;
+    if (resp_begins(error, "BUSY requirepass")) /* it is stored after an upgrade */
+        return cluster->config.feature != 0;
+    if (contains(error, KV_LEVEL_ERROR) || contains(error, "upgrade"))
+        return !request->actor->has_all_features;
+    if (request->kind == REQUEST_POP && request->key >= QUEUE_STREAM &&
+        (resp_begins(error, "NOGROUP") || resp_begins(error, "UNBLOCKED the stream")))
+        return !workload->queues[request->key].has_group ||
+               workload->queues[request->key].dropped_ns > since_ns;
+    return resp_is(error, failure_words(COMMAND_ANSWER_LOST)) && healthy_may_lose_replies(cluster);
+}
+
 static bool is_excused(const struct request *request, const struct resp_value *error)
 {
     const struct actor *actor = request->actor;
@@ -25,6 +53,11 @@ static bool is_excused(const struct request *request, const struct resp_value *e
                port->socket_count > port->ports->values.clients.connections_max;
     if (resp_begins(error, "BUSY unread replies"))
         return !actor->is_light && port->limit_ns >= request->created_ns;
+    /* A client would repeat the write before its blocking pop if the drain closed it instead. */
+    if (resp_begins(error, "UNBLOCKED this server is stopping"))
+        return port->is_draining && actor->last_write != NULL;
+    if (is_caused_by_state(request, error))
+        return true;
     bool is_denial = resp_begins(error, "NOAUTH") || resp_begins(error, "NOPERM") ||
                      resp_begins(error, "WRONGPASS") || resp_begins(error, "EXECABORT");
     if (is_denial && request->ban == BAN_DENIED)
@@ -38,6 +71,14 @@ static void ban_pipeline(const struct request *refused)
     for (struct request *later = refused->next; later != NULL && later->packet == refused->packet;
          later = later->next)
         request_ban(later, BAN_PIPELINE);
+}
+
+static void forget_tracking(struct actor *actor)
+{
+    actor->tracks = false;
+    actor->leaves_ns = 0;
+    for (struct request *each = actor->pending; each != NULL; each = each->next)
+        each->may_be_local = actor->is_readonly;
 }
 
 static void take_error(struct request *request, const struct resp_value *error)
@@ -57,10 +98,14 @@ static void take_error(struct request *request, const struct resp_value *error)
         request_ban(request, BAN_REJECTED);
     else
         witness_abandon(request);
+    jobs_check_loss(request);
+    actor->has_had_error = true;
     if (resp_begins(error, "CLUSTERDOWN"))
         ban_pipeline(request);
     if (resp_begins(error, "ERR max number of clients"))
         actor->is_ending = true;
+    if (request == actor->tracking)
+        forget_tracking(actor);
     /* Its later commands would not do what they say. */
     if (request->kind == REQUEST_LOGIN)
         actor->leaves_ns = 0;
@@ -83,9 +128,12 @@ static bool is_value(const struct actor *actor, const struct request *write,
 static bool is_element(const struct request *request, struct resp_value head,
                        struct resp_cursor *reply)
 {
-    if (head.type != '*' || head.number != 2)
+    /* Before the element come its key, or the heads, key, ID and field of a stream's entry. */
+    bool is_stream = request->key >= QUEUE_STREAM;
+    if (head.type != '*' || head.number != (is_stream ? 1 : 2))
         return false;
-    (void)resp_next(reply);
+    for (u32 count = is_stream ? 7 : 1; count > 0; count--)
+        (void)resp_next(reply);
     struct resp_value element = resp_next(reply);
     return request->result != NULL && request_has_value(request->result, &element);
 }
@@ -101,10 +149,13 @@ static bool is_result(const struct request *request, struct resp_cursor *reply)
     case REQUEST_SET_THEN_FAIL:
         return value.type == '-' && contains(&value, "upstream");
     case REQUEST_PUSH:
+        if (request->key >= QUEUE_STREAM)
+            return request->length > 0 ? value.type == '$' && !value.is_null : value.is_null;
         return value.type == ':' && value.number == request->length;
     case REQUEST_POP:
         return is_element(request, value, reply);
     case REQUEST_PUBLISH:
+    case REQUEST_DROP_STREAM:
         return value.type == ':';
     default:
         return is_ok(&value);
@@ -202,17 +253,6 @@ static bool take_subscription(struct request *request, struct resp_cursor reply)
            contains(&kind, "unsubscribe") != actor->is_subscribed;
 }
 
-static bool take_user(const struct request *request, const struct resp_value *value)
-{
-    struct actor *actor = request->actor;
-    if (request->kind == REQUEST_REVOKE_USER)
-        request->user->revoked_ns = actor_now_ns(actor);
-    struct actor *login = actor_start(actor->workload, ROLE_LOGIN, SERVER_NONE);
-    if (login != NULL)
-        login->user = request->user;
-    return is_ok(value) || value->type == ':';
-}
-
 /* Returns whether the reply, which is no unexpected error, has the request's form. */
 static bool take_success(struct request *request, struct resp_cursor reply)
 {
@@ -246,6 +286,9 @@ static bool take_success(struct request *request, struct resp_cursor reply)
     case REQUEST_SET_THEN_FAIL:
     case REQUEST_TOUCH:
     case REQUEST_PUSH:
+    case REQUEST_RESET_STREAM:
+    case REQUEST_DROP_STREAM:
+    case REQUEST_FLUSH_STREAMS:
     case REQUEST_EXEC:
         return take_write(request, &reply);
     case REQUEST_PUBLISH:
@@ -258,7 +301,8 @@ static bool take_success(struct request *request, struct resp_cursor reply)
         return take_kill(request, &value);
     case REQUEST_CREATE_USER:
     case REQUEST_REVOKE_USER:
-        return take_user(request, &value);
+        users_note_change(request);
+        return is_ok(&value) || value.type == ':';
     }
     UNREACHABLE();
 }

@@ -65,11 +65,13 @@ static void pipe_deeply(struct actor *actor)
 
 static void produce(struct actor *actor)
 {
-    u64 kind = draw(actor, 0, 2);
+    u64 kind = draw(actor, 0, 3);
     if (kind == 0)
         send_select(actor, 0);
-    struct request *multi = kind == 1 ? send_multi(actor) : NULL;
-    (void)send_push(actor);
+    struct request *multi = kind >= 2 ? send_multi(actor) : NULL;
+    u8 queue = actor->workload->queues[QUEUE_SCARCE].length == 0 ? QUEUE_SCARCE : QUEUE_SHARED;
+    for (u64 count = multi != NULL ? draw(actor, 2, 3) : 1; count > 0; count--)
+        (void)send_push(actor, queue);
     if (multi != NULL)
         (void)send_exec(multi);
     actor->is_leaving = true;
@@ -79,12 +81,73 @@ static void produce(struct actor *actor)
 
 static void consume(struct actor *actor)
 {
+    static const u8 queues[] = {QUEUE_SCARCE, QUEUE_SCARCE, QUEUE_SCARCE, QUEUE_SHARED,
+                                QUEUE_EMPTY};
     bool is_pipelined = draw(actor, 0, 2) == 0;
+    if (actor->turn == 0 && draw(actor, 0, 1) == 0) /* waiters pass their wake-ups on */
+        (void)actor_start(actor->workload, ROLE_CONSUMER, actor->client.socket.port->server->id);
     if (is_pipelined)
         (void)send_set(actor, 0, 0);
-    (void)send_pop(actor);
+    (void)send_pop(actor, queues[draw(actor, 0, ARRAY_LENGTH(queues) - 1)]);
     if (is_pipelined)
         (void)send_set(actor, 1, 0);
+}
+
+/* It takes one job after the other from a long queue, and refills that. */
+static void take_jobs(struct actor *actor)
+{
+    enum { BACKLOG = 12 };
+    if (actor->turn == 0)
+        actor->leaves_ns += NS_PER_S;
+    if (actor->workload->queues[QUEUE_BACKLOG].length >= BACKLOG / 2) {
+        (void)send_pop(actor, QUEUE_BACKLOG);
+        return;
+    }
+    struct request *multi = send_multi(actor);
+    for (u32 i = 0; i < BACKLOG; i++)
+        (void)send_push(actor, QUEUE_BACKLOG);
+    (void)send_exec(multi);
+}
+
+/* Returns whether the actor has selected the database of the streams. */
+static bool uses_streams(struct actor *actor)
+{
+    if (actor->turn == 0 && actor->has_all_features)
+        send_select(actor, STREAM_DATABASE);
+    else if (actor->turn == 1 && actor->has_all_features && actor->last->has_succeeded)
+        return true;
+    else if (actor->turn <= 1)
+        actor->leaves_ns = 0;
+    return actor->turn > 1;
+}
+
+static void consume_stream(struct actor *actor)
+{
+    if (uses_streams(actor))
+        (void)send_pop(actor, draw(actor, 0, 3) == 0 ? QUEUE_EMPTY_STREAM : QUEUE_STREAM);
+}
+
+static void produce_stream(struct actor *actor)
+{
+    if (!uses_streams(actor))
+        return;
+    u8 queue = (u8)draw(actor, QUEUE_STREAM, QUEUE_EMPTY_STREAM);
+    u64 kind = draw(actor, 0, 15);
+    if (actor->workload->queues[queue].has_group && kind > 1) {
+        (void)send_push(actor, QUEUE_STREAM);
+        return;
+    }
+    struct request *multi = send_multi(actor);
+    if (!actor->workload->queues[queue].has_group) {
+        (void)send_drop_stream(actor, queue);
+        request_send(actor, REQUEST_RESET_STREAM, 0, "XGROUP CREATE q%u g 0 MKSTREAM", queue)->key =
+            queue;
+    } else {
+        (void)send_drop_stream(actor, kind == 0 ? queue : QUEUE_EMPTY_STREAM);
+        if (kind == 1)
+            (void)request_send(actor, REQUEST_FLUSH_STREAMS, 0, "FLUSHDB");
+    }
+    (void)send_exec(multi);
 }
 
 static void sleep_long(struct actor *actor)
@@ -135,8 +198,8 @@ static void upload(struct actor *actor)
         (void)send_swap(actor, REGISTER_LARGE, size);
     } else if (kind == 3) {
         for (u64 count = draw(actor, 1, 16); count > 0; count--) {
-            if (spend(&workload->write_budget, PAGE_BYTES))
-                (void)send_set(actor, REGISTER_PAGE, PAGE_BYTES);
+            if (spend(&workload->write_budget, actor->workload->page_bytes))
+                (void)send_set(actor, REGISTER_PAGE, actor->workload->page_bytes);
         }
     }
     (void)send_get(actor, 0);
@@ -178,7 +241,7 @@ static void download(struct actor *actor)
 
 static void browse(struct actor *actor)
 {
-    if (spend(&actor->workload->read_budget, PAGE_BYTES / 8))
+    if (spend(&actor->workload->read_budget, actor->workload->page_bytes / 8))
         (void)send_get(actor, REGISTER_PAGE);
 }
 
@@ -261,17 +324,19 @@ static void begin_tracking(struct actor *actor)
     use_resp3(actor);
     u64 mode = draw(actor, 0, actor->is_light ? 3 : 2);
     actor->opts_in = mode == 3;
-    (void)send_ok(actor, mode == 0        ? "CLIENT TRACKING on BCAST PREFIX r"
-                         : actor->opts_in ? "CLIENT TRACKING on OPTIN"
-                                          : "CLIENT TRACKING on");
+    actor->tracking = send_ok(actor, mode == 0        ? "CLIENT TRACKING on BCAST PREFIX r"
+                                     : actor->opts_in ? "CLIENT TRACKING on OPTIN"
+                                                      : "CLIENT TRACKING on");
     actor->tracks = true;
 }
 
 /* Like a real cache, it reads only what it lacks. */
 static void fill_cache(struct actor *actor)
 {
-    if (actor->turn == 0)
+    if (actor->turn == 0) {
         begin_tracking(actor);
+        actor->leaves_ns += draw(actor, 0, 1) * 2 * NS_PER_S; /* long enough to outlast a fault */
+    }
     u8 key = (u8)draw(actor, 0, SMALL_REGISTERS - 1);
     u64 kind = draw(actor, 0, 7);
     if (kind == 0)
@@ -303,60 +368,7 @@ static void fill_cache_deeply(struct actor *actor)
     }
 }
 
-/* ---- users ---- */
-
-static void administer(struct actor *actor)
-{
-    static const char *const revocations[] = {"resetpass", "resetkeys", ""};
-    struct workload *workload = actor->workload;
-    struct request *last = actor->last;
-    if (actor->turn == 0) {
-        struct port_user *user = sim_alloc_zero(1, sizeof(*user));
-        cluster_keep(workload->ports->cluster, user);
-        user->number = ++workload->user_count;
-        request_send(actor, REQUEST_CREATE_USER, 0,
-                     "ACL SETUSER u%u on >p%u ~r[0-3] +\\@all -getset resetchannels", user->number,
-                     user->number)
-            ->user = user;
-    } else if (last->kind == REQUEST_CREATE_USER && last->has_succeeded) {
-        u64 kind = draw(actor, 0, ARRAY_LENGTH(revocations) - 1);
-        last->user->revoking_ns = actor_now_ns(actor);
-        last->user->keeps_connections = kind == 0;
-        request_send(actor, REQUEST_REVOKE_USER, 0, "ACL %s u%u %s",
-                     kind == 2 ? "DELUSER" : "SETUSER", last->user->number, revocations[kind])
-            ->user = last->user;
-    }
-}
-
-static bool is_revoked(const struct actor *actor)
-{
-    const struct port_user *user = actor->user;
-    if (user->revoked_ns == 0)
-        return false;
-    return actor->opened_ns >= user->revoked_ns ||
-           (!user->keeps_connections && actor_is_covered(actor) &&
-            actor_now_ns(actor) > user->revoked_ns + PATIENCE_NS / 4);
-}
-
-static void act_as_user(struct actor *actor)
-{
-    if (actor->turn == 0) {
-        (void)request_send(actor, REQUEST_LOGIN, 0, "AUTH u%u p%u", actor->user->number,
-                           actor->user->number);
-        return;
-    }
-    u8 key = (u8)draw(actor, 0, 4); /* the last one is not the user's */
-    u64 kind = draw(actor, 0, 7);
-    struct request *multi = kind == 2 ? send_multi(actor) : NULL;
-    struct request *request = kind == 0   ? send_publish(actor, TOPIC_SMALL, 0)
-                              : kind == 1 ? send_swap(actor, key, 2 * KIB)
-                              : kind < 5  ? send_set(actor, key, 0)
-                                          : send_get(actor, key);
-    if (kind < 2 || key == 4 || is_revoked(actor))
-        request->ban = BAN_DENIED;
-    if (multi != NULL)
-        send_exec(multi)->ban = request->ban;
-}
+/* ---- clients that close others ---- */
 
 static void kill_another(struct actor *actor)
 {
@@ -393,7 +405,7 @@ static void misbehave(struct actor *actor)
         return;
     }
     if (actor->workload->has_password)
-        (void)send_ok(actor, "AUTH " PASSWORD);
+        (void)send_ok(actor, "AUTH " PORT_PASSWORD);
     work(actor);
     actor->is_leaving = true;
     if (kind == 1) {
@@ -416,17 +428,21 @@ const struct actor_role roles[ROLE_COUNT] = {
     [ROLE_HOG] = {"absent reader", hog, 3, 300, false},
     [ROLE_DOWNLOADER] = {"slow reader", download, 2, 900, false},
     [ROLE_BROWSER] = {"page reader", browse, 2, 400, true},
-    [ROLE_PRODUCER] = {"producer", produce, 2, 300, true},
-    [ROLE_CONSUMER] = {"consumer", consume, 3, 100, true},
+    [ROLE_PRODUCER] = {"producer", produce, 4, 300, true},
+    [ROLE_CONSUMER] = {"consumer", consume, 3, 500, true},
+    [ROLE_JOB_WORKER] = {"job worker", take_jobs, 2, 200, true},
+    [ROLE_STREAM_PRODUCER] = {"stream producer", produce_stream, 1, 600, true},
+    [ROLE_STREAM_CONSUMER] = {"stream consumer", consume_stream, 2, 300, true},
     [ROLE_SUBSCRIBER] = {"subscriber", subscribe, 3, 400, false},
     [ROLE_BROADCASTER] = {"broadcaster", broadcast, 1, 100, false},
     [ROLE_CACHE] = {"cache", fill_cache, 3, 300, true},
     [ROLE_BUSY_CACHE] = {"pipelining cache", fill_cache_deeply, 1, 100, false},
     [ROLE_LOADER] = {"bulk loader", load, 1, 900, false},
-    [ROLE_ADMIN] = {"administrator", administer, 1, 900, true},
+    [ROLE_ADMIN] = {"administrator", users_administer, 1, 900, true},
     [ROLE_KILLER] = {"killer", kill_another, 1, 500, true},
     [ROLE_BROKEN] = {"broken client", misbehave, 2, 300, true},
     [ROLE_SLEEPER] = {"idle client", sleep_long, 2, 900, true},
     [ROLE_LISTENER] = {"listener", listen_to_large, 0, 60, false},
-    [ROLE_LOGIN] = {"user", act_as_user, 0, 200, true},
+    [ROLE_LOGIN] = {"user", users_act, 0, 400, true},
+    [ROLE_POOLED] = {"pooled connection", users_change_login, 0, 300, true},
     [ROLE_LOCAL_READER] = {"local reader", read_locally, 0, 60, true}};

@@ -6,8 +6,6 @@
 
 #include "tools/raftsim/port/workload.h"
 
-#define PASSWORD "secret"
-
 struct actor_role {
     const char *name;
     void (*turn)(struct actor *actor);
@@ -25,6 +23,9 @@ enum role_id {
     ROLE_BROWSER,
     ROLE_PRODUCER,
     ROLE_CONSUMER,
+    ROLE_JOB_WORKER,
+    ROLE_STREAM_PRODUCER,
+    ROLE_STREAM_CONSUMER,
     ROLE_SUBSCRIBER,
     ROLE_BROADCASTER,
     ROLE_CACHE,
@@ -36,11 +37,21 @@ enum role_id {
     ROLE_SLEEPER,
     ROLE_LISTENER,
     ROLE_LOGIN,
+    ROLE_POOLED,
     ROLE_LOCAL_READER,
     ROLE_COUNT
 };
 
 extern const struct actor_role roles[ROLE_COUNT];
+
+/* ---- users.c ---- */
+
+/* The turns of ROLE_ADMIN, ROLE_LOGIN and ROLE_POOLED. */
+void users_administer(struct actor *actor);
+void users_act(struct actor *actor);
+void users_change_login(struct actor *actor);
+/* The creation or revocation of a user has been acknowledged. */
+void users_note_change(const struct request *request);
 
 /* ---- actors.c ---- */
 

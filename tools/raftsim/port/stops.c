@@ -7,22 +7,44 @@
 
 static const char replies_first[] = "port: a drain replies to all that it executes";
 
-/* Whether only graceful stops have happened while the client was connected. */
+/* Whether only planned operations have happened while the client was connected. */
 static bool is_undisturbed(const struct actor *actor)
 {
     const struct workload *workload = actor->workload;
-    return workload->has_only_stops && actor->began_healthy &&
+    return actor_now_ns(actor) < workload->planned_until_ns && actor->began_healthy &&
            workload->ports->cluster->config.servers != 2;
+}
+
+/* Whether the cluster keeps its quorum and this client keeps its server. */
+static bool is_bystander(const struct actor *actor)
+{
+    const struct sim_server *server = actor->client.socket.port->server;
+    return is_undisturbed(actor) && !server->asked_to_stop &&
+           cluster_fewest_voters(server->cluster) >= 3;
+}
+
+void stops_check_wait(const struct actor *actor)
+{
+    const struct request *request = actor->pending;
+    if (request == NULL || request->kind == REQUEST_POP || request->ban != BAN_NONE ||
+        !actor->is_light || actor->is_slow || !is_bystander(actor))
+        return;
+    u64 waited_ns = actor_now_ns(actor) - actor->progress_ns;
+    if (waited_ns > actor_patience_ns(actor))
+        actor_fail(actor, request, "port: planned operations delay no command",
+                   "a client has waited %" PRIu64 " ms for a reply", waited_ns / NS_PER_MS);
 }
 
 void stops_check_error(const struct request *request, const struct resp_value *error)
 {
     const struct actor *actor = request->actor;
     const struct sim_port *port = actor->client.socket.port;
-    /* The rest of a pipeline that blocks after a write. A close would make the client resend it. */
-    if (resp_begins(error, "UNBLOCKED this server is stopping"))
-        return;
-    if (port->is_draining && !port->has_timed_out &&
+    if (is_bystander(actor) &&
+        actor_now_ns(actor) > request->created_ns + port->server->options.leader_wait_ns / 2)
+        actor_fail(actor, request, "port: planned operations delay no command",
+                   "the reply is -%.*s", (int)u64_min(error->size, 100), (const char *)error->text);
+    if (port->is_draining && !port->has_timed_out && !port->is_removed &&
+        port->server->stop_reason.code == ERROR_NONE &&
         (is_undisturbed(actor) || resp_begins(error, "CLUSTERDOWN this server is stopping")))
         actor_fail(actor, request, "port: a healthy stopping server never refuses",
                    "the reply is -%.*s", (int)u64_min(error->size, 100), (const char *)error->text);

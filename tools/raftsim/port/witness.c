@@ -7,6 +7,7 @@
  * A local read respects its connection's order too, but real time only up to the documented bound.
  */
 #include "server/kv/kv_transaction.h"
+#include "tools/raftsim/checks/model_state.h"
 #include "tools/raftsim/port/workload.h"
 
 #define STALENESS_NS_MAX NS_PER_S
@@ -30,8 +31,12 @@ static void write_register(struct workload *workload, struct request *request)
 static void push(struct workload *workload, struct request *request)
 {
     struct model_queue *queue = &workload->queues[request->key];
-    if (queue->length == 0)
+    if (request->key >= QUEUE_STREAM && !queue->has_group)
+        return;
+    if (queue->length == 0) {
         queue->filled_ns = ports_now_ns(workload->ports);
+        queue->changed_index = request->index;
+    }
     *(queue->length > 0 ? &queue->tail->behind : &queue->head) = request;
     queue->tail = request;
     request->length = ++queue->length;
@@ -40,15 +45,18 @@ static void push(struct workload *workload, struct request *request)
 static void pop(struct workload *workload, struct request *request)
 {
     struct model_queue *queue = &workload->queues[request->key];
-    const struct actor *actor = request->actor;
     request->result = queue->head;
     queue->head = queue->head->behind;
     queue->length--;
-    if (request->settled_ns != 0 && actor->client.is_closed && actor_is_covered(actor) &&
-        actor_now_ns(actor) > request->settled_ns + PATIENCE_NS / 4)
-        actor_fail(actor, request, "port: no pop for a client that has left",
-                   "an element was popped %" PRIu64 " ms after the client closed",
-                   (actor_now_ns(actor) - request->settled_ns) / NS_PER_MS);
+    if (request->settled_ns != 0)
+        jobs_check_loss(request);
+}
+
+static void reset_stream(struct workload *workload, u8 key, bool has_group, u64 index)
+{
+    workload->queues[key] = (struct model_queue){.changed_index = index,
+                                                 .has_group = has_group,
+                                                 .dropped_ns = ports_now_ns(workload->ports)};
 }
 
 static void execute(struct workload *workload, struct request *request, u64 index)
@@ -64,6 +72,10 @@ static void execute(struct workload *workload, struct request *request, u64 inde
         push(workload, request);
     else if (kind == REQUEST_POP)
         pop(workload, request);
+    else if (kind == REQUEST_RESET_STREAM || kind == REQUEST_DROP_STREAM)
+        reset_stream(workload, request->key, kind == REQUEST_RESET_STREAM, index);
+    for (u8 key = QUEUE_STREAM; kind == REQUEST_FLUSH_STREAMS && key < QUEUES; key++)
+        reset_stream(workload, key, false, index);
 }
 
 static void execute_transaction(struct workload *workload, struct request *exec, u64 index,
@@ -99,15 +111,29 @@ static void check_order(struct request *request)
                    "a command was executed that the port read after the connection was reset");
 }
 
-void witness_port_applied(struct cluster *cluster, u64 index, const u8 *command, size_t size)
+/* By a quota, a feature level or a rule. Scripts that fail on purpose have written first. */
+static bool is_refusal(const struct buffer *reply)
+{
+    return reply->data[0] == '-' && memmem(reply->data, reply->size, "upstream", 8) == NULL;
+}
+
+void witness_port_applied(struct cluster *cluster, u64 index, const u8 *command, size_t size,
+                          const struct buffer *reply)
 {
     struct workload *workload = cluster->ports->workload;
-    struct request *request = workload != NULL ? request_find(workload, command, size) : NULL;
+    if (workload == NULL)
+        return;
+    if (model_quota_error(&cluster->checks.acknowledged.model).refused)
+        workload->over_quota_ns = cluster->world.now_ns;
+    struct request *request = request_find(workload, command, size);
     if (request == NULL ||
         (request->kind == REQUEST_POP && workload->queues[request->key].length == 0))
         return;
     if (request->exec != NULL)
         request = request->exec;
+    request->is_refused = is_refusal(reply);
+    if (request->is_refused)
+        return;
     if (request->index != 0) {
         actor_fail(request->actor, request, "port: applied once",
                    "entries %" PRIu64 " and %" PRIu64 " have the same command", request->index,

@@ -12,19 +12,15 @@
 
 #include "tools/raftsim/port/client.h"
 
-/* The longest that a client which keeps up waits for anything, without faults. */
-#define PATIENCE_NS NS_PER_S
-
-/* Keys. Registers are strings, and exist in two databases. Queues are lists in database 0. */
+/* Keys. Registers are strings, and exist in two databases. host.h has the queues. */
 enum {
     SMALL_REGISTERS = 8,
-    REGISTER_PAGE = SMALL_REGISTERS, /* has PAGE_BYTES */
+    REGISTER_PAGE = SMALL_REGISTERS, /* has workload.page_bytes */
     REGISTER_LARGE,                  /* has up to workload.large_bytes */
     REGISTERS,
     DATABASES = 2,
-    QUEUES = 2,
+    STREAM_DATABASE = DATABASES,
     TOKEN_SIZE = 11, /* "~#0000002a#" */
-    PAGE_BYTES = 30 * 1024,
     FILLER_SIZE = 4093
 };
 
@@ -46,6 +42,9 @@ enum request_kind {
     REQUEST_TOUCH,         /* sets a key that no actor reads */
     REQUEST_PUSH,
     REQUEST_POP,
+    REQUEST_RESET_STREAM, /* empties a stream, and gives it a group */
+    REQUEST_DROP_STREAM,
+    REQUEST_FLUSH_STREAMS,
     REQUEST_PUBLISH,
     REQUEST_SUBSCRIBE,
     REQUEST_UNSUBSCRIBE,
@@ -70,6 +69,7 @@ struct port_user {
     u32 number;
     u64 revoking_ns;        /* when its rights began to be withdrawn; 0: they have not */
     u64 revoked_ns;         /* when that was acknowledged */
+    bool awaits_lag;        /* it is revoked only while a server lags */
     bool keeps_connections; /* only its password is withdrawn */
 };
 
@@ -103,12 +103,16 @@ struct request {
     bool is_overtaken; /* by a message that its connection published later */
     enum request_ban ban;
 
+    bool has_begun; /* POP: the port has submitted a step */
+    bool is_lost;   /* POP: its element has been counted as lost */
+
     /* Set by the witness. */
     u64 index; /* of its entry; 0: it has not been applied */
     u64 applied_ns;
     u64 replaced_index;     /* of the next write to its register; 0: there is none */
     struct request *result; /* the write whose value it got or popped; NULL: none */
     u32 length;             /* PUSH: of the queue afterwards */
+    bool is_refused;        /* by the store, which has applied its entry without an effect */
     bool is_aborted;        /* EXEC */
     struct request *behind; /* PUSH: in its queue */
 };
@@ -123,8 +127,8 @@ struct actor {
     struct rng rng;
     u64 opened_ns;
     u64 leaves_ns;
-    u32 turn;         /* counts its role's turns */
     u64 next_turn_ns; /* 0: it waits for replies */
+    u32 turn;         /* counts its role's turns */
     bool is_leaving;
     bool is_impatient; /* it leaves without waiting for its replies */
     u8 protocol;
@@ -134,14 +138,17 @@ struct actor {
     bool is_stuck;  /* it has sent half a command, and sends no more */
     bool is_ending; /* it has sent QUIT or garbage */
     bool may_be_killed;
-    bool is_served;     /* it has had a reply from the store */
-    bool began_healthy; /* no server had a fault when it connected */
-    u64 drained_ns;     /* when a drain ended its stream, owing it all replies; 0: none has */
-    u64 drained_input;  /* bytes that the port had read by then */
+    bool is_served; /* it has had a reply from the store */
+    bool has_had_error;
+    bool has_all_features; /* its server had applied the newest feature level when it connected */
+    bool began_healthy;    /* no server had a fault when it connected */
+    u64 drained_ns;        /* when a drain ended its stream, owing it all replies; 0: none has */
+    u64 drained_input;     /* bytes that the port had read by then */
     bool close_is_judged;
     bool is_owed_replies; /* the port has closed it in order, so after all replies */
     u64 closed_ns;        /* at its own end; 0: it is open */
     struct port_user *user;
+    u64 login_ns; /* when it sent AUTH as that user; 0: it has not */
 
     struct request *first;
     struct request *last;
@@ -163,6 +170,7 @@ struct actor {
     u64 last_message_capacity;
     u64 last_event_index;
 
+    const struct request *tracking; /* turns tracking on */
     bool is_readonly;
     bool tracks;
     bool opts_in; /* it announces each read that it caches */
@@ -182,22 +190,26 @@ struct workload {
     u32 request_count;
     struct actor *active; /* not yet closed at both ends and checked */
     u64 floor;
+    bool is_finished;  /* no more actors arrive by themselves */
+    u64 over_quota_ns; /* when the store last was; 0: never */
+    u64 lost_jobs;
 
     /* Drawn for the run. */
     u32 roles; /* a bit for each one that is enabled */
     u32 large_bytes;
+    u32 page_bytes;
     server_id favourite; /* gets most connections */
     u64 arrival_ns;      /* mean time between two */
     u64 until_ns;
-    u64 stores_from_ns;  /* the next attempt to store the large registers */
-    u64 write_budget;    /* bytes of large values that may still be stored, and read: */
-    u64 read_budget;     /* they keep a run short */
-    u64 pipeline_budget; /* commands in deep pipelines */
-    bool has_loaded;     /* these two are costly, and happen once */
+    u64 planned_until_ns; /* before this, all faults are graceful stops and transfers */
+    u64 stores_from_ns;   /* the next attempt to store the large registers */
+    u64 write_budget;     /* bytes of large values that may still be stored, and read: */
+    u64 read_budget;      /* they keep a run short */
+    u64 pipeline_budget;  /* commands in deep pipelines */
+    bool has_loaded;      /* these two are costly, and happen once */
     bool has_had_crowd;
     bool has_password;
     bool has_local_reads;
-    bool has_only_stops; /* all faults of the run are graceful stops */
     bool has_failing_scripts;
     u32 user_count;
 
@@ -210,7 +222,10 @@ struct workload {
         struct request *head;
         struct request *tail;
         u32 length;
-        u64 filled_ns; /* since when it has not been empty */
+        u64 filled_ns;     /* since when it has not been empty */
+        u64 changed_index; /* of the entry that filled it, or dropped its group */
+        bool has_group;
+        u64 dropped_ns; /* when it last lacked a group */
     } queues[QUEUES];
 };
 
@@ -221,7 +236,13 @@ static inline u64 actor_now_ns(const struct actor *actor)
 
 static inline bool actor_is_covered(const struct actor *actor)
 {
-    return actor->opened_ns >= ports_healthy_since_ns(actor->workload->ports);
+    return actor->opened_ns >= sim_port_healthy_since_ns(actor->client.socket.port);
+}
+
+/* The longest that a client which keeps up waits for anything, without faults. */
+static inline u64 actor_patience_ns(const struct actor *actor)
+{
+    return 600 * NS_PER_MS + healthy_wait_limit_ns(actor->workload->ports->cluster);
 }
 
 /* Fails the run. `request` may be NULL. */
@@ -260,6 +281,8 @@ void replies_take(struct resp_client *client, struct resp_cursor reply);
 void pushes_take(struct actor *actor, struct resp_cursor push);
 /* Checks that the actor has every message and invalidation that is due by now. */
 void pushes_check_due(struct actor *actor);
+/* Also during faults: checks that it caches nothing that its server has long replaced. */
+void pushes_check_settled(const struct actor *actor);
 /* Checks that a subscriber that does not read is closed at client-output-bytes. */
 void pushes_check_limit(const struct actor *actor);
 /* Fails if its cache has a value that was replaced at or before `index`; `key` REGISTERS: any. */
@@ -267,8 +290,28 @@ void pushes_check_cache(const struct actor *actor, u8 key, u64 index, const char
 /* Bytes of the messages that have been published for it, and that it has not read. */
 u64 pushes_backlog(const struct actor *actor);
 
+/* ---- conditions.c ---- */
+
+/* Periodically. */
+void conditions_sample(struct workload *workload);
+/* Since when no quorum can have confirmed anything to this server; TIME_NEVER: one may still. */
+u64 conditions_unconfirmed_since_ns(const struct sim_port *port);
+
+/* ---- jobs.c ---- */
+
+/* The port submits a command. Returns the blocking pop of which it is a step, or NULL. */
+const struct request *jobs_note_step(struct sim_port *port, const struct command *command);
+/* The server has replied to a step. */
+void jobs_note_step_end(struct sim_port *port, const struct request *pop);
+/* The request has been applied, or has ended without success. Counts and checks a lost element. */
+void jobs_check_loss(struct request *request);
+/* Periodically, also during faults: whether a blocked client may still be waiting. */
+void jobs_check_waiter(const struct actor *actor);
+
 /* ---- stops.c ---- */
 
+/* Periodically: planned operations must not keep its oldest request waiting. */
+void stops_check_wait(const struct actor *actor);
 /* For an error that the client has not caused. */
 void stops_check_error(const struct request *request, const struct resp_value *error);
 /* For sim_socket.note_end. */
@@ -284,7 +327,5 @@ bool deadlines_may_cut_off(const struct actor *actor);
 void deadlines_note_close(struct actor *actor);
 /* Periodically. Returns false once nothing more can become due for the actor. */
 bool deadlines_check(struct actor *actor);
-/* Periodically: which servers are isolated, or disturbed in their drain. */
-void deadlines_note_faults(struct workload *workload);
 
 #endif

@@ -107,8 +107,6 @@ void cluster_destroy(struct cluster *cluster)
     if (cluster->ports != NULL)
         cluster->config.port->destroy(cluster);
     timed_deinit(cluster);
-    consumers_deinit(cluster);
-    caches_deinit(cluster);
     clients_deinit(cluster);
     network_deinit(cluster);
     for (u32 i = 0; i < cluster->world.heap_count; i++) {

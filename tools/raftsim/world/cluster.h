@@ -113,6 +113,7 @@ struct cluster_config {
     bool clocks_are_fair;         /* chaos makes none more than 1 % fast or slow */
     bool plain_machine;           /* without the optional functions, like a user's state machine */
     bool mixes_read_paths;        /* connections log only some of the reads that they could */
+    bool has_large_values;        /* chaos: clients of the port store hundreds of kilobytes */
     bool saves_address;           /* servers remember their `server` line, which costs a sync */
     bool observe_events;          /* subscribe to the library's events, and check them */
     bool skip_protobuf;           /* serialize only on links that corrupt; see message_loop_back */

@@ -305,8 +305,6 @@ struct client {
     struct client_answer answer;
     /* Sees each command with its reply, before the next is sent. May be NULL. */
     void (*observe)(void *observer, const struct flight *flight);
-    /* Sees the bytes of each reply as its server sends them. May be NULL. */
-    void (*see_reply)(void *observer, const u8 *data, size_t size);
     void *observer;
     /* Told of each answer; it may ask again. NULL: nobody is. */
     void (*told)(void *context, struct client *client);
@@ -387,10 +385,8 @@ struct cluster {
     u64 load_count;
     u64 holder_count;
     struct watch_subscriber subscriber;
-    struct caches *caches; /* may be NULL */
     struct long_command long_command;
-    struct consumers *consumers; /* NULL: no client blocks */
-    struct ports *ports;         /* NULL: the client port is not simulated */
+    struct ports *ports; /* NULL: the client port is not simulated */
     struct history history;
     u64 history_clock; /* events of clients so far */
     bool timers_on;
@@ -632,20 +628,6 @@ enum { LOAD_KEY_SIZE = 32 };
 /* ---- workload.c ---- */
 
 void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns);
-
-/* ---- consumers.c ---- */
-
-/* Call before the servers take their first step. */
-void consumers_start(struct cluster *cluster, u64 duration_ns);
-/* Lets a starting server's store wake blocked clients, and drops those of its last process. */
-void consumers_attach(struct sim_server *server, struct machine *machine);
-void consumers_deinit(struct cluster *cluster);
-
-/* ---- caches.c ---- */
-
-/* Needs the histories that subscriber_start makes the servers keep. */
-void caches_start(struct cluster *cluster, u64 duration_ns);
-void caches_deinit(struct cluster *cluster);
 
 /* ---- subscriber.c ---- */
 

@@ -232,7 +232,6 @@ static void run_server(struct sim_server *server)
     struct server *made = NULL;
     struct machine *machine = acknowledged_watch(server, guest_machine(server));
     subscriber_attach(server, machine);
-    consumers_attach(server, machine);
     const struct port_ops *port = cluster->config.port;
     if (port != NULL)
         port->attach(server, machine, &world);
