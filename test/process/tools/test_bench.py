@@ -9,6 +9,8 @@ import threading
 import time
 import unittest
 from collections import Counter
+from pathlib import Path
+from unittest import mock
 
 import pytest
 
@@ -329,6 +331,27 @@ class Raftbench(Case):
         for design, times in found["kills"].items():
             self.assertIn("| %s | 1 | %.1f |" % (design, times[0]), text)
         self.assertEqual(os.listdir(self.directory), ["found.json"])  # servers' files are gone
+
+    def quick_against(self, record):
+        """Runs the part `quick` with this reference, and with a result for the design step that is not measured."""
+        file = Path(self.directory, "reference.json")
+        file.write_text(json.dumps(record))
+        bench = mock.MagicMock(failed=False, **{"options.keep": False})
+        found = [{"load": "SET, 16", "server": "step", "of_bound": 0.5, "of_redis": None}]
+        with mock.patch.object(reference, "FILE", str(file)), mock.patch.object(reference.loads, "contenders"), \
+                mock.patch.object(turns, "summary", return_value=found):
+            return reference.against_record(bench, mock.Mock()), str(bench.note.call_args_list)
+
+    def test_the_reference_of_another_design_is_no_comparison(self):
+        self.assertTrue(self.quick_against({"SET, 16, step": {"of_bound": 0.5}})[0]["compared"])
+        found, notes = self.quick_against({"SET, 16, per-state": {"of_bound": 0.5}})
+        self.assertFalse(found["compared"])
+        self.assertIn("not compared: step", notes)
+
+    def test_a_malformed_reference_is_refused(self):
+        for ratios in 3, {"of_bound": "3"}, {"other": 3}:
+            with self.assertRaisesRegex(clusters.Failed, "does not hold ratios; record it again with --keep"):
+                self.quick_against({"SET, 16, step": ratios})
 
     def test_an_incomplete_other_build_is_refused(self):
         os.symlink(os.path.join(BUILD, "raftd"), os.path.join(self.directory, "raftd"))

@@ -30,7 +30,12 @@ def worse(now: Ratios, before: Ratios) -> list[Slowdown]:
 
 def recorded() -> Ratios:
     try:
-        return dict(inputs.read_object(FILE)) if os.path.exists(FILE) else {}
+        kept = inputs.read_object(FILE) if os.path.exists(FILE) else {}
+        for which, those in kept.items():
+            if not isinstance(those, dict) or not all(key in RATIOS and isinstance(ratio, (int, float))
+                                                      for key, ratio in those.items()):
+                raise inputs.BadInput(f'{FILE}: "{which}" does not hold ratios')
+        return kept
     except (inputs.BadInput, OSError) as error:
         raise Stuck(f"{error}; record it again with --keep") from error
 
@@ -45,13 +50,14 @@ def against_record(bench: Any, run: Any) -> dict[str, Any]:
     found = turns.summary(rows, {})
     slower = worse(ratios(found), before)
     bench.failed |= bool(slower)
+    unrecorded = sorted({which.rpartition(", ")[2] for which in ratios(found) if which not in before})
     if bench.options.keep:
         with open(FILE, "w") as file:
             print(json.dumps(ratios(found), indent=1), file=file)
         bench.note(f"recorded the ratios in {FILE}")
-    elif not before:
-        bench.note("nothing was compared: add --versus BUILD, or first record a reference with --keep")
-    return {"rows": found, "worse": slower, "compared": bool(before)}
+    elif unrecorded:
+        bench.note(f"not compared: {', '.join(unrecorded)}; add --versus BUILD, or record a reference with --keep")
+    return {"rows": found, "worse": slower, "compared": not unrecorded}
 
 
 def against_build(bench: Any, run: Any) -> dict[str, Any]:
