@@ -50,6 +50,7 @@ class Build(Case):
 
     def test_clangd_parses_each_kind_of_source(self):
         for source in ("server/per_state/leader.c", "server/rules/raft.h", "server/peers/codec.c",
-                       "tools/examples/library/accounts.c", "test/unit/rules/check_append.c"):
+                       "tools/examples/library/accounts.c", "test/unit/rules/check_append.c",
+                       "test/unit/step/step_table_others.h", "test/unit/support/snapshot_unit.h"):
             code, text = run("clangd", f"--check={TOP}/{source}", "--check-lines=1")
             self.assertIn("All checks completed, 0 errors", text)

@@ -3,6 +3,13 @@
 #ifndef MAILRAFT_TEST_UNIT_STEP_TABLE_OTHERS_H
 #define MAILRAFT_TEST_UNIT_STEP_TABLE_OTHERS_H
 
+#include "test/unit/support/step_unit.h"
+
+/* Defined in step_table.c, and declared here so that clangd can parse this file alone. */
+static struct step_fixture f;
+static bool watching;
+static struct message message_of(enum message_kind kind, server_id from, i64 terms_ahead);
+
 static const char *forward(void)
 {
     return tell_message(&f, message_of(MESSAGE_FORWARD, 3, 0));
