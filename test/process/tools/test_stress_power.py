@@ -23,6 +23,19 @@ RAFTSTRESS = [sys.executable, os.path.join(TOP, "tools", "raftstress"), "run", "
               "--progress", f"{PATIENCE}s", "--rounds", "1", "--interval", "0.5s", "--out", "out"]
 DAEMON = ("start redis-server --daemonize yes --port {port} --protected-mode no --pidfile {data}/pid --appendonly yes "
           "--dir {data} --appendfsync ")
+ADAPTER = """\
+import redis
+def connect(node):  # only server 1 serves keys
+    client = redis.Redis(node.host, node.port, single_connection_client=True)
+    return client if node.id == 1 else "witness"
+def serving(client):
+    if client == "witness":
+        raise ConnectionError("this server is a witness")
+    return client
+def get(client, key): return serving(client).get(key)
+def set(client, key, value): serving(client).set(key, value)
+def not_executed(error): return "witness" in str(error)
+"""
 SQLITE = """\
 config  cluster.conf
 peer    server {{id}} {{host}}:{{peer-port}}
@@ -70,7 +83,7 @@ class Daemons(WithDisks):
         text, _ = self.check(0, self.described(DAEMON + "always\nstart setsid -f sleep 9999"),
                              "power:all,kill:all,pause:all", "--servers", "1")
         for words in ("2 processes killed, 1 disks cut", "2 processes killed by", "2 processes paused",
-                      "missing sync of a directory", "direct I/O", "torn"):
+                      "missing sync of a directory", "direct I/O", "torn", "just before its sync"):
             self.assertIn(words, text)
 
     def test_unsynced_writes_survive_a_kill_but_no_power_loss(self):
@@ -86,6 +99,20 @@ class Daemons(WithDisks):
     def test_an_unchanged_disk_is_no_evidence(self):
         text, _ = self.check(1, self.described(DAEMON + "no --appendonly no"), "power:all", "--servers", "1")
         self.assertRegex(text, r"had an effect \| unclear .*nothing to lose")
+
+    def test_a_host_that_stores_nothing_may_lose_power(self):
+        Path(self.directory, "adapter.py").write_text(ADAPTER)
+        target = self.described(f"adapter adapter.py\n{DAEMON}always $([ {{id}} = 1 ] || echo --appendonly no)")
+        text, _ = self.check(0, target, "power:one", "--servers", "2", "--seed", "1")
+        self.assertIn("power loss of one (2)", text)
+
+    def test_the_log_of_a_daemon_that_cannot_restart_is_kept(self):
+        Path(self.directory, "adapter.py").write_text(ADAPTER)
+        target = self.described("adapter adapter.py\n" + DAEMON.replace(
+            "start ", "start [ {id} = 2 -a -e {data}/pid ] && echo corrupt >{data}/log && exit 1; ") + "always")
+        text, _ = self.check(2, target, "power:all", "--servers", "2")
+        self.assertIn("the servers' logs and data", text)
+        self.assertEqual(Path(self.directory, "out/cluster/2/log").read_text(), "corrupt\n")
 
     def test_an_interrupted_run_leaves_nothing(self):
         for number, statuses in ((signal.SIGINT, {0}), (signal.SIGKILL, {-signal.SIGKILL})):

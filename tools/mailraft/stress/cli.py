@@ -455,13 +455,13 @@ def publish(options, directory, one):
     told = report.Report(one, shlex.join(sys.argv[:1] + again(options)))
     is_broken = one.state() == run.BROKEN
     status, note = EXIT[one.state()], ""
+    has_adapter = isinstance(one, AdapterRun)  # its server may have failed to restart, and a daemon logs into {data}
+    keeps_data = is_broken or bool(options.out and (one.clients is None or one.outages or (has_adapter and status)))
     try:
-        out = keep(options, directory, {**told.files(), "run.scn": one.what_was_done()},
-                   is_broken or bool(options.out and (one.clients is None or one.outages)),
-                   EVIDENCE_BYTES_MAX if isinstance(one, AdapterRun) else math.inf)
+        out = keep(options, directory, {**told.files(), "run.scn": one.what_was_done()}, keeps_data,
+                   EVIDENCE_BYTES_MAX if has_adapter else math.inf)
         if out:
-            note = "\n\nIn %s: the report, the history%s" % (
-                out, ", the servers' logs and data" if is_broken or one.outages else "")
+            note = "\n\nIn %s: the report, the history%s" % (out, ", the servers' logs and data" if keeps_data else "")
     except OSError as problem:
         print("raftstress: cannot save all results: %s" % problem, file=sys.stderr)
         status = status if is_broken else EXIT_NOT_SAVED

@@ -15,6 +15,7 @@ LIMITS = ("What power loss cannot show",
           "- a missing sync of a directory, because ext4 commits a new name along with the file;\n"
           "- direct I/O without a sync, because the device has no volatile cache;\n"
           "- relying on atomic writes, because no sector is torn.\n"
+          "A reply sent just before its sync rarely shows, because a sync that has begun completes before the cut.\n"
           "Files outside {data} lose nothing.")
 VOLATILE = ("/proc/", "/sys/", "/dev/", "/tmp/hsperfdata_")  # the last has the counters of every Java process
 
@@ -40,6 +41,8 @@ class Power(Nemesis):
 
     def begin(self, target: str) -> str:
         victims = self.choose(target)
+        # Any one host may be a proxy or a witness, which stores nothing. The other choices include the leader.
+        self.storers = self.cluster.servers if target == "one" else victims
         with interrupts.deferred():  # a server must never resume on a disk that was shut down
             self.cluster.freeze(victims)
             try:
@@ -53,6 +56,7 @@ class Power(Nemesis):
         """The victims are frozen, so none can acknowledge a write or see an error of its disk."""
         disks = [victim.loop_disk for victim in victims]
         before = [disk.files() for disk in disks]
+        has_changed = any(node.loop_disk.files() != node.loop_disk.synced for node in self.storers)
         outside = sorted(path for victim in victims for path in files_outside(victim))
         processes = sum(victim.count_processes() for victim in victims)
         try:
@@ -64,7 +68,7 @@ class Power(Nemesis):
             disk.remount()
         if outside:
             self.excuse = f"a server writes to {outside[0]}, which is outside {{data}} and so loses nothing"
-        elif victims and before == [disk.synced for disk in disks]:
+        elif victims and not has_changed:
             self.excuse = "no file in {data} has changed since the setup, so there was nothing to lose"
         after = {path: size for disk in disks for path, (size, _) in disk.files().items()}
         shorter = sum(after.get(path, -1) < size for files in before for path, (size, _) in files.items())
