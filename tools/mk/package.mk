@@ -23,7 +23,7 @@ binaries-test: binaries ## test it in fresh Debian 12 and 13 roots, and on glibc
 # The packages of 0.3.0, the last in which cluster.conf was a conffile.
 build/package/released: RELEASE := 1cdac18 0.3.0
 # The packages from which the guide's test upgrades.
-build/package/previous: RELEASE := e0c25c11 0.4.0
+build/package/previous: RELEASE := 4f9ea514 0.5.0
 build/package/released build/package/previous:
 	rm -rf $@.new && mkdir -p $@.new/source
 	git archive $(firstword $(RELEASE)) | tar -x -C $@.new/source
