@@ -497,7 +497,8 @@ static struct work_cost execute_read(struct server *server, struct command *read
     trim_answer(server);
     if (forwarded)
         ways_back_answered(&server->ways_back, taker, size);
-    return (struct work_cost){size, machine_work(server)};
+    /* Reads share no sync, and writes wait for them, so the clock does not extend their batch. */
+    return (struct work_cost){.bytes = size + machine_work(server)};
 }
 
 struct work_cost server_read(struct server *server, struct command *read,

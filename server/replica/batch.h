@@ -9,8 +9,9 @@
  *
  * Work is those bytes plus the state machine's estimate (machine.h). An estimate can be far too
  * high: a cached script is charged for compiling, so that all servers agree on its cost. So the
- * estimate decides when the clock is read, and the clock decides whether the batch ends. The first
- * command is always executed, and a batch can be too large by one.
+ * estimate decides when the clock is read, and the clock decides whether the batch ends. A batch of
+ * reads ends as soon as its work reaches the limit. The first command is always executed, and a
+ * batch can be too large by one.
  *
  * Thread: the server's. */
 #ifndef MAILRAFT_REPLICA_BATCH_H
@@ -29,7 +30,7 @@ enum {
 
 /* What some commands have cost. */
 struct work_cost {
-    u64 bytes;    /* of their records and replies */
+    u64 bytes;    /* of their records and replies; for reads, the estimate too */
     u64 estimate; /* of the state machine, in bytes touched */
 };
 

@@ -289,16 +289,30 @@ START_TEST(server_apply_committed__fast_commands_share_a_batch_despite_high_esti
 {
     begin_leading("1 1 1 1 1");
     server->raft.commit_index = server->raft.log.last_index;
-    slow_down_machine(2 * ANSWERED_READ_BYTES_MAX);
+    slow_down_machine(2 * server->raft.round_bytes_max);
     clock_spoil(&(struct clock_fault){.rate_ppm = 1});
     server_apply_committed(server, &lead);
     ck_assert_uint_eq(server->raft.last_applied, server->raft.commit_index);
+    clock_spoil(&(struct clock_fault){0});
+    end_leading();
+}
+END_TEST
+
+/* A longer batch of read-only scripts would delay every write. */
+START_TEST(server_answer_reads__a_batch_ends_by_its_estimates_however_fast_it_is)
+{
+    begin_leading("1");
+    server->raft.commit_index = server->raft.log.last_index;
+    server_apply_committed(server, &lead);
+    slow_down_machine(ANSWERED_READ_BYTES_MAX / 2);
     for (u64 slot = 1; slot <= 3; slot++)
         read('A', slot, "k");
     confirm();
+    clock_spoil(&(struct clock_fault){.rate_ppm = 1});
     server_answer_reads(server, &lead);
-    ck_assert_ptr_null(lead.reads.first);
     clock_spoil(&(struct clock_fault){0});
+    CK_TAPE("read k, answer A1:+read k, read k, answer A2:+read k");
+    ck_assert(lead.reads_left);
     end_leading();
 }
 END_TEST
@@ -339,7 +353,7 @@ START_TEST(server_read__is_answered_from_the_machine)
     machine_works = 1000;
     struct work_cost cost = server_read(server, command_of('A', COMMAND_READ, 1, "k"), &reading);
     CK_TAPE("read k, answer A1:+read k");
-    ck_assert(cost.bytes == strlen("+read k\r\n") && cost.estimate == 1000);
+    ck_assert_uint_eq(cost.bytes, 1000 + strlen("+read k\r\n"));
     end();
 }
 END_TEST
