@@ -79,13 +79,19 @@ static void produce(struct actor *actor)
     actor->client.ending = ENDING_CLOSE;
 }
 
+/* Waiters at one server must pass their wake-ups on. */
+static void bring_company(struct actor *actor, enum role_id role)
+{
+    if (actor->turn == 0 && draw(actor, 0, 1) == 0)
+        (void)actor_start(actor->workload, role, actor->client.socket.port->server->id);
+}
+
 static void consume(struct actor *actor)
 {
     static const u8 queues[] = {QUEUE_SCARCE, QUEUE_SCARCE, QUEUE_SCARCE, QUEUE_SHARED,
                                 QUEUE_EMPTY};
     bool is_pipelined = draw(actor, 0, 2) == 0;
-    if (actor->turn == 0 && draw(actor, 0, 1) == 0) /* waiters pass their wake-ups on */
-        (void)actor_start(actor->workload, ROLE_CONSUMER, actor->client.socket.port->server->id);
+    bring_company(actor, ROLE_CONSUMER);
     if (is_pipelined)
         (void)send_set(actor, 0, 0);
     (void)send_pop(actor, queues[draw(actor, 0, ARRAY_LENGTH(queues) - 1)]);
@@ -123,22 +129,22 @@ static bool uses_streams(struct actor *actor)
 
 static void consume_stream(struct actor *actor)
 {
+    bring_company(actor, ROLE_STREAM_CONSUMER);
     if (uses_streams(actor))
         (void)send_pop(actor, draw(actor, 0, 3) == 0 ? QUEUE_EMPTY_STREAM : QUEUE_STREAM);
 }
 
 static void produce_stream(struct actor *actor)
 {
-    if (!uses_streams(actor))
+    if (!uses_streams(actor) || actor->workload->queues[QUEUE_STREAM].length > 1)
         return;
     u8 queue = (u8)draw(actor, QUEUE_STREAM, QUEUE_EMPTY_STREAM);
     u64 kind = draw(actor, 0, 15);
-    if (actor->workload->queues[queue].has_group && kind > 1) {
-        (void)send_push(actor, QUEUE_STREAM);
-        return;
-    }
     struct request *multi = send_multi(actor);
-    if (!actor->workload->queues[queue].has_group) {
+    if (actor->workload->queues[queue].has_group && kind > 1) {
+        for (u64 count = draw(actor, 1, 3); count > 0; count--)
+            (void)send_push(actor, QUEUE_STREAM);
+    } else if (!actor->workload->queues[queue].has_group) {
         (void)send_drop_stream(actor, queue);
         request_send(actor, REQUEST_RESET_STREAM, 0, "XGROUP CREATE q%u g 0 MKSTREAM", queue)->key =
             queue;
@@ -432,7 +438,7 @@ const struct actor_role roles[ROLE_COUNT] = {
     [ROLE_CONSUMER] = {"consumer", consume, 3, 500, true},
     [ROLE_JOB_WORKER] = {"job worker", take_jobs, 2, 200, true},
     [ROLE_STREAM_PRODUCER] = {"stream producer", produce_stream, 1, 600, true},
-    [ROLE_STREAM_CONSUMER] = {"stream consumer", consume_stream, 2, 300, true},
+    [ROLE_STREAM_CONSUMER] = {"stream consumer", consume_stream, 2, 900, true},
     [ROLE_SUBSCRIBER] = {"subscriber", subscribe, 3, 400, false},
     [ROLE_BROADCASTER] = {"broadcaster", broadcast, 1, 100, false},
     [ROLE_CACHE] = {"cache", fill_cache, 3, 300, true},
