@@ -139,8 +139,7 @@ struct actor *actor_start(struct workload *workload, enum role_id role, server_i
     actor->role = &roles[role];
     /* Pages take turns while memory is short, and on a slow network each turn takes long. */
     actor->is_light =
-        is_small ||
-        (roles[role].is_light && workload->ports->cluster->config.latency.max_ns <= 10 * NS_PER_MS);
+        is_small || (roles[role].is_light && !sim_port_is_remote(actor->client.socket.port));
     actor->is_impatient = rng_chance(rng, 1, 5);
     actor->protocol = 2;
     rng_init(&actor->rng, rng_next(rng));

@@ -148,6 +148,7 @@ static void check_wait(const struct actor *actor, u64 healthy_ns)
     u64 since_ns = u64_max(actor->progress_ns, actor->lagged_ns);
     if (!actor_is_covered(actor))
         since_ns = u64_max(since_ns, healthy_ns + RECOVERY_NS);
+    since_ns = u64_max(since_ns, port->crowded_ns);
     if (!actor->is_light) /* large commands and replies take turns */
         since_ns = u64_max(since_ns, port->short_ns);
     if (actor->pending->kind == REQUEST_POP) /* check_blocked judges the time before its pop */

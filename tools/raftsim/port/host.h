@@ -88,6 +88,7 @@ struct sim_port {
     u64 largest_command;
     bool may_have_refused; /* there has been a fault since it last submitted a write */
     bool has_stalled;      /* at any time in this life */
+    u64 crowded_ns;        /* when a large command last took its turn on a slow network */
     u64 short_ns;          /* when the account was last above half of its limit */
     u64 limit_ns;          /* and near the limit */
 
@@ -163,6 +164,12 @@ static inline u64 sim_port_healthy_since_ns(const struct sim_port *port)
     return cluster_set_has(port->ports->cluster->members.all, port->server->id)
                ? ports_healthy_since_ns(port->ports)
                : TIME_NEVER;
+}
+
+/* Whether its peers are so far away that each turn in a queue takes a noticeable time. */
+static inline bool sim_port_is_remote(const struct sim_port *port)
+{
+    return port->ports->cluster->config.latency.max_ns > 10 * NS_PER_MS;
 }
 
 #define PORT_FAIL(port, property, ...) \

@@ -11,6 +11,7 @@ enum {
     CONNECTION_SLACK = 4 * 1024,    /* the account follows each connection in such steps */
     UNSUBMITTED_BYTES = 320 * 1024, /* blocks for commands that a stalled server was not given */
     CONNECTION_FLOOR = 16 * 1024,   /* a connection is not evicted for less */
+    LARGE_BYTES = 16 * 1024,        /* a few such commands or replies fill a window */
     UNWINDOWED_BYTES = 16 * 1024    /* steps of blocked clients, logins and admin commands */
 };
 
@@ -35,6 +36,8 @@ static void begin_flight(struct sim_port *port, const struct command *command)
         sim_grow(port->flying, &port->flying_capacity, port->flying_count, sizeof(flight));
     port->flying[port->flying_count++] = flight;
     port->flying_bytes[flight.is_write] += flight.size;
+    if (flight.size + command->answer_size >= LARGE_BYTES && sim_port_is_remote(port))
+        port->crowded_ns = ports_now_ns(port->ports);
 }
 
 static void end_flight(struct sim_port *port, const struct command *command)

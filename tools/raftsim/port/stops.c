@@ -29,7 +29,8 @@ void stops_check_wait(const struct actor *actor)
     if (request == NULL || request->kind == REQUEST_POP || request->ban != BAN_NONE ||
         !actor->is_light || actor->is_slow || !is_bystander(actor))
         return;
-    u64 waited_ns = actor_now_ns(actor) - actor->progress_ns;
+    u64 waited_ns =
+        actor_now_ns(actor) - u64_max(actor->progress_ns, actor->client.socket.port->crowded_ns);
     if (waited_ns > actor_patience_ns(actor))
         actor_fail(actor, request, "port: planned operations delay no command",
                    "a client has waited %" PRIu64 " ms for a reply", waited_ns / NS_PER_MS);
