@@ -396,6 +396,7 @@ static bool witness_restore_end(struct machine *machine)
     struct sim_server *server = server_of(machine);
     server->witness.known = false;
     server->witness.restored = true;
+    server->witness.restored_ns = server->cluster->world.now_ns;
     bool right = server->witness.inner->restore_end(machine);
     if (right && server->cluster->config.guest != NULL)
         guest_state_restored(server, machine);

@@ -85,6 +85,7 @@ struct witness {
     u64 last;                      /* what its machine was given last */
     bool known;                    /* false: that came in a snapshot, and is not known */
     bool restored;                 /* some of it did */
+    u64 restored_ns;               /* when a snapshot was last loaded */
     bool is_executing;             /* it is in the middle of a long command */
     bool is_over_budget;           /* the command that the oracle is to see (tiny_budgets.h) */
 };

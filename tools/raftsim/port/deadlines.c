@@ -48,7 +48,7 @@ static void judge_close(struct actor *actor)
     if (actor->is_ending || actor->client.ending == ENDING_SHUTDOWN || !actor_is_covered(actor))
         return;
     /* A snapshot install skips the entries whose messages a subscriber would get. */
-    if (actor->topics != 0 && healthy_may_lose_replies(actor->workload->ports->cluster))
+    if (actor->topics != 0 && socket->port->server->witness.restored_ns >= actor->opened_ns)
         return;
     actor_fail(actor, actor->pending,
                actor->topics != 0 ? "port: subscribers stay connected"
@@ -173,7 +173,7 @@ static bool holds_up_write(const struct actor *actor)
     const struct sim_socket *socket = &actor->client.socket;
     u64 since_ns = u64_max(actor->progress_ns, socket->port->short_ns);
     return actor->client.reads_from_ns == TIME_NEVER && last != NULL && last->kind == REQUEST_SET &&
-           last->index == 0 && last->end <= socket->in.read &&
+           last->index == 0 && !last->is_refused && last->end <= socket->in.read &&
            actor_now_ns(actor) >
                since_ns + 2 * options_for(actor)->stall_ns_max + actor_patience_ns(actor) / 2;
 }
