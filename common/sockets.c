@@ -140,6 +140,9 @@ bool sockets_address(int fd, bool peer, struct sockaddr_storage *address)
 bool sockets_cork(int fd, bool corked)
 {
     const int on = corked;
+    /* The held bytes would have carried the ACK, for which Nagle's algorithm waits at the peer. */
+    if (corked)
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof(on));
     return setsockopt(fd, IPPROTO_TCP, TCP_CORK, &on, sizeof(on)) == 0;
 }
 

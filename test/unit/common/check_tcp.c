@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/sockets.h"
 #include "common/tcp.h"
 #include "test/unit/support/unit.h"
 
@@ -152,6 +153,18 @@ START_TEST(tcp_is_backing_off__without_a_route)
     ck_assert_int_eq(ioctl(ours, SIOCSIFADDR, &no_address), 0);
     ck_assert_int_eq(send(ours, "x", 1, 0), 1);
     ck_assert(backs_off_within(10 * NS_PER_S));
+}
+END_TEST
+
+START_TEST(sockets_cork__delays_no_acknowledgement)
+{
+    connect_both();
+    int is_quick = 0; /* as after a few requests and replies */
+    socklen_t size = sizeof(is_quick);
+    ck_assert_int_eq(setsockopt(theirs, IPPROTO_TCP, TCP_QUICKACK, &is_quick, size), 0);
+    ck_assert(sockets_cork(theirs, true));
+    ck_assert_int_eq(getsockopt(theirs, IPPROTO_TCP, TCP_QUICKACK, &is_quick, &size), 0);
+    ck_assert(is_quick);
 }
 END_TEST
 
