@@ -2,6 +2,7 @@
 #include "server/clients/port/shedding.h"
 
 #include "server/clients/requests/blocked.h"
+#include "server/clients/requests/suspension.h"
 
 enum { CHECK_INTERVAL_MS = 100, IDLE_INTERVAL_MS = 500 };
 
@@ -96,10 +97,17 @@ static bool needs_cluster(const struct connection *connection)
            connection->tracked != NULL;
 }
 
+/* A close would drop the command that waits for the check. It gets an error when the check ends. */
+static bool is_shed_later(const struct clients *clients, const struct connection *connection)
+{
+    return clients->shedding.is_active && (suspension_follows(connection, STEP_USERS_VERSION) ||
+                                           suspension_follows(connection, STEP_USERS_BARRIER));
+}
+
 void shedding_close_connections(struct clients *clients)
 {
     for (struct connection *at = clients->connections; at != NULL; at = at->next) {
-        if (at->replies.closing || !needs_cluster(at))
+        if (at->replies.closing || !needs_cluster(at) || is_shed_later(clients, at))
             continue;
         blocked_fail_stale(clients, at);
         replies_close_when_done(&at->replies);

@@ -99,3 +99,22 @@ class Revocation(SmallDisks):
         time.sleep(BOUND)
         self.assertEqual(publisher("PUBLISH news still"), 1)
         self.assertEqual(subscriber.read(), ["message", "news", "still"])
+
+    def test_shedding_drops_no_command_that_waits_for_a_check_of_the_users(self):
+        """Without a reply, the client could not know that its write was not executed."""
+        cluster = self.cluster(settings="election-timeout 1s..1500ms\nleader-wait 1s\nshed-clients yes\n")
+        self.start(cluster)
+        wires = [self.log_in() for _ in range(60)]
+        for other in cluster.others(self.server):
+            other.signal(signal.SIGSTOP)
+        wait_until("it has no leader", lambda: self.server.info()["raft_leader_id"] == 0)
+        waiting = []
+        for wire in wires:
+            wire.send("PING", "SET mark 1")
+            if wire.read() != "+PONG":
+                break
+            waiting.append(wire)
+            time.sleep(0.1)
+        for wire in waiting:
+            self.assertRegex(wire.read(), "^-CLUSTERDOWN")
+            self.assertEqual(wire.read(), "")
