@@ -21,6 +21,7 @@ VERSION_1 = (("VERSION = 2, WORK_LIMIT_SINCE = 2", "VERSION = 1, WORK_LIMIT_SINC
 # Servers then also compare how much work each command was.
 COMPARE_WORK = (("outcome == SUCCEEDED ? running.rows_hash : 1", "running.rows_hash + running.work"),)
 OTHER_STEP_COUNTS = (("running.work += STEPS_PER_CALL", "running.work += 3 * STEPS_PER_CALL"),)
+NO_TRIAL = (("bool needs_trial = ", "bool needs_trial = false && "),)
 NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n {}) "
 
 
@@ -164,7 +165,7 @@ class Small(SqliteCase):
 
 @pytest.mark.extended
 class Limits(SqliteCase):
-    CHANGES = COMPARE_WORK
+    CHANGES = COMPARE_WORK + NO_TRIAL
 
     def test_endless_statements_fail_alike_on_all_servers_and_in_a_replay(self):
         one, two, three = self.servers.servers
@@ -195,6 +196,44 @@ class Limits(SqliteCase):
         must(one, "UPDATE t SET v = zeroblob(4000)")
         self.assertEqual(elsewhere.stat().st_mtime, 0)
         self.assertEqual(self.check_files_are_equal(), 4 * ROWS_PER_MIB)
+
+
+@pytest.mark.extended
+class Trials(SqliteCase):
+    """The WAL has room for 16 MiB while the file `small` exists."""
+    CHANGES = COMPARE_WORK + (("int code = watched->original->xWrite(",
+                               'int code = offset > 16 << 20 && access("small", F_OK) == 0 ? SQLITE_FULL :'
+                               "watched->original->xWrite("),)
+
+    def check_nothing_remains(self):
+        for server in self.servers.servers:
+            must(server, "INSERT INTO t(v) VALUES(1)")
+            self.assertLess(sum(file.stat().st_size for file in Path(server.data).glob("state-*")), 4 << 20)
+        self.assertEqual(self.check_files_are_equal(), 3)
+
+    def test_costs_that_the_work_limit_misses_are_bounded(self):
+        one = self.servers[1]
+        self.restart(one, WORK_LIMIT="1000000")
+        must(one, "CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
+        large = "CREATE TABLE u AS " + NUMBERS.format("LIMIT 1000") + "SELECT zeroblob(40000) FROM n"
+        slow = NUMBERS.format("LIMIT 30000") + "SELECT max(length(hex(randomblob(100000)))) FROM n"
+        for sql in (large, "INSERT INTO t(v) " + slow, f"SELECT ({slow})"):
+            self.assertRegex(ask(one, sql), "^error: work limit", sql)
+        self.check_nothing_remains()
+
+    def test_a_line_that_fills_the_disk_stops_no_server(self):
+        must(self.servers[1], "CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
+        for server in self.servers.servers:
+            Path(server.data, "small").touch()
+        self.assertIn("disk is full", ask(self.servers[1], insert_sql(32)))
+        self.check_nothing_remains()
+
+    def test_a_start_keeps_a_copy_of_the_database(self):
+        one = self.servers[1]
+        copy = Path(one.data, "state-backup")
+        copy.touch()
+        self.restart(one)
+        self.assertTrue(copy.exists())
 
 
 @pytest.mark.extended

@@ -15,15 +15,18 @@
  * That includes PRAGMA, so FOREIGN KEYS ARE NOT ENFORCED.
  *
  * A line fails when it exceeds its work limit, which counts SQLite's steps and the bytes of new
- * rows, temporary files and large values. That ends an endless statement within seconds, unless its
- * steps are very slow, so do not accept SQL from untrusted clients. The default limit lets a line
- * write 800 MB of rows. Keep several times that free, because a server with a full disk stops.
+ * rows, temporary files and large values. Time and disk space differ between servers, so one server
+ * first tries each write and rolls it back. The line is not logged if that trial fills the disk, or
+ * takes more than about 20 s or 800 MB at the default limit. A single step cannot be interrupted,
+ * so do not accept SQL from untrusted clients. Give all servers equal disks with a few GB free,
+ * because a server stops if a logged command fills its disk.
  *
  * Servers compare a checksum of the rows that commands write, so a wrong row raises an alarm once
  * it affects a write. Run one version of SQLite everywhere: another one counts steps differently,
  * and may fail a line that the others execute. That raises the alarm too, as other differences can.
  * Raise VERSION when you upgrade SQLite, because its error messages change.
- * Version 1 skips the commands of version 2, so never return to it once all servers have run 2.
+ * Writes have no limit until all servers run version 2. Then never return to version 1, which skips
+ * the commands of version 2.
  *
  * Environment:
  *     WORK_LIMIT=N       for the lines that this process reads; 100000000 by default
@@ -53,12 +56,17 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LINK "state.db"
+#define LINK       "state.db"
+#define SUFFIX     ".replica" /* a start deletes unused files that have it */
+#define OVER_LIMIT "error: work limit exceeded: do less, or raise WORK_LIMIT"
 
 enum { VERSION = 2, WORK_LIMIT_SINCE = 2 };
 
 /* These define a command's work, so other values need a new kind of command. */
 enum { STEPS_PER_CALL = 100, BYTES_PER_STEP = 8, LARGE_VALUE_BYTES = 256 << 10 };
+
+/* The CPU time of a query or trial: a minimum, and more for each step of the work limit. */
+enum { CPU_NS_MIN = 1000000000, CPU_NS_PER_STEP = 200 };
 
 enum { CHECKSUM_DIGITS = 16, UNFLUSHED_BYTES_MAX = 8 << 20 };
 
@@ -66,10 +74,12 @@ static uint64_t work_limit = 100000000; /* of new commands, and of the queries t
 
 /* A command is "w", its work limit, the sender's clock in milliseconds, and SQL, with spaces
  * between them. Its reply begins with the checksum. Queries and the commands of version 1 have only
- * the clock and SQL. The limit is in the log, so that a replay has the same result. */
+ * the clock and SQL. The limit is in the log, so that a replay has the same result. A command that
+ * is sent as a query is a trial. */
 struct command {
     uint64_t index;
     uint64_t work_limit;
+    bool is_logged;
     const char *clock; /* within `text` */
     struct command *next;
     char text[];
@@ -80,6 +90,7 @@ struct state {
     sqlite3 *db;
     int restore_fd; /* -1 unless a snapshot is being written into the file */
     bool is_stored;
+    bool is_saving;
     sqlite3_int64 saved_bytes;
     struct command *batch; /* the successful commands of the open transaction, oldest first */
     struct command **batch_end;
@@ -97,6 +108,8 @@ static _Thread_local struct running {
     uint64_t random;
     uint64_t work;
     uint64_t work_limit;
+    uint64_t wal_bytes;    /* depends on this server's cache */
+    uint64_t cpu_start_ns; /* 0 for a logged command, whose result may depend only on `work` */
     uint64_t rows_hash;
     bool has_last_rowid;
     bool is_disk_full;
@@ -136,13 +149,29 @@ static void count_bytes(int size)
     running.work += (uint64_t)size / BYTES_PER_STEP;
 }
 
+static uint64_t cpu_ns(void)
+{
+    struct timespec used;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return (uint64_t)used.tv_sec * 1000000000 + (uint64_t)used.tv_nsec;
+}
+
+/* Catches what `work` misses: slow steps, and the pages of indexes and of CREATE TABLE AS. */
+static bool is_too_costly_here(void)
+{
+    uint64_t used_ns = cpu_ns() - running.cpu_start_ns;
+    return running.wal_bytes / BYTES_PER_STEP > running.work_limit ||
+           (used_ns > CPU_NS_MIN && (used_ns - CPU_NS_MIN) / CPU_NS_PER_STEP > running.work_limit);
+}
+
 /* A nonzero result interrupts the statement. */
 static int count_steps(void *context)
 {
     (void)context;
     keep_alive();
     running.work += STEPS_PER_CALL;
-    return running.is_active && running.work > running.work_limit;
+    return running.is_active && (running.work > running.work_limit ||
+                                 (running.cpu_start_ns != 0 && is_too_costly_here()));
 }
 
 /* One step can copy a value of megabytes. Smaller blocks include caches, which differ between
@@ -206,6 +235,8 @@ static int write_watched(sqlite3_file *file, const void *data, int size, sqlite3
     running.is_disk_full |= code == SQLITE_FULL;
     if (watched->flags & (SQLITE_OPEN_TEMP_JOURNAL | SQLITE_OPEN_TRANSIENT_DB))
         count_bytes(size);
+    if (watched->flags & SQLITE_OPEN_WAL)
+        running.wal_bytes += (uint64_t)size;
     if (watched->flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL))
         watched->unflushed_bytes += size;
     /* One large flush could not report its progress. */
@@ -403,8 +434,8 @@ static void *create(void *context)
 
 static int create_file(struct state *state)
 {
-    snprintf(state->file, sizeof(state->file), "state-XXXXXX");
-    return mkostemp(state->file, O_CLOEXEC);
+    snprintf(state->file, sizeof(state->file), "state-XXXXXX" SUFFIX);
+    return mkostemps(state->file, sizeof(SUFFIX) - 1, O_CLOEXEC);
 }
 
 static void remove_database(const char *file)
@@ -520,7 +551,8 @@ static enum outcome run(struct state *state, const struct command *command, bool
     running = (struct running){.is_active = true,
                                .now_ms = strtoll(command->clock, &sql, 10),
                                .random = command->index * 0xd1342543de82ef95,
-                               .work_limit = command->work_limit};
+                               .work_limit = command->work_limit,
+                               .cpu_start_ns = command->is_logged ? 0 : cpu_ns()};
     sqlite3_set_last_insert_rowid(state->db, 0);
     sqlite3_str *rows = sqlite3_str_new(state->db);
     sqlite3_str_appendall(rows, "ok");
@@ -539,7 +571,7 @@ static enum outcome run(struct state *state, const struct command *command, bool
     } else if (running.has_last_rowid) {
         sqlite3_str_appendall(reply, "error: the highest rowid is reserved");
     } else if (code == SQLITE_INTERRUPT) {
-        sqlite3_str_appendall(reply, "error: work limit exceeded: do less, or raise WORK_LIMIT");
+        sqlite3_str_appendall(reply, OVER_LIMIT);
     } else if (code != SQLITE_OK) {
         sqlite3_str_appendf(reply, "error: %s", why);
     } else {
@@ -627,6 +659,7 @@ static void apply(void *context, const struct mailraft_entry *entry, const void 
     struct command *command = copy_command(entry, text, size);
     sqlite3_str *reply = sqlite3_str_new(NULL);
     const char *refusal = NULL;
+    command->is_logged = true;
     progress = state->batch_progress = entry->progress;
     if (parse_command(entry, command)) {
         refusal = execute(state, command, reply);
@@ -648,6 +681,21 @@ static void apply(void *context, const struct mailraft_entry *entry, const void 
     sqlite3_free(sqlite3_str_finish(reply));
 }
 
+/* Runs a command and rolls it back. Its pages stay in the WAL, where they may fill the disk. */
+static enum outcome try_command(struct state *state, const struct command *command,
+                                sqlite3_str *reply)
+{
+    if (!try_sql(state, "BEGIN")) {
+        sqlite3_str_appendall(reply, last_error(state));
+        return BROKEN;
+    }
+    enum outcome outcome = run(state, command, true, reply);
+    require(sqlite3_get_autocommit(state->db) || try_sql(state, "ROLLBACK"), state, "roll back");
+    if (outcome != SUCCEEDED && running.wal_bytes > 0 && !state->is_saving)
+        sqlite3_wal_checkpoint_v2(state->db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+    return outcome;
+}
+
 /* The query "v" asks for the logged version. */
 static void query(void *context, const struct mailraft_entry *entry, const void *text, size_t size,
                   struct mailraft_writer *answer)
@@ -656,11 +704,13 @@ static void query(void *context, const struct mailraft_entry *entry, const void 
     sqlite3_str *reply = sqlite3_str_new(NULL);
     command->work_limit = work_limit;
     progress = entry->progress;
+    bool is_trial = command->text[0] == 'w' && parse_command(entry, command);
     if (command->text[0] == 'v')
         sqlite3_str_appendf(reply, "%u", entry->logged_version);
     else if (!open_database(context))
         entry->refuse(entry, last_error(context));
-    else if (run(context, command, false, reply) == BROKEN)
+    else if ((is_trial ? try_command(context, command, reply)
+                       : run(context, command, false, reply)) == BROKEN)
         entry->refuse(entry, sqlite3_str_value(reply));
     progress = NULL;
     answer->write(answer, sqlite3_str_value(reply), (size_t)sqlite3_str_length(reply));
@@ -723,7 +773,7 @@ static bool sync_state(void *context, const void *position, size_t size)
 static void remove_others(const char *file)
 {
     glob_t found = {0};
-    glob("state-??????", 0, NULL, &found);
+    glob("state-??????" SUFFIX, 0, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
         if (strcmp(found.gl_pathv[i], file) != 0)
             remove_database(found.gl_pathv[i]);
@@ -765,6 +815,7 @@ static void save_begin(void *context)
                     SQLITE_OK,
             state, "checkpoint");
     sqlite3_wal_autocheckpoint(state->db, 0);
+    state->is_saving = true;
     state->saved_bytes = 0;
 }
 
@@ -790,7 +841,8 @@ static bool save_next(void *context, size_t bytes_max, struct mailraft_writer *t
 
 static void save_end(void *context)
 {
-    const struct state *state = context;
+    struct state *state = context;
+    state->is_saving = false;
     sqlite3_wal_autocheckpoint(state->db, 1000);
 }
 
@@ -851,8 +903,6 @@ static void serve(struct mailraft *server, const char *line)
     bool is_read = sqlite3_strnicmp(line, "SELECT", 6) == 0;
     if (!is_read && logged_version < WORK_LIMIT_SINCE)
         result = find_logged_version(server, &logged_version, &error);
-    if (result == MAILRAFT_UNKNOWN) /* of that query: the command was not sent */
-        result = MAILRAFT_NO_LEADER;
     if (!is_read && logged_version >= WORK_LIMIT_SINCE)
         snprintf(limit, sizeof(limit), "w%" PRIu64 " ", work_limit);
     clock_gettime(CLOCK_REALTIME, &now);
@@ -860,10 +910,16 @@ static void serve(struct mailraft *server, const char *line)
         asprintf(&command, "%s%lld %s", limit, now.tv_sec * 1000LL + now.tv_nsec / 1000000, line);
     if (size < 0)
         abort();
-    if (result == MAILRAFT_OK)
-        result =
-            (is_read ? mailraft_read : mailraft_do)(server, command, (size_t)size, &reply, &error);
-    bool has_checksum = limit[0] != '\0' && reply.data_size >= CHECKSUM_DIGITS;
+    bool needs_trial = limit[0] != '\0';
+    if (result == MAILRAFT_OK && (is_read || needs_trial))
+        result = mailraft_read(server, command, (size_t)size, &reply, &error);
+    if (result == MAILRAFT_UNKNOWN && !is_read) /* of a query: the command was not sent */
+        result = MAILRAFT_NO_LEADER;
+    bool is_sent = result == MAILRAFT_OK && !is_read &&
+                   (reply.data == NULL || strcmp(reply.data, OVER_LIMIT) != 0);
+    if (is_sent)
+        result = mailraft_do(server, command, (size_t)size, &reply, &error);
+    bool has_checksum = is_sent && limit[0] != '\0' && reply.data_size >= CHECKSUM_DIGITS;
     if (result != MAILRAFT_OK)
         printf("%s: %s\n", mailraft_result_word(result), error.text);
     else
