@@ -186,6 +186,7 @@ struct server_stored_state {
     bool is_stored;                   /* the server's machine is the stored state */
     bool is_ahead;                    /* and includes entries after last_applied */
     bool awaits_cluster; /* another state is stored, and may be replaced only within its cluster */
+    bool needs_recovery; /* or only by a directory that a restore or salvage has just made */
     bool has_failed;     /* the machine must not be used any more */
 };
 

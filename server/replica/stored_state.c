@@ -91,7 +91,8 @@ enum error_code stored_state_open(struct server *server, const struct metadata *
     if (self->position.id.index == 0 && server->world.stored_state != STORED_STATE_RECOVER)
         return error_set(error, ERROR_CORRUPT,
                          "the stored state has no position. To bootstrap a cluster from it, call "
-                         "mailraft_backup_state, and restore that backup. " HOW_TO_DISCARD);
+                         "mailraft_backup_state, move the data directory away, and restore that "
+                         "backup. " HOW_TO_DISCARD);
     if (is_of_directory(&self->position, metadata) && self->position.id.index != 0) {
         if (self->position.is_invalid)
             choose_rebuild(server, "a repair had begun to replace it");
@@ -99,6 +100,11 @@ enum error_code stored_state_open(struct server *server, const struct metadata *
     }
     self->awaits_cluster =
         self->position.cluster != 0 && server->world.stored_state != STORED_STATE_RECOVER;
+    self->needs_recovery =
+        server->world.stored_state == STORED_STATE_RECOVER &&
+        metadata->origin.provisional_index == 0 &&
+        (self->position.id.index == 0 ||
+         (self->position.cluster != 0 && self->position.cluster != metadata->incarnation));
     if (check_cluster(server, metadata->incarnation, error) != ERROR_NONE)
         return error->code;
     choose_rebuild(server, "it belongs to another data directory");
@@ -110,9 +116,23 @@ bool stored_state_covers(const struct server *server, struct entry_id snapshot)
     return server->stored.reopened != NULL && server->stored.position.id.index >= snapshot.index;
 }
 
+/* A restore or salvage leaves an existing directory as it is. One that it has made begins with a
+ * snapshot at the index of its configuration. */
+static void check_recovery(struct server *server, struct entry_id snapshot)
+{
+    if (snapshot.index != 0 && snapshot.index == server->raft.configuration.index)
+        return;
+    (void)error_set(&server->failure, ERROR_MISMATCH,
+                    "options.from was not used, because the data directory exists: move it away, "
+                    "and start again. The stored state is not of its cluster. " HOW_TO_DISCARD);
+    stop(server);
+}
+
 void stored_state_adopt(struct server *server, struct entry_id snapshot, u64 time_ns)
 {
     struct server_stored_state *self = &server->stored;
+    if (self->needs_recovery)
+        check_recovery(server, snapshot);
     if (self->reopened == NULL)
         return;
     if (!stored_state_covers(server, snapshot)) {

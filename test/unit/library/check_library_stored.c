@@ -603,6 +603,29 @@ START_TEST(salvage__discards_a_newer_state_on_request_but_only_once)
 }
 END_TEST
 
+/* The state outlives its directory, and a start makes a new one before the operator restores. */
+START_TEST(restore__that_an_existing_directory_prevents_keeps_the_state)
+{
+    cluster_founding = MAILRAFT_AUTO;
+    begin(_i, 1);
+    cluster_wipe(0);
+    check_refuses(0, MAILRAFT_MISMATCH, "the stored state belongs to cluster");
+    ck_assert_int_eq(back_up_state(&machine, "sessions"), MAILRAFT_OK);
+    cluster_founding = MAILRAFT_RESTORE;
+    cluster_from = source;
+    cluster_recreate(0, &machine);
+    check_refuses(0, MAILRAFT_MISMATCH, "the data directory exists");
+    disks[0].position_size = 0;
+    check_refuses(0, MAILRAFT_MISMATCH, "the data directory exists");
+    run_shell("rm -r 1");
+    restore_backup();
+    cluster_do(0, "x");
+    stop(0);
+    ck_assert_str_eq(disks[0].told.text, "abx");
+    cluster_end();
+}
+END_TEST
+
 START_TEST(backup_state__admits_an_existing_database)
 {
     cluster_first_design = (u32)_i;
