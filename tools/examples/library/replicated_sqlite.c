@@ -17,9 +17,9 @@
  * A line fails when it exceeds its work limit, which counts SQLite's steps and the bytes of new
  * rows, temporary files and large values. Time and disk space differ between servers, so one server
  * first tries each write and rolls it back. The line is not logged if that trial fills the disk, or
- * takes more than about 20 s or 800 MB at the default limit. A single step cannot be interrupted,
- * so do not accept SQL from untrusted clients. Give all servers equal disks with a few GB free,
- * because a server stops if a logged command fills its disk.
+ * takes more than about 20 s of CPU or 800 MB at the default limit. A single step cannot be
+ * interrupted, so do not accept SQL from untrusted clients. Give all servers equal disks with a few
+ * GB free, because a server stops if a logged command fills its disk.
  *
  * Servers compare a checksum of the rows that commands write, so a wrong row raises an alarm once
  * it affects a write. Run one version of SQLite everywhere: another one counts steps differently,
@@ -90,7 +90,6 @@ struct state {
     sqlite3 *db;
     int restore_fd; /* -1 unless a snapshot is being written into the file */
     bool is_stored;
-    bool is_saving;
     sqlite3_int64 saved_bytes;
     struct command *batch; /* the successful commands of the open transaction, oldest first */
     struct command **batch_end;
@@ -681,18 +680,23 @@ static void apply(void *context, const struct mailraft_entry *entry, const void 
     sqlite3_free(sqlite3_str_finish(reply));
 }
 
-/* Runs a command and rolls it back. Its pages stay in the WAL, where they may fill the disk. */
+/* Runs a command and rolls it back. The WAL keeps its size after a rollback, and a checkpoint
+ * cannot shrink it on a full disk, so this cuts off the uncommitted end. */
 static enum outcome try_command(struct state *state, const struct command *command,
                                 sqlite3_str *reply)
 {
-    if (!try_sql(state, "BEGIN")) {
+    sqlite3_file *wal = NULL;
+    sqlite3_int64 wal_size = 0;
+    sqlite3_file_control(state->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal);
+    if (wal == NULL || wal->pMethods == NULL ||
+        wal->pMethods->xFileSize(wal, &wal_size) != SQLITE_OK || !try_sql(state, "BEGIN")) {
         sqlite3_str_appendall(reply, last_error(state));
         return BROKEN;
     }
     enum outcome outcome = run(state, command, true, reply);
     require(sqlite3_get_autocommit(state->db) || try_sql(state, "ROLLBACK"), state, "roll back");
-    if (outcome != SUCCEEDED && running.wal_bytes > 0 && !state->is_saving)
-        sqlite3_wal_checkpoint_v2(state->db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+    if (running.wal_bytes > 0)
+        wal->pMethods->xTruncate(wal, wal_size);
     return outcome;
 }
 
@@ -815,7 +819,6 @@ static void save_begin(void *context)
                     SQLITE_OK,
             state, "checkpoint");
     sqlite3_wal_autocheckpoint(state->db, 0);
-    state->is_saving = true;
     state->saved_bytes = 0;
 }
 
@@ -841,8 +844,7 @@ static bool save_next(void *context, size_t bytes_max, struct mailraft_writer *t
 
 static void save_end(void *context)
 {
-    struct state *state = context;
-    state->is_saving = false;
+    const struct state *state = context;
     sqlite3_wal_autocheckpoint(state->db, 1000);
 }
 
