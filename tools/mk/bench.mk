@@ -18,9 +18,9 @@ $(B)/embedded_raft: $(B)/tools/mailraft/bench/embedded_raft.o
 bench-embedded: $(B)/embedded $(B)/embedded_raft ## compare libmailraft's write speed with canonical/raft (tools/setup bench)
 	tools/mailraft/bench/embedded.py $(B)
 
-$(B)/replicated_sqlite: tools/examples/library/replicated_sqlite.c $(B)/libmailraft.a
+$(B)/replicated_sqlite: tools/examples/library/replicated_sqlite.c tools/examples/library/deterministic_sqlite.h $(B)/libmailraft.a
 	@echo "  LINK  $@"
-	$(Q)$(CC) -O2 -Iserver/include $(LINK) $^ $(SHARED_LIBS) -lsqlite3 -o $@
+	$(Q)$(CC) -O2 -Iserver/include $(LINK) $(filter-out %.h,$^) $(SHARED_LIBS) -lsqlite3 -o $@
 .PHONY: bench-reopen
 bench-reopen: $(B)/replicated_sqlite ## time a restart with 200 MiB and 2 GiB of state on disk (5 GB of disk; tools/setup extended)
 	@PYTHONPATH=tools python3 -B -m mailraft.bench.reopen $<

@@ -7,11 +7,12 @@ from pathlib import Path
 from cluster import BUILD, TOP, die_with_parent, run, wait_until
 
 SOURCE = Path(TOP, "tools", "examples", "library", "replicated_sqlite.c")
+HEADER = SOURCE.with_name("deterministic_sqlite.h")
 ROWS_PER_MIB = 256
 
 
 def build(directory, name, replacements=()):
-    text = SOURCE.read_text()
+    text = SOURCE.read_text().replace(f'#include "{HEADER.name}"', HEADER.read_text())
     for old, new in replacements:
         assert old in text, old
         text = text.replace(old, new)
