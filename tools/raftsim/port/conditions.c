@@ -144,6 +144,8 @@ void conditions_sample(struct workload *workload)
             continue;
         if (port->server->state == PROCESS_PAUSED || port->server->clock.rate_ppm > CLOCK_RATE_TRUE)
             port->unwell_ns = cluster->world.now_ns;
+        if (port->server->clock.rate_ppm < CLOCK_RATE_TRUE)
+            port->slowed_ns = cluster->world.now_ns;
         sample_applied(port);
         settle(port);
         port->has_been_disturbed |= port->is_draining && !sim_server_is_healthy(port->server);

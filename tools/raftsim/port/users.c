@@ -84,13 +84,17 @@ void users_note_change(const struct request *request)
     }
 }
 
-/* The documented bound, which holds during faults too. A clock may run at half the rate, and a
- * server cannot know that the leader's messages are old. */
+/* The documented bound, which holds during faults too. A slow clock and a long command extend it.
+ * The margin is for the delay of the leader's messages. */
 static u64 access_limit_ns(const struct actor *actor)
 {
     const struct cluster *cluster = actor->workload->ports->cluster;
+    u64 revoked_ns = actor->user->revoked_ns;
     u64 bound_ns = cluster->config.election_timeout.max_ns + cluster->server_options.leader_wait_ns;
-    return bound_ns + actor_patience_ns(actor) / 2;
+    if (actor->client.socket.port->slowed_ns >= revoked_ns)
+        bound_ns *= 2;
+    u64 extension_ns = u64_max(cluster->long_command.until_ns, revoked_ns) - revoked_ns;
+    return bound_ns + extension_ns + actor_patience_ns(actor) / 2;
 }
 
 static bool is_revoked(const struct actor *actor)
