@@ -123,9 +123,11 @@ static void revoke_at_full_follower(struct workload *workload)
     server_id id = cluster_pick(&workload->rng, cluster->members.all & ~cluster_set_of(leader));
     story_note(cluster, id, "revocation with a full disk");
     (void)actor_start(workload, ROLE_ADMIN, leader);
+    (void)actor_start(workload, ROLE_ADMIN, leader); /* not every revocation ends connections */
     cluster_run(cluster, NS_PER_S);
     cluster_disk(cluster, id, CLUSTER_DISK_WRITE_ENOSPC, 0);
     chaos_fill_a_segment(cluster);
+    chaos_fill_a_segment(cluster); /* the follower has a spare one */
     cluster_run(cluster, 4 * NS_PER_S);
     cluster_disk_end(cluster, id, CLUSTER_DISK_WRITE_ENOSPC);
 }
