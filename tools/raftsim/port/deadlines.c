@@ -149,6 +149,8 @@ static void check_wait(const struct actor *actor, u64 healthy_ns)
     if (!actor_is_covered(actor))
         since_ns = u64_max(since_ns, healthy_ns + RECOVERY_NS);
     since_ns = u64_max(since_ns, port->crowded_ns);
+    if (!actor->is_served) /* two reads may confirm its login first, each behind another batch */
+        since_ns += 16 * port->ports->cluster->config.latency.max_ns;
     if (!actor->is_light) /* large commands and replies take turns */
         since_ns = u64_max(since_ns, port->short_ns);
     if (actor->pending->kind == REQUEST_POP) /* check_blocked judges the time before its pop */

@@ -140,17 +140,7 @@ static void attach(struct sim_server *server, struct machine *machine, struct se
     world->tell_context = world->follow_context = world->removed_context = port;
 }
 
-/* As raftd, which exits if its port cannot start a thread. */
-static void give_up(struct sim_port *port, const struct error *error)
-{
-    struct sim_server *server = port->server;
-    if (!server->shortages[RESOURCE_THREADS].came)
-        PORT_FAIL(port, "action", "server %u cannot open its port: %s", server->id, error->text);
-    server->asked_to_stop = server->told_to_stop = true;
-    (void)mail_post(server_slot(port->live), mail_create(MAIL_STOP));
-}
-
-static void open_port(struct sim_server *server)
+static bool open_port(struct sim_server *server)
 {
     static const struct watcher_ops watcher_ops = {.stall = tell_stall};
     struct sim_port *port = port_of(server);
@@ -176,11 +166,15 @@ static void open_port(struct sim_server *server)
     port->store.report = &server->report;
     struct error error;
     port->read_account = clients_memory;
-    if (clients_create(&options, meter_slot(port), &server->report, &port->clients, &error) !=
-            ERROR_NONE ||
+    if (clients_create(&options, meter_slot(port), &server->report, &port->clients, &error) ==
+            ERROR_NONE &&
         watcher_start(&port->watcher, &live->liveness, &server->report, &watcher_ops, port,
-                      &error) != ERROR_NONE)
-        give_up(port, &error);
+                      &error) == ERROR_NONE)
+        return true;
+    if (!server->shortages[RESOURCE_THREADS].came)
+        PORT_FAIL(port, "action", "server %u cannot open its port: %s", server->id, error.text);
+    server->stop_reason = error;
+    return false;
 }
 
 static void stop_input(struct sim_port *port)

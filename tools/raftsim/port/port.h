@@ -36,7 +36,7 @@ struct port_ops {
     /* One life of a server, on its main thread: before and after server_create, and before and
      * after server_destroy. `detach` is also due if server_create fails. */
     void (*attach)(struct sim_server *server, struct machine *machine, struct server_world *world);
-    void (*open)(struct sim_server *server);
+    bool (*open)(struct sim_server *server); /* false: the server must not run */
     void (*stop)(struct sim_server *server);
     void (*detach)(struct sim_server *server);
     /* Begins a graceful stop, which ends by stopping the server. */

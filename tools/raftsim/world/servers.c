@@ -252,10 +252,11 @@ static void run_server(struct sim_server *server)
     readers_start(server);
     network_server_up(server);
     clients_server_resumed(server);
-    if (port != NULL)
-        port->open(server);
-    checks_no_error(cluster, server, ERROR_NONE);
-    enum error_code code = server_run(made, &server->transport, &server->stop_reason);
+    enum error_code code =
+        port == NULL || port->open(server) ? ERROR_NONE : server->stop_reason.code;
+    checks_no_error(cluster, server, code);
+    if (code == ERROR_NONE)
+        code = server_run(made, &server->transport, &server->stop_reason);
     struct error ignored = {0};
     server->stopped_cleanly =
         code == ERROR_NONE && storage_check(made->storage, &ignored) == ERROR_NONE;
