@@ -29,7 +29,7 @@ bool deadlines_may_cut_off(const struct actor *actor)
     /* The server's own pause or fast clock can make a client look stalled. */
     if (port->unwell_ns >= actor->opened_ns &&
         now_ns >= actor->opened_ns + options->stall_ns_max / 2 &&
-        socket->in.read < resp_client_queued(&actor->client))
+        (actor->is_slow || socket->in.read < resp_client_queued(&actor->client)))
         return true;
     /* A reply that was dropped at the limit ends its connection a moment later. */
     if (!actor->is_light && port->limit_ns != 0 && now_ns < port->limit_ns + 20 * NS_PER_MS)
