@@ -253,7 +253,7 @@ class Publishing(Results):
         self.assertLess(readme.index("500 of 2,000"), readme.index("ops/s"))
         (out / "README.md").write_text(readme.replace("500 of", "501 of"))
         self.assert_result(run(PUBLISH, "--check", "--out", out), 1, "README.md differs")
-        (out / "README.md").write_text(readme.replace("<!-- end -->", "", 1))
+        (out / "README.md").write_text("".join(readme.rsplit("<!-- end -->", 1)))
         self.assert_result(run(PUBLISH, "--check", "--out", out), 1, "must mark each of these blocks once")
 
     def test_smoke_results_and_other_files_do_not_reach_the_checkout(self):
