@@ -90,8 +90,9 @@ static void query(void *context, const struct mailraft_entry *entry, const void 
 {
     const struct state *state = context;
     told_read(context, entry, question, size, answer);
+    char version = (char)('0' + entry->logged_version);
     if (*(const char *)question == 'v')
-        answer->write(answer, &(char){(char)('0' + entry->logged_version)}, 1);
+        answer->write(answer, &version, 1);
     if (state->place == refuser)
         entry->refuse(entry, "the disk has failed");
 }

@@ -121,7 +121,7 @@ enum error_code recovery_perform(struct sim_server *server, struct error *error)
 {
     /* The checks see the uncommitted entries being applied, like any others. */
     struct machine *empty = acknowledged_watch(server, guest_machine(server));
-    struct salvage salvage;
+    struct salvage salvage = {0};
     server->disk.instant = true;
     u64 changes = server->disk.writes + server->disk.syncs;
     bool is_salvage = server->recovery == CLUSTER_FORCE_NEW;
