@@ -3,8 +3,8 @@
  * The state is a variable. The thread that has read a message or a command takes the lock, runs the
  * handler and flushes. The main thread does the same for timeouts. There is no mailbox.
  *
- * Any input can arrive in any state, so each handler must ask what the state is. The data of all
- * states exists all the time, so each transition must reset what the new state will use. */
+ * Any input can arrive in any state, and the data of all states exists all the time. So a handler
+ * must test the state before it uses a state's data, and each transition must reset that data. */
 #include <err.h>
 
 #include "tools/primer/rules.h"
@@ -51,10 +51,8 @@ static void handle_message(struct server *server, const Message *message)
     }
 
     switch (message->type) {
-    case REQUEST_VOTE:
-        if (state != FOLLOWER) /* it has voted for itself */
-            refuse(server, message);
-        else if (answer_request_vote(server, message)) /* [Followers 1, §5.2] */
+    case REQUEST_VOTE: /* a candidate or leader has voted for itself, so the rule refuses */
+        if (answer_request_vote(server, message)) /* [Followers 1, §5.2] */
             reset_election_timer(server);
         break;
 

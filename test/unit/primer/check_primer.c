@@ -195,6 +195,7 @@ START_TEST(leader__repeats_heartbeats_and_ignores_late_votes)
     win_election();
     unsigned count = sent[3].count;
     receive_vote(2, 2, true);
+    ck_assert(!grants_vote(2, 2, 9, 2));
     pass_ms(20 * HEARTBEAT_MS);
     ck_assert_uint_eq(sent[3].count, count + 20);
     ck_assert_uint_eq(sent[3].message.term, 2);
@@ -277,6 +278,7 @@ START_TEST(deposed__waits_a_whole_timeout_and_forgets_its_progress)
     receive_success(2, 2, 2);
     pass_ms(LONGEST_TIMEOUT_MS);
     receive(3, 3, (Message){.type = APPEND_REPLY, .success = false});
+    ck_assert_uint_eq(server.storage.current_term, 3); /* it has not campaigned at once */
     ck_assert_uint_ge(await_election(), ELECTION_TIMEOUT_MS);
 
     ck_assert(accepts(3, 5, 0, 0, "5", 0));
@@ -284,6 +286,26 @@ START_TEST(deposed__waits_a_whole_timeout_and_forgets_its_progress)
     submit(&client, set("k", "v"));
     receive_success(3, 6, 2);
     CK_LOG("5 6");
+    ck_assert_uint_eq(server.commit_index, 0);
+}
+END_TEST
+
+/* The handler still has the majority that elected it in term 2. */
+START_TEST(deposed__a_vote_reply_does_not_elect_it_again)
+{
+    start(_i, 3, STATE(1, NOBODY, ""));
+    win_election();
+    receive_vote(3, 3, false);
+    ck_assert_uint_eq(server.storage.current_term, 3);
+    ck_assert(!has_sent_heartbeat());
+}
+END_TEST
+
+START_TEST(restarted__a_former_leader_ignores_late_replies)
+{
+    start(_i, 3, STATE(2, 1, "2 2"));
+    receive_success(2, 2, 1);
+    ck_assert_uint_eq(sent[2].count, 0);
     ck_assert_uint_eq(server.commit_index, 0);
 }
 END_TEST
