@@ -1,6 +1,6 @@
 """Machines for tests of what a package does to one: each is this machine's own root, over which it writes into
 memory, with a real systemd, processes, users and network of its own. Nothing that happens there is seen here,
-and nothing stays, however the test ends: all of it belongs to one process, and goes with that.
+and nothing stays, however the test ends: all of it belongs to processes that die with the test.
 
 Several of them hang on one network (Network), each with the address 10.88.0.N."""
 import ctypes
@@ -12,12 +12,19 @@ import unittest
 
 from cluster import PATIENCE, die_with_parent, wait_until
 
-# In a namespace of mounts of its own: $1 is the new root's place, $2 the host's name.
-BOOT = r"""
+# Keeps the disk ($1) and the network interface from one boot to the next.
+HARDWARE = """
 set -e
 mount --make-rprivate /
 mount -t tmpfs none "$1"
 mkdir "$1/upper" "$1/work" "$1/root"
+echo ready
+exec sleep infinity
+"""
+# In a namespace of mounts of its own: $1 is the new root's place, $2 the host's name.
+BOOT = r"""
+set -e
+mount --make-rprivate /
 mount -t overlay overlay -o "lowerdir=/,upperdir=$1/upper,workdir=$1/work" "$1/root"
 cd "$1/root"
 mount -t proc proc proc
@@ -35,17 +42,23 @@ mount -t devpts -o ptmxmode=666 devpts dev/pts
 ln -s pts/ptmx dev/ptmx
 mount -t tmpfs tmpfs dev/shm
 hostname "$2"
-echo "$2" >etc/hostname
-cat /proc/sys/kernel/random/uuid | tr -d - >etc/machine-id
-# Of this machine's own services none is wanted there; those of a package that is installed are.
-rm -rf etc/systemd/system/* usr/sbin/policy-rc.d
-printf '[Unit]\nRequires=dbus.socket systemd-journald.service\n' >etc/systemd/system/machine.target
+if [ ! -e etc/systemd/system/machine.target ]; then
+    echo "$2" >etc/hostname
+    cat /proc/sys/kernel/random/uuid | tr -d - >etc/machine-id
+    # Of this machine's own services none is wanted there; those of a package that is installed are.
+    rm -rf etc/systemd/system/* usr/sbin/policy-rc.d
+    printf '[Unit]\nRequires=dbus.socket systemd-journald.service\n' >etc/systemd/system/machine.target
+else
+    rm -rf etc/systemd/system/machine.target.wants
+    [ ! -d etc/systemd/system/multi-user.target.wants ] ||
+        cp -a etc/systemd/system/multi-user.target.wants etc/systemd/system/machine.target.wants
+fi
 # Whoever were in a chroot could have no namespaces of users.
 pivot_root . mnt
 exec /usr/bin/env -i -C / container=test PATH=/usr/sbin:/usr/bin:/sbin:/bin sh -c 'umount -l /mnt && exec "$@"' sh \
     /lib/systemd/systemd --system --unit=machine.target --show-status=no --log-target=null
 """
-PARTS = ("--mount", "--pid", "--uts", "--ipc", "--net", "--cgroup")
+PARTS = ("--mount", "--pid", "--uts", "--ipc", "--cgroup")
 
 
 def missing():
@@ -117,17 +130,47 @@ class Machine:
         self.directory = os.path.join(directory, "machine%d" % number)
         os.makedirs(os.path.join(self.directory, "root"))
         self.cgroup = _Cgroup(self.directory)
+        self.hardware = subprocess.Popen(
+            ["unshare", "--mount", "--net", "sh", "-c", HARDWARE, "sh", os.path.join(self.directory, "root")],
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+            preexec_fn=die_with_parent)
+        with self.hardware.stdout as output:
+            if (line := output.readline()) != "ready\n":
+                raise unittest.SkipTest("no machine of its own here: " + line)
+        self.network = network
+        if network is not None:
+            network.add(number, self.hardware.pid)
+        self.power_on()
+
+    def power_on(self):
+        """Boots from what is on its disk, and starts the enabled units."""
+        if self.network is not None:
+            self.network.run("link set port%d up" % self.number)
+        inside = ["nsenter", "--mount", "--net", "-t", str(self.hardware.pid)]
+        setup = "link set lo up\n"
+        if self.network is not None:
+            setup += "address replace %s/24 dev eth0\nlink set eth0 up\n" % self.address
+        subprocess.run([*inside, "ip", "-batch", "-"], input=setup, text=True, check=True)
         with open(os.path.join(self.directory, "console"), "wb") as console:
             self.process = subprocess.Popen(
-                [*self.cgroup.words(), "unshare", *PARTS, "--fork", "--kill-child", "sh", "-c", BOOT, "sh",
-                 os.path.join(self.directory, "root"), "machine%d" % number],
+                [*inside, *self.cgroup.words(), "unshare", *PARTS, "--fork", "--kill-child", "sh", "-c", BOOT, "sh",
+                 os.path.join(self.directory, "root"), "machine%d" % self.number],
                 stdin=subprocess.DEVNULL, stdout=console, stderr=console, preexec_fn=die_with_parent)
         wait_until("it has booted", self._has_booted)
-        self.must("ip", "link", "set", "lo", "up")
-        if network is not None:
-            network.add(number, self.init)
-            self.must("ip", "address", "add", self.address + "/24", "dev", "eth0")
-            self.must("ip", "link", "set", "eth0", "up")
+
+    def power_off(self):
+        """Its processes die, and its peers get no reset. Its disk keeps even unsynced writes."""
+        if self.process.returncode is not None:
+            return
+        if self.network is not None:
+            self.network.run("link set port%d down" % self.number)
+        self.process.kill()
+        self.process.wait()
+        self.cgroup.remove()
+
+    def reboot(self):
+        self.power_off()
+        self.power_on()
 
     def _has_booted(self):
         if self.process.poll() is not None:
@@ -175,11 +218,12 @@ class Machine:
 
     def close(self):
         """As when its power is cut. Once more is a no-op."""
-        if self.process.returncode is not None:
+        if self.hardware.returncode is not None:
             return
-        self.process.kill()
-        self.process.wait()
-        self.cgroup.remove()
+        self.network = None
+        self.power_off()
+        self.hardware.kill()
+        self.hardware.wait()
         shutil.rmtree(self.directory)
 
 
