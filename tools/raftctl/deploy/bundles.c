@@ -8,17 +8,11 @@
 
 #include "common/config_edit.h"
 #include "server/settings/overrides.h"
+#include "tools/raftctl/deploy/remote.h"
 
 #define ETC        "etc/mailraft/"
 #define SERVER_PEM ETC "tls/server.pem"
 #define PROMETHEUS "etc/prometheus/mailraft/"
-
-/* Files that the Makefile links in. */
-#define EMBEDDED(name, symbol)                                                  \
-    extern const char name##_start[] __asm__("_binary_tools_" symbol "_start"); \
-    extern const char name##_end[] __asm__("_binary_tools_" symbol "_end")
-#define APPEND_EMBEDDED(to, name) \
-    buffer_append(to, name##_start, (uintptr_t)name##_end - (uintptr_t)name##_start)
 
 EMBEDDED(installer, "raftctl_deploy_install");
 EMBEDDED(scrape_config, "raftctl_deploy_prometheus_yml");
@@ -83,8 +77,11 @@ static enum error_code add_certificate(struct deployment *deployment,
     buffer_append_format(&names, "DNS:server-%u.%s", server->id,
                          deployment->settings.values.cluster_id);
     append_name(&names, &server->client);
-    for (u32 i = 0; i < deployment->balancers.count; i++)
-        append_name(&names, &deployment->balancers.items[i]);
+    for (u32 i = 0; i < deployment->roles.balancer_count; i++) {
+        const struct hosts *balancer = &deployment->roles.balancers[i];
+        for (u32 j = 0; j < balancer->count; j++)
+            append_name(&names, &balancer->items[j]);
+    }
     const char *text = overrides_text(&names);
     (void)snprintf(path, sizeof(path), "%.*s/" SERVER_PEM, BUNDLE_NAME_SIZE - 1, server->name);
     if (renew || !ca_file_has_names(path, text)) {
@@ -143,13 +140,16 @@ static u64 tolerated_check_failures(const struct settings_values *values)
     return u64_max(4, (ns + interval_ns - 1) / interval_ns);
 }
 
-static void add_balancer(const struct deployment *deployment, struct files *files)
+static void add_balancer(const struct deployment *deployment, u32 index, struct files *files)
 {
     const struct settings_values *values = &deployment->settings.values;
-    const struct host *own = &deployment->balancers.items[0];
-    struct buffer *text = files_add(files, "balancer", "etc/haproxy/mailraft.cfg");
+    const struct hosts *names = &deployment->roles.balancers[index];
+    const struct host *own = &names->items[0];
+    char bundle[BUNDLE_NAME_SIZE];
+    balancer_bundle(index, bundle);
+    struct buffer *text = files_add(files, bundle, "etc/haproxy/mailraft.cfg");
     buffer_append_string(text, "listen mailraft\n");
-    bool has_one_address = deployment->balancers.count == 1 && own->kind != HOST_NAME;
+    bool has_one_address = names->count == 1 && own->kind != HOST_NAME;
     if (has_one_address)
         buffer_append_format(text, "    bind %s:6379\n", own->bracketed);
     else
@@ -176,7 +176,7 @@ static void add_balancer(const struct deployment *deployment, struct files *file
         buffer_append_format(text, "    server s%u %s port %s\n", member->id,
                              member->client_address, http_port(deployment));
     }
-    buffer_append_format(add_installer(deployment, "balancer", files), "address=%s\n",
+    buffer_append_format(add_installer(deployment, bundle, files), "address=%s\n",
                          has_one_address ? own->text : "");
 }
 
@@ -189,7 +189,7 @@ static void add_prometheus(const struct deployment *deployment, const struct ser
     APPEND_EMBEDDED(files_add(files, bundle, PROMETHEUS "mailraft-backup.rules.yml"), backup_rules);
     buffer_append_format(files_add(files, bundle, PROMETHEUS "token"), "%s\n", deployment->token);
     buffer_append_format(files_add(files, bundle, PROMETHEUS "archiver.yml"),
-                         "- targets: [\"%s:9100\"]\n", deployment->archiver.bracketed);
+                         "- targets: [\"%s:9100\"]\n", deployment->roles.archiver.bracketed);
     struct buffer *targets = files_add(files, bundle, PROMETHEUS "servers.yml");
     for (u32 i = 0; i < deployment->settings.values.configuration.count; i++)
         buffer_append_format(targets, "- targets: [\"%s:%s\"]\n", servers[i].client.bracketed,
@@ -214,7 +214,8 @@ enum error_code bundles_compose(struct deployment *deployment, bool renew, struc
             return error_add(error, "issue a certificate for server %u", member->id);
         add_server(deployment, server, files);
     }
-    add_balancer(deployment, files);
+    for (u32 i = 0; i == 0 || i < deployment->roles.balancer_count; i++)
+        add_balancer(deployment, i, files);
     add_prometheus(deployment, servers, files);
     (void)add_client_files(deployment, "archiver", files);
     (void)add_installer(deployment, "archiver", files);

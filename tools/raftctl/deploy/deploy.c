@@ -1,9 +1,4 @@
-/* deploy.c - raftctl deploy: creates and changes the directory from which hosts are installed.
- *
- * The directory's sources are cluster.conf, the secrets and state/. Every action derives all
- * bundles from them again, and writes cluster.conf last, so that it can be repeated after a
- * failure.
- */
+/* deploy.c - raftctl deploy: the command line, and the actions that only edit the directory. */
 #include <errno.h>
 #include <fcntl.h>
 #include <glob.h>
@@ -16,28 +11,22 @@
 #include <unistd.h>
 
 #include "common/config_edit.h"
-#include "common/text_file.h"
-#include "server/settings/overrides.h"
 #include "server/storage/metadata.h"
-#include "tools/raftctl/deploy/bundles.h"
+#include "tools/raftctl/deploy/action.h"
 #include "tools/raftctl/subcommand.h"
 
-enum action { CREATE, ADD, REMOVE, RENEW, UPDATE };
-enum { OPTION_NAME = 256, OPTION_BALANCER, OPTION_ARCHIVER, OPTION_REPLACE, OPTION_LEARNER };
+enum {
+    OPTION_NAME = 256,
+    OPTION_BALANCER,
+    OPTION_ARCHIVER,
+    OPTION_PROMETHEUS,
+    OPTION_SSH,
+    OPTION_REPLACE,
+    OPTION_LEARNER,
+    OPTION_YES
+};
 
-static const char *const action_names[] = {"create", "add", "remove", "renew", "update"};
-
-static struct {
-    enum action action;
-    const char *directory;
-    const char *name;
-    struct hosts servers;
-    struct hosts balancers;
-    struct host archiver;
-    struct server_ids leaving;
-    bool replaces;
-    bool learner;
-} options;
+static struct deploy_options options;
 
 static const char advised_settings[] = "redis-mode standalone\n"
                                        "redis-version 7.4\n"
@@ -120,36 +109,7 @@ static enum error_code create(struct deployment *deployment, struct files *files
                          name, advised_settings);
     for (u32 i = 0; i < options.servers.count; i++)
         add_new_server(deployment, i + 1, &options.servers.items[i], files);
-    return host_parse("localhost", &deployment->archiver, error);
-}
-
-static enum error_code read_line(const char *path, char *line, size_t size, struct error *error)
-{
-    if (text_file_first_line(path, line, size, error) != ERROR_NONE)
-        return error->code;
-    return line[0] != '\0' ? ERROR_NONE : error_set(error, ERROR_CONFIG, "%s is empty", path);
-}
-
-static enum error_code load(struct deployment *to, struct error *error)
-{
-    char line[SERVERS_MAX * HOST_SIZE + 2];
-    if (read_line("state/id", to->id, sizeof(to->id), error) != ERROR_NONE)
-        return error_add(error, "not a directory of raftctl deploy create");
-    if (settings_load(&to->settings, "cluster.conf", error) != ERROR_NONE ||
-        config_read("cluster.conf", &to->config, error) != ERROR_NONE ||
-        config_read("ca.crt", &to->ca.certificates, error) != ERROR_NONE ||
-        read_line("password", to->password, sizeof(to->password), error) != ERROR_NONE ||
-        read_line("token", to->token, sizeof(to->token), error) != ERROR_NONE ||
-        read_line("state/archiver", line, sizeof(line), error) != ERROR_NONE ||
-        host_parse(line, &to->archiver, error) != ERROR_NONE ||
-        text_file_first_line("state/balancer", line, sizeof(line), error) != ERROR_NONE)
-        return error->code;
-    if (strstr(overrides_text(&to->ca.certificates), "PRIVATE KEY") != NULL)
-        return error_set(error, ERROR_CONFIG,
-                         "ca.crt goes to every host: remove the private key from it");
-    buffer_drop_front(&to->config,
-                      text_file_bom_size(overrides_text(&to->config), to->config.size));
-    return line[0] != '\0' ? hosts_add(&to->balancers, line, error) : ERROR_NONE;
+    return host_parse("localhost", &deployment->roles.archiver, error);
 }
 
 static enum error_code add(struct deployment *deployment, struct files *files, struct error *error)
@@ -176,7 +136,7 @@ static enum error_code add(struct deployment *deployment, struct files *files, s
 static enum error_code change(struct deployment *deployment, struct files *files,
                               struct error *error)
 {
-    if (load(deployment, error) != ERROR_NONE ||
+    if (directory_load(deployment, error) != ERROR_NONE ||
         (options.action == ADD && add(deployment, files, error) != ERROR_NONE))
         return error->code;
     if (options.leaving.count == 0)
@@ -190,90 +150,6 @@ static enum error_code change(struct deployment *deployment, struct files *files
     return ERROR_NONE;
 }
 
-static enum error_code compose(struct deployment *deployment, struct files *files,
-                               struct error *error)
-{
-    if (options.balancers.count > 0)
-        deployment->balancers = options.balancers;
-    if (options.archiver.text[0] != '\0')
-        deployment->archiver = options.archiver;
-    buffer_append_format(files_add(files, "state", "archiver"), "%s\n", deployment->archiver.text);
-    struct buffer *names = files_add(files, "state", "balancer");
-    for (u32 i = 0; i < deployment->balancers.count; i++)
-        buffer_append_format(names, "%s%s", i > 0 ? "," : "", deployment->balancers.items[i].text);
-    buffer_append_string(names, "\n");
-
-    settings_deinit(&deployment->settings);
-    settings_init(&deployment->settings);
-    deployment->settings.is_tool = true;
-    const char *text = overrides_text(&deployment->config);
-    if (settings_load_all(&deployment->settings, NULL, text, error) != ERROR_NONE ||
-        bundles_compose(deployment, options.action == RENEW, files, error) != ERROR_NONE)
-        return error->code;
-    add_copy(files, "cluster.conf", &deployment->config);
-    return ERROR_NONE;
-}
-
-/* Removes the bundles of former members, and for a renewal every permission to initialise. */
-static enum error_code prune(const struct configuration *members, struct error *error)
-{
-    glob_t found = {0};
-    enum error_code code = ERROR_NONE;
-    (void)glob("server-*", 0, NULL, &found);
-    for (size_t i = 0; i < found.gl_pathc && code == ERROR_NONE; i++) {
-        char path[PATH_MAX];
-        const char *bundle = found.gl_pathv[i];
-        u64 id;
-        if (!quantity_parse_u64(bundle + strlen("server-"), &id) || id > UINT32_MAX)
-            continue;
-        (void)snprintf(path, sizeof(path), "%s/first-start", bundle);
-        if (configuration_member(members, (server_id)id) == NULL)
-            code = files_remove(bundle, error);
-        else if (options.action == RENEW)
-            code = files_remove(path, error);
-    }
-    globfree(&found);
-    return code;
-}
-
-static void print_server_step(const struct member *member)
-{
-    struct host host;
-    struct error ignored;
-    if (host_of_address(member->peer_address, &host, &ignored) == ERROR_NONE)
-        printf("  " SERVER_BUNDLE "/install root@%s\n", member->id, host.text);
-}
-
-static void print_next_steps(const struct deployment *deployment)
-{
-    const struct configuration *members = &deployment->settings.values.configuration;
-    const char *archiver = deployment->archiver.text;
-    u32 count = members->count;
-    printf("Wrote the files of cluster %s. No host has changed yet. Run in \"%s\":\n",
-           deployment->settings.values.cluster_id, options.directory);
-    if (options.action == REMOVE)
-        printf("  raftctl member remove %u    # unless you already have\n", options.leaving.ids[0]);
-    if (options.action == ADD)
-        print_server_step(&members->members[--count]);
-    for (u32 i = 0; i < count; i++)
-        print_server_step(&members->members[i]);
-    if (options.action == RENEW)
-        return;
-    if (deployment->balancers.count > 0)
-        printf("  balancer/install root@%s\n", deployment->balancers.items[0].text);
-    printf("  prometheus/install root@PROMETHEUS-HOST\n  archiver/install root@%s\n",
-           strcmp(archiver, "localhost") == 0 ? "PROMETHEUS-HOST" : archiver);
-    if (options.action != CREATE)
-        return;
-    if (deployment->balancers.count == 0)
-        printf("The certificates name no balancer. To add one: raftctl deploy update . "
-               "--balancer HOST\n");
-    if (count < 3)
-        printf("Warning: a cluster of fewer than three servers tolerates no failure.\n");
-    printf(
-        "Keep this directory private, and back it up: it holds the password and the CA's key.\n");
-}
-
 static bool is_empty(void)
 {
     glob_t found = {0};
@@ -282,34 +158,66 @@ static bool is_empty(void)
     return empty;
 }
 
-static enum error_code run_in_directory(struct error *error)
+static void print_next_steps(const struct deployment *deployment)
 {
-    struct deployment deployment = {0};
+    printf("Wrote the files of cluster %s. No host has changed yet. Run in \"%s\":\n",
+           deployment->settings.values.cluster_id, options.directory);
+    if (options.action == REMOVE)
+        printf("  raftctl member remove %u    # unless you already have\n", options.leaving.ids[0]);
+    for (u32 i = 0; i < deployment->node_count; i++) {
+        const struct node *node = &deployment->nodes[i];
+        printf("  %s/install root@%s\n", node->bundle, node->host.text);
+    }
+    if (options.action != CREATE)
+        return;
+    if (deployment->roles.balancer_count == 0)
+        printf("The certificates name no balancer. To add one: raftctl deploy update . "
+               "--balancer HOST\n");
+    if (deployment->settings.values.configuration.count < 3)
+        printf("Warning: a cluster of fewer than three servers tolerates no failure.\n");
+    printf(
+        "Keep this directory private, and back it up: it holds the password and the CA's key.\n");
+}
+
+/* The actions that contact no host. */
+static enum error_code edit(const struct deploy_options *given, struct deployment *deployment,
+                            struct error *error)
+{
     struct files files = {0};
     struct error ignored;
-    bool creates = options.action == CREATE;
-    if (creates && !is_empty())
-        return error_set(error, ERROR_EXISTS,
-                         "the directory is not empty. Choose another, or change an existing "
-                         "deployment with raftctl deploy add, renew or update");
-    settings_init(&deployment.settings);
-    deployment.settings.is_tool = true;
-    enum error_code code = (creates ? create : change)(&deployment, &files, error);
+    bool creates = given->action == CREATE;
+    enum error_code code = (creates ? create : change)(deployment, &files, error);
     if (code == ERROR_NONE)
-        code = compose(&deployment, &files, error);
+        code = directory_compose(deployment, &given->roles, given->action == RENEW, &files, error);
     if (code == ERROR_NONE)
-        code = prune(&deployment.settings.values.configuration, error);
+        code = directory_write(deployment, given->action == RENEW, &files, error);
     if (code == ERROR_NONE)
-        code = files_write(&files, error);
-    if (code == ERROR_NONE)
-        print_next_steps(&deployment);
+        print_next_steps(deployment);
     else if (creates)
         (void)!files_remove(".", &ignored);
     files_deinit(&files);
-    settings_deinit(&deployment.settings);
-    buffer_deinit(&deployment.config);
-    buffer_deinit(&deployment.ca.certificates);
-    buffer_deinit(&deployment.ca.key);
+    return code;
+}
+
+static const struct {
+    const char *name;
+    deploy_action *run;
+    bool creates; /* it needs an empty directory, and makes a missing one */
+} actions[] = {
+    [CREATE] = {"create", edit, true},  [ADD] = {"add", edit, false},
+    [REMOVE] = {"remove", edit, false}, [RENEW] = {"renew", edit, false},
+    [UPDATE] = {"update", edit, false},
+};
+
+static enum error_code run_in_directory(struct error *error)
+{
+    if (actions[options.action].creates && !is_empty())
+        return error_set(error, ERROR_EXISTS,
+                         "the directory is not empty. Choose another, or change an existing "
+                         "deployment with raftctl deploy add, renew or update");
+    struct deployment *deployment = deployment_create();
+    enum error_code code = actions[options.action].run(&options, deployment, error);
+    deployment_destroy(deployment);
     return code;
 }
 
@@ -317,12 +225,13 @@ static enum error_code deploy_run(struct raftctl *raftctl, struct error *error)
 {
     (void)raftctl;
     const char *path = options.directory;
-    if (options.action == CREATE && mkdir(path, 0700) != 0 && errno != EEXIST)
+    bool creates = actions[options.action].creates;
+    if (creates && mkdir(path, 0700) != 0 && errno != EEXIST)
         return error_set_errno(error, ERROR_IO, errno, "create %s", path);
     int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (directory < 0)
-        return error_set_errno(error, options.action == CREATE ? ERROR_EXISTS : ERROR_MISSING,
-                               errno, "open %s", path);
+        return error_set_errno(error, creates ? ERROR_EXISTS : ERROR_MISSING, errno, "open %s",
+                               path);
     enum error_code code;
     if (flock(directory, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
         code = error_set(error, ERROR_LOCKED, "another raftctl deploy is changing it");
@@ -339,11 +248,11 @@ static void parse_argument(const char *value, struct argp_state *state)
     struct error error;
     if (state->arg_num == 0) {
         size_t i = 0;
-        while (i < ARRAY_LENGTH(action_names) && strcmp(value, action_names[i]) != 0)
+        while (i < ARRAY_LENGTH(actions) && strcmp(value, actions[i].name) != 0)
             i++;
-        if (i == ARRAY_LENGTH(action_names))
-            argp_error(state, "\"%s\": expected create, add, remove, renew or update", value);
-        options.action = (enum action)i;
+        if (i == ARRAY_LENGTH(actions))
+            argp_error(state, "\"%s\" is no action of raftctl deploy", value);
+        options.action = (enum deploy_verb)i;
     } else if (state->arg_num == 1) {
         options.directory = value;
     } else if (options.action == REMOVE) {
@@ -359,7 +268,7 @@ static void check_arguments(const struct argp_state *state)
 {
     struct host host;
     struct error ignored;
-    enum action action = options.action;
+    enum deploy_verb action = options.action;
     if (options.directory == NULL)
         argp_error(state, "expected an action and a directory, such as: create prod HOST...");
     else if (action == CREATE && host_parse(options.directory, &host, &ignored) == ERROR_NONE &&
@@ -387,12 +296,20 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         options.name = value;
         return 0;
     case OPTION_BALANCER:
-        if (hosts_add(&options.balancers, value, &error) != ERROR_NONE)
+        if (roles_add_balancer(&options.roles, value, &error) != ERROR_NONE)
             argp_error(state, "--balancer: %s", error.text);
         return 0;
     case OPTION_ARCHIVER:
-        if (host_parse(value, &options.archiver, &error) != ERROR_NONE)
+        if (host_parse(value, &options.roles.archiver, &error) != ERROR_NONE)
             argp_error(state, "--archiver: %s", error.text);
+        return 0;
+    case OPTION_PROMETHEUS:
+        if (host_parse(value, &options.roles.prometheus, &error) != ERROR_NONE)
+            argp_error(state, "--prometheus: %s", error.text);
+        return 0;
+    case OPTION_SSH:
+        if (roles_set_ssh(&options.roles, value, &error) != ERROR_NONE)
+            argp_error(state, "--ssh: %s", error.text);
         return 0;
     case OPTION_REPLACE:
         options.replaces = true;
@@ -400,6 +317,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         return 0;
     case OPTION_LEARNER:
         options.learner = true;
+        return 0;
+    case OPTION_YES:
+        options.yes = true;
         return 0;
     case ARGP_KEY_ARG:
         parse_argument(value, state);
@@ -416,10 +336,13 @@ static const struct argp_option option_table[] = {
     {"name", OPTION_NAME, "NAME", 0, "create: the cluster's name (default: the name of DIR)", 0},
     {"balancer", OPTION_BALANCER, "HOST,...", 0,
      "all names and addresses by which clients reach the load balancer, for the certificates", 0},
+    {"prometheus", OPTION_PROMETHEUS, "HOST", 0, "the host of Prometheus", 0},
+    {"ssh", OPTION_SSH, "OPTIONS", 0, "options for ssh, such as \"-l root -p 2222\"", 0},
     {"archiver", OPTION_ARCHIVER, "HOST", 0,
-     "the archiver's host, for Prometheus (default: the host of Prometheus)", 0},
+     "the archiver's host (default: the host of Prometheus)", 0},
     {"replace", OPTION_REPLACE, "N", 0, "add: take the place of the dead server N", 0},
     {"learner", OPTION_LEARNER, NULL, 0, "add: join without a vote", 0},
+    {"yes", OPTION_YES, NULL, 0, "do not ask for confirmation", 0},
     {0}};
 
 const struct subcommand deploy_command = {
@@ -436,7 +359,7 @@ const struct subcommand deploy_command = {
             "create starts a deployment in an empty directory. add prepares a server that joins "
             "the running cluster, and remove drops one from the files. renew issues new "
             "certificates, valid for a year. update applies your edits of DIR/cluster.conf. "
-            "DIR remembers --balancer and --archiver.\n\n"
+            "DIR remembers --balancer, --prometheus, --archiver and --ssh.\n\n"
             "No host is contacted. Each gets a subdirectory with a script \"install\", which "
             "takes an SSH destination, or --local on the host itself.\n\n"
             "Examples:\n"

@@ -1,0 +1,26 @@
+/* action.h - the command line of raftctl deploy, as its actions receive it. */
+#ifndef MAILRAFT_TOOLS_RAFTCTL_DEPLOY_ACTION_H
+#define MAILRAFT_TOOLS_RAFTCTL_DEPLOY_ACTION_H
+
+#include "tools/raftctl/deploy/directory.h"
+#include "tools/raftctl/subcommand.h"
+
+enum deploy_verb { CREATE, ADD, REMOVE, RENEW, UPDATE };
+
+struct deploy_options {
+    enum deploy_verb action;
+    const char *directory;
+    const char *name; /* NULL: that of the directory */
+    struct hosts servers;
+    struct roles roles;
+    struct server_ids leaving;
+    bool replaces;
+    bool learner;
+    bool yes; /* ask no question */
+};
+
+/* Runs in the deployment's directory, which is locked. `deployment` is new, and the caller's. */
+typedef enum error_code deploy_action(const struct deploy_options *options,
+                                      struct deployment *deployment, struct error *error);
+
+#endif
