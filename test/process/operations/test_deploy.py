@@ -54,7 +54,7 @@ class Deploy(Case):
 
     def test_a_renewal_changes_only_certificates_and_ends_the_first_start(self):
         self.assertEqual(self.changes("update prod"), set())
-        self.assertEqual(self.changes("renew prod"),
+        self.assertEqual({name for name in self.changes("renew prod") if not name.endswith("/revisions")},
                          {name % number for name in (PEM, "server-%d/first-start") for number in (1, 2, 3)})
         self.assertEqual(list(self.top.glob("*/first-start")), [])
         self.assertTrue(self.verifies(3, "-verify_ip 10.0.0.10"))

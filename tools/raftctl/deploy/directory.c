@@ -10,6 +10,7 @@
 #include "common/text_file.h"
 #include "server/settings/overrides.h"
 #include "tools/raftctl/deploy/bundles.h"
+#include "tools/raftctl/deploy/revisions.h"
 
 struct deployment *deployment_create(void)
 {
@@ -63,6 +64,7 @@ enum error_code directory_load(struct deployment *to, struct error *error)
 enum error_code directory_compose(struct deployment *deployment, const struct roles *given,
                                   bool renew, struct files *files, struct error *error)
 {
+    struct buffer *history = revisions_begin(files);
     roles_override(&deployment->roles, given);
     roles_save(&deployment->roles, files);
     settings_deinit(&deployment->settings);
@@ -71,7 +73,8 @@ enum error_code directory_compose(struct deployment *deployment, const struct ro
     const char *text = overrides_text(&deployment->config);
     if (settings_load_all(&deployment->settings, NULL, text, error) != ERROR_NONE ||
         bundles_compose(deployment, renew, files, error) != ERROR_NONE ||
-        list_nodes(deployment, error) != ERROR_NONE)
+        list_nodes(deployment, error) != ERROR_NONE ||
+        revisions_finish(deployment, history, files, error) != ERROR_NONE)
         return error->code;
     buffer_append(files_add(files, ".", "cluster.conf"), deployment->config.data,
                   deployment->config.size);

@@ -35,6 +35,15 @@ struct buffer *files_add(struct files *files, const char *directory, const char 
     return &file->content;
 }
 
+const struct buffer *files_find(const struct files *files, const char *path)
+{
+    for (const struct planned_file *file = files->first; file != NULL; file = file->next) {
+        if (strcmp(file->path, path) == 0)
+            return &file->content;
+    }
+    return NULL;
+}
+
 static bool sync_directory(const char *path)
 {
     int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

@@ -15,6 +15,9 @@ struct files {
 /* Returns the new file's content, valid until files_deinit. One named "install" is executable. */
 struct buffer *files_add(struct files *files, const char *directory, const char *name);
 
+/* The content that was added for DIRECTORY/NAME, or NULL. */
+const struct buffer *files_find(const struct files *files, const char *path);
+
 /* Writes the files in order, each atomically and durably. Errors: ERROR_IO. */
 WARN_UNUSED enum error_code files_write(const struct files *files, struct error *error);
 

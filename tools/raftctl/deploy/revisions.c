@@ -1,0 +1,125 @@
+/* revisions.c - see revisions.h. */
+#include "tools/raftctl/deploy/revisions.h"
+
+#include <glob.h>
+#include <limits.h>
+#include <openssl/sha.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "server/settings/overrides.h"
+
+#define HISTORY "state/revisions"
+
+enum { SHORT_HASH_BYTES = 8, SHORT_HASH_DIGITS = 2 * SHORT_HASH_BYTES };
+
+static void append_hash(struct buffer *to, const struct buffer *content, size_t byte_count)
+{
+    u8 digest[SHA256_DIGEST_LENGTH] = {0};
+    (void)SHA256(content->data, content->size, digest);
+    for (size_t i = 0; i < byte_count; i++)
+        buffer_append_format(to, "%02x", digest[i]);
+}
+
+/* Appends the hash that the file has once `files` are written. False: it does not exist. */
+static bool append_file_hash(struct buffer *to, const struct files *files, const char *path)
+{
+    struct buffer stored = {0};
+    struct error ignored;
+    const struct buffer *planned = files_find(files, path);
+    bool exists = planned != NULL || config_read(path, &stored, &ignored) == ERROR_NONE;
+    if (exists)
+        append_hash(to, planned != NULL ? planned : &stored, SHA256_DIGEST_LENGTH);
+    buffer_deinit(&stored);
+    return exists;
+}
+
+static void add_baseline(const char *bundle, struct files *files)
+{
+    static const char *const names[] = {"cluster.conf", "password", "token", "tls/ca.crt",
+                                        "tls/server.pem"};
+    struct buffer *text = files_add(files, bundle, "baseline");
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
+        char path[PATH_MAX];
+        (void)snprintf(path, sizeof(path), "%s/etc/mailraft/%s", bundle, names[i]);
+        if (append_file_hash(text, files, path))
+            buffer_append_format(text, " /etc/mailraft/%s\n", names[i]);
+    }
+}
+
+struct buffer *revisions_begin(struct files *files)
+{
+    glob_t found = {0};
+    if (access(HISTORY, F_OK) != 0)
+        (void)glob("{server-*,archiver}/parameters", GLOB_BRACE, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        *strchr(found.gl_pathv[i], '/') = '\0';
+        add_baseline(found.gl_pathv[i], files);
+    }
+    globfree(&found);
+    return files_add(files, "state", "revisions");
+}
+
+static void describe_sources(const struct deployment *deployment, const struct files *files,
+                             struct buffer *to)
+{
+    static const char *const roles[] = {"state/balancer", "state/archiver", "state/prometheus"};
+    append_hash(to, &deployment->config, SHA256_DIGEST_LENGTH);
+    append_hash(to, &deployment->ca.certificates, SHA256_DIGEST_LENGTH);
+    buffer_append_format(to, "%s\n%s\n%s\n", deployment->id, deployment->password,
+                         deployment->token);
+    for (size_t i = 0; i < ARRAY_LENGTH(roles); i++)
+        (void)append_file_hash(to, files, roles[i]);
+    for (u32 i = 0; i < deployment->settings.values.configuration.count; i++) {
+        char path[PATH_MAX];
+        (void)snprintf(path, sizeof(path), "%s/etc/mailraft/tls/server.pem",
+                       deployment->nodes[i].bundle);
+        (void)append_file_hash(to, files, path);
+    }
+}
+
+static void extend(struct buffer *history, const struct buffer *sources)
+{
+    struct buffer ending = {0};
+    buffer_append_string(&ending, " ");
+    append_hash(&ending, sources, SHORT_HASH_BYTES);
+    buffer_append_string(&ending, "\n");
+    if (history->size < ending.size ||
+        memcmp(history->data + history->size - ending.size, ending.data, ending.size) != 0) {
+        struct buffer chained = {0};
+        size_t last_size = u64_min(history->size, SHORT_HASH_DIGITS + ending.size);
+        buffer_append_string(&chained, overrides_text(history) + history->size - last_size);
+        buffer_append(&chained, ending.data, ending.size);
+        append_hash(history, &chained, SHORT_HASH_BYTES);
+        buffer_append(history, ending.data, ending.size);
+        buffer_deinit(&chained);
+    }
+    buffer_deinit(&ending);
+}
+
+static void add_history(const char *bundle, const struct buffer *history, struct files *files)
+{
+    buffer_append(files_add(files, bundle, "revisions"), history->data, history->size);
+}
+
+enum error_code revisions_finish(const struct deployment *deployment, struct buffer *history,
+                                 struct files *files, struct error *error)
+{
+    if (access(HISTORY, F_OK) == 0 && config_read(HISTORY, history, error) != ERROR_NONE)
+        return error->code;
+    struct buffer sources = {0};
+    describe_sources(deployment, files, &sources);
+    extend(history, &sources);
+    buffer_deinit(&sources);
+
+    for (u32 i = 0; i < deployment->settings.values.configuration.count; i++)
+        add_history(deployment->nodes[i].bundle, history, files);
+    for (u32 i = 0; i == 0 || i < deployment->roles.balancer_count; i++) {
+        char bundle[BUNDLE_NAME_SIZE];
+        balancer_bundle(i, bundle);
+        add_history(bundle, history, files);
+    }
+    add_history("archiver", history, files);
+    add_history("prometheus", history, files);
+    return ERROR_NONE;
+}
