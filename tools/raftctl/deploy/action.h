@@ -5,7 +5,7 @@
 #include "tools/raftctl/deploy/directory.h"
 #include "tools/raftctl/subcommand.h"
 
-enum deploy_verb { CREATE, ADD, REMOVE, RENEW, UPDATE };
+enum deploy_verb { CREATE, ADD, REMOVE, RENEW, UPDATE, APPLY };
 
 struct deploy_options {
     enum deploy_verb action;
@@ -16,11 +16,24 @@ struct deploy_options {
     struct server_ids leaving;
     bool replaces;
     bool learner;
+    const char *package;            /* an absolute path; NULL: none */
+    const char *skipped[NODES_MAX]; /* hosts, or names of bundles */
+    u32 skipped_count;
+    bool dry_run;
+    bool force;
+    bool retires_password;
     bool yes; /* ask no question */
 };
 
 /* Runs in the deployment's directory, which is locked. `deployment` is new, and the caller's. */
 typedef enum error_code deploy_action(const struct deploy_options *options,
                                       struct deployment *deployment, struct error *error);
+
+/* Brings every host to the directory's state, and checks the result. */
+deploy_action apply_run;
+
+/* deploy remove and deploy add --replace leave this file, with the server's host. Only it lets
+ * apply remove a member: a line that is missing by mistake must not. */
+#define LEAVING_FILE "state/leaving-%u"
 
 #endif

@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <openssl/rand.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -23,6 +24,10 @@ enum {
     OPTION_SSH,
     OPTION_REPLACE,
     OPTION_LEARNER,
+    OPTION_DRY_RUN,
+    OPTION_SKIP,
+    OPTION_FORCE,
+    OPTION_RETIRE_PASSWORD,
     OPTION_YES
 };
 
@@ -104,7 +109,7 @@ static enum error_code create(struct deployment *deployment, struct files *files
     buffer_append_format(files_add(files, "state", "id"), "%s\n", deployment->id);
     buffer_append_format(&deployment->config,
                          "# Edit this file in the deployment's directory, not on a host. Then run\n"
-                         "# raftctl deploy update, and install again. See cluster.conf(5).\n"
+                         "# raftctl deploy apply. See cluster.conf(5).\n"
                          "cluster-id %s\n%s",
                          name, advised_settings);
     for (u32 i = 0; i < options.servers.count; i++)
@@ -142,11 +147,19 @@ static enum error_code change(struct deployment *deployment, struct files *files
     if (options.leaving.count == 0)
         return ERROR_NONE;
     server_id id = options.leaving.ids[0];
-    if (!config_comment_out(&deployment->config, "server", id))
+    const struct member *member =
+        configuration_member(&deployment->settings.values.configuration, id);
+    if (member == NULL || !config_comment_out(&deployment->config, "server", id))
         return error_set(error, ERROR_USAGE, "cluster.conf has no server %u", id);
     if (deployment->settings.values.configuration.count == 1)
         return error_set(error, ERROR_USAGE,
                          "server %u is the only one. If it is lost, restore a backup", id);
+    char path[32];
+    struct host host;
+    (void)snprintf(path, sizeof(path), LEAVING_FILE, id);
+    if (host_of_address(member->peer_address, &host, error) != ERROR_NONE)
+        return error->code;
+    buffer_append_format(files_add(files, ".", path), "%s\n", host.text);
     return ERROR_NONE;
 }
 
@@ -160,14 +173,10 @@ static bool is_empty(void)
 
 static void print_next_steps(const struct deployment *deployment)
 {
-    printf("Wrote the files of cluster %s. No host has changed yet. Run in \"%s\":\n",
-           deployment->settings.values.cluster_id, options.directory);
-    if (options.action == REMOVE)
-        printf("  raftctl member remove %u    # unless you already have\n", options.leaving.ids[0]);
-    for (u32 i = 0; i < deployment->node_count; i++) {
-        const struct node *node = &deployment->nodes[i];
-        printf("  %s/install root@%s\n", node->bundle, node->host.text);
-    }
+    printf("Wrote the files of cluster %s. No host has changed yet. To change them, run:\n"
+           "  raftctl deploy apply %s%s\n",
+           deployment->settings.values.cluster_id, options.directory,
+           options.action == CREATE || options.action == ADD ? " PACKAGE.deb" : "");
     if (options.action != CREATE)
         return;
     if (deployment->roles.balancer_count == 0)
@@ -206,7 +215,7 @@ static const struct {
 } actions[] = {
     [CREATE] = {"create", edit, true},  [ADD] = {"add", edit, false},
     [REMOVE] = {"remove", edit, false}, [RENEW] = {"renew", edit, false},
-    [UPDATE] = {"update", edit, false},
+    [UPDATE] = {"update", edit, false}, [APPLY] = {"apply", apply_run, false},
 };
 
 static enum error_code run_in_directory(struct error *error)
@@ -257,8 +266,14 @@ static void parse_argument(const char *value, struct argp_state *state)
         options.directory = value;
     } else if (options.action == REMOVE) {
         argument_add_id(&options.leaving, "remove", value, state);
+    } else if (options.action == APPLY && options.package == NULL) {
+        static char path[PATH_MAX];
+        options.package = realpath(value, path);
+        if (options.package == NULL)
+            argp_failure(state, error_exit_code(ERROR_MISSING), errno, "%s", value);
     } else if (options.action != CREATE && options.action != ADD) {
-        argp_error(state, "too many arguments");
+        argp_error(state,
+                   options.action == APPLY ? "apply takes one package" : "too many arguments");
     } else if (hosts_add(&options.servers, value, &error) != ERROR_NONE) {
         argp_error(state, "%s", error.text);
     }
@@ -282,10 +297,42 @@ static void check_arguments(const struct argp_state *state)
         argp_error(state, "--name is only for create: a cluster cannot be renamed");
     else if (action != ADD && (options.replaces || options.learner))
         argp_error(state, "--replace and --learner are only for add");
+    else if (action != APPLY && (options.dry_run || options.skipped_count > 0 || options.force ||
+                                 options.retires_password))
+        argp_error(state, "--dry-run, --skip, --force and --retire-password are only for apply");
+    else if (options.retires_password && options.skipped_count > 0)
+        argp_error(state, "--retire-password excludes --skip: a skipped host may need the old one");
     else if (options.replaces && options.learner)
         argp_error(state, "--replace excludes --learner");
     else if ((action == REMOVE || options.replaces) && options.leaving.count != 1)
         argp_error(state, "expected the ID of one server");
+}
+
+static error_t parse_apply_option(int key, char *value, const struct argp_state *state)
+{
+    switch (key) {
+    case OPTION_DRY_RUN:
+        options.dry_run = true;
+        return 0;
+    case OPTION_SKIP:
+        for (const char *name; (name = strsep(&value, ",")) != NULL;) {
+            if (options.skipped_count == NODES_MAX)
+                argp_error(state, "--skip: more than %d hosts", NODES_MAX);
+            options.skipped[options.skipped_count++] = name;
+        }
+        return 0;
+    case OPTION_FORCE:
+        options.force = true;
+        return 0;
+    case OPTION_RETIRE_PASSWORD:
+        options.retires_password = true;
+        return 0;
+    case OPTION_YES:
+        options.yes = true;
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
 }
 
 static error_t parse_option(int key, char *value, struct argp_state *state)
@@ -318,9 +365,6 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     case OPTION_LEARNER:
         options.learner = true;
         return 0;
-    case OPTION_YES:
-        options.yes = true;
-        return 0;
     case ARGP_KEY_ARG:
         parse_argument(value, state);
         return 0;
@@ -328,7 +372,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         check_arguments(state);
         return 0;
     default:
-        return ARGP_ERR_UNKNOWN;
+        return parse_apply_option(key, value, state);
     }
 }
 
@@ -340,31 +384,43 @@ static const struct argp_option option_table[] = {
     {"ssh", OPTION_SSH, "OPTIONS", 0, "options for ssh, such as \"-l root -p 2222\"", 0},
     {"archiver", OPTION_ARCHIVER, "HOST", 0,
      "the archiver's host (default: the host of Prometheus)", 0},
-    {"replace", OPTION_REPLACE, "N", 0, "add: take the place of the dead server N", 0},
+    {"replace", OPTION_REPLACE, "N", 0, "add: take the place of server N", 0},
     {"learner", OPTION_LEARNER, NULL, 0, "add: join without a vote", 0},
+    {"dry-run", OPTION_DRY_RUN, NULL, 0, "apply: show the plan, and change nothing", 0},
+    {"skip", OPTION_SKIP, "HOST,...", 0,
+     "apply: leave out these hosts, or roles such as server-2 or balancer", 0},
+    {"force", OPTION_FORCE, NULL, 0, "apply: overwrite what another copy of DIR has installed", 0},
+    {"retire-password", OPTION_RETIRE_PASSWORD, NULL, 0,
+     "apply: make DIR/password the only password of the user default", 0},
     {"yes", OPTION_YES, NULL, 0, "do not ask for confirmation", 0},
     {0}};
 
 const struct subcommand deploy_command = {
     .name = "deploy",
-    .summary = "write the certificates and configuration of every host",
+    .summary = "set up, change and upgrade the hosts of a cluster",
     .run = deploy_run,
     .is_offline = always_offline,
     .argp = {
         .options = option_table,
         .parser = parse_option,
-        .args_doc = "create DIR HOST...\nadd DIR HOST\nremove DIR N\nrenew DIR\nupdate DIR",
+        .args_doc = "create DIR HOST...\napply DIR [PACKAGE]\nadd DIR HOST\nremove DIR N\nrenew "
+                    "DIR\nupdate DIR",
         .doc =
-            "Write the files of a cluster with TLS, a password, a balancer, metrics and backups.\v"
-            "create starts a deployment in an empty directory. add prepares a server that joins "
-            "the running cluster, and remove drops one from the files. renew issues new "
-            "certificates, valid for a year. update applies your edits of DIR/cluster.conf. "
-            "DIR remembers --balancer, --prometheus, --archiver and --ssh.\n\n"
-            "No host is contacted. Each gets a subdirectory with a script \"install\", which "
-            "takes an SSH destination, or --local on the host itself.\n\n"
+            "Deploy a cluster with TLS, a password, a balancer, metrics and backups.\v"
+            "create starts a deployment in an empty directory. add prepares a new server, remove "
+            "drops one, and renew issues new certificates, valid for a year. These change only "
+            "DIR, which remembers --balancer, --prometheus, --archiver and --ssh.\n\n"
+            "apply brings every host to the state of DIR through ssh, and checks the result. It "
+            "restarts servers only if a change needs that, one at a time. With the file of a "
+            "Debian PACKAGE, it also installs, upgrades or rolls back. If it fails or is "
+            "interrupted, repeat it.\n\n"
+            "update only rewrites each host's subdirectory after you have edited DIR. Its script "
+            "\"install\" takes an SSH destination, or --local on the host itself.\n\n"
             "Examples:\n"
             "  $ raftctl deploy create prod 10.0.0.1 10.0.0.2 10.0.0.3\n"
+            "  $ raftctl deploy apply prod mailraft_*.deb --ssh \"-l root\"\n"
             "  $ raftctl deploy add prod 10.0.0.4 --replace 3\n\n"
-            "Exit status: 0 success; 64 usage error; 66 missing file; 73 DIR is not empty, or "
-            "the host is already a server; 74 cannot write; 75 DIR is in use; 78 invalid "
-            "configuration or CA."}};
+            "Exit status: 0 success; 64 usage error, or not confirmed; 66 missing file or data; 69 "
+            "a host or the cluster is unavailable; 73 DIR is not empty or is an older copy, or a "
+            "host is in other use; 74 cannot write; 75 DIR is in use, or a server is still "
+            "catching up; 78 invalid configuration or CA."}};

@@ -161,7 +161,9 @@ enum error_code remote_run_in_bundle(const struct roles *roles, const struct nod
     struct buffer archive = {0};
     struct buffer whole = {0};
     io = io != NULL ? io : &none;
-    const char *const pack[] = {"tar", "-C", node->bundle, "-cf", "-", ".", NULL};
+    const char *const pack[] = {"tar", "-C",         node->parent != NULL ? node->parent : ".",
+                                "-C",  node->bundle, "-cf",
+                                "-",   ".",          NULL};
     enum error_code code = local_run(pack, &(struct run_io){.output = &archive}, error);
     /* The subshell may set traps of its own. */
     buffer_append_format(&whole,

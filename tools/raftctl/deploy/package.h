@@ -1,0 +1,21 @@
+/* package.h - the Debian package that raftctl deploy apply installs. */
+#ifndef MAILRAFT_TOOLS_RAFTCTL_DEPLOY_PACKAGE_H
+#define MAILRAFT_TOOLS_RAFTCTL_DEPLOY_PACKAGE_H
+
+#include "common/error.h"
+#include "common/types.h"
+
+enum { PACKAGE_VERSION_SIZE = 64 };
+
+/* Reads the version, and checks that the file is the package mailraft, and that its release accepts
+ * the cluster.conf of the working directory. Errors: ERROR_USAGE, ERROR_CONFIG. Blocks. */
+WARN_UNUSED enum error_code package_inspect(const char *path, char version[PACKAGE_VERSION_SIZE],
+                                            struct error *error);
+
+/* Whether servers of that version can run at this feature level. */
+bool package_supports_level(const char *version, u64 level);
+
+/* Whether it is a later release than this program. */
+bool package_is_later_release(const char *version);
+
+#endif
