@@ -507,8 +507,9 @@ void mailraft_say(struct mailraft *server, enum mailraft_level level, const char
 enum mailraft_result mailraft_set(struct mailraft *server, const char *key, const char *value,
                                   struct mailraft_error *error);
 /* Reloads options.config_file, as raftd does on SIGHUP. Applies the settings that can change at run
- * time, and logs the outcome for each key. Fails if the file, a value or a certificate is refused.
- * Blocks briefly. */
+ * time, and logs the outcome for each key. Fails if the file, a value or a certificate is refused,
+ * or if the server could not start with the file. After a success, `error->text` names the changes
+ * that need a restart, or is empty. Blocks briefly. */
 enum mailraft_result mailraft_reload(struct mailraft *server, struct mailraft_error *error);
 /* Returns a setting's value as text, truncated to `size`. */
 enum mailraft_result mailraft_get(struct mailraft *server, const char *key, char *value,

@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "server/library/misuse.h"
 #include "server/library/opening.h"
+#include "server/settings/next_start.h"
 #include "server/settings/reread.h"
 
 /* ---- commands and questions ---- */
@@ -310,9 +311,13 @@ enum mailraft_result mailraft_reload(struct mailraft *server, struct mailraft_er
     struct error failure = {0};
     enum error_code code = reread(&server->settings, server->options.config_file,
                                   server->options.config, &set, &server->report, &failure);
-    if (code == ERROR_NONE)
+    if (code != ERROR_NONE)
+        return error_give(error, code, &failure);
+    if (refused.code != ERROR_NONE)
         return error_give(error, refused.code, &refused);
-    return error_give(error, code, &failure);
+    char pending[ERROR_TEXT_SIZE];
+    next_start_describe(&server->settings, pending, sizeof(pending));
+    return error_say(error, MAILRAFT_OK, "%s", pending);
 }
 
 /* ---- orders ---- */

@@ -10,6 +10,7 @@
 #include "server/library/inside.h"
 #include "server/library/metrics.h"
 #include "server/library/misuse.h"
+#include "server/settings/next_start.h"
 
 #define FIGURES_PATIENCE_NS (200 * NS_PER_MS)
 
@@ -71,6 +72,7 @@ void server_judge(void *context, const struct server_status *status, struct heal
     take_room(server, status, &world);
     if (server->tls != NULL)
         (void)tls_has_trouble(server->tls, world.certificate, sizeof(world.certificate));
+    next_start_describe(settings, world.restart, sizeof(world.restart));
     mutex_lock(&settings->lock);
     world.memory_bytes = settings->memory_bytes;
     world.written =

@@ -13,6 +13,7 @@
 #include "server/library/misuse.h"
 #include "server/library/opening.h"
 #include "server/machine/adapter.h"
+#include "server/settings/next_start.h"
 
 const char *mailraft_version(void)
 {
@@ -162,10 +163,8 @@ static enum error_code find_self(struct mailraft *server, struct error *error)
         const struct settings_values *values = &server->settings.values;
         const struct member *written = configuration_member(&server->settings.written, options->id);
         if (values->admin_port && written->client_address[0] == '\0')
-            return error_set(
-                error, ERROR_CONFIG,
-                "admin-port needs an address: add client=HOST:PORT to the line of server %u",
-                options->id);
+            return error_set(error, ERROR_CONFIG, SETTINGS_ADMIN_PORT_NEEDS_ADDRESS, options->id);
+        next_start_begin(&server->settings, options->id, options->transport != NULL);
         address_complete(values->peer_bind, written->peer_address, server->bind.peer_address,
                          ADDRESS_SIZE);
         address_complete(values->client_bind, written->client_address, server->bind.client_address,

@@ -307,8 +307,11 @@ static void start(void *argument)
 static void read_again(struct raftd *raftd)
 {
     supervisor_reloading(&raftd->supervisor);
-    enum mailraft_result result = mailraft_reload(raftd->server, NULL); /* logs the reason */
-    supervisor_reloaded(&raftd->supervisor, result == MAILRAFT_OK);
+    struct mailraft_error outcome = MAILRAFT_ERROR;
+    (void)mailraft_reload(raftd->server, &outcome); /* logs the reason for a refusal */
+    if (outcome.result == MAILRAFT_OK && outcome.text[0] != '\0')
+        mailraft_say(raftd->server, MAILRAFT_SAY_WARN, outcome.text);
+    supervisor_reloaded(&raftd->supervisor, &outcome);
 }
 
 static void open_log_again(struct raftd *raftd)

@@ -138,16 +138,16 @@ static u64 take_watchdog(void)
     return us * NS_PER_US;
 }
 
-static void write_reload_result(const struct supervisor *supervisor, const char *result)
+static void write_line(const struct supervisor *supervisor, const char *name, const char *line)
 {
     char path[PATH_MAX];
     if (supervisor->runtime_directory == NULL)
         return;
-    (void)snprintf(path, sizeof(path), "%s/reload-result", supervisor->runtime_directory);
+    (void)snprintf(path, sizeof(path), "%s/%s", supervisor->runtime_directory, name);
     FILE *file = fopen(path, "we");
     if (file == NULL)
         return;
-    (void)fprintf(file, "%s\n", result);
+    (void)fprintf(file, "%s\n", line);
     (void)fclose(file);
 }
 
@@ -172,7 +172,8 @@ enum error_code supervisor_ready(struct supervisor *supervisor, struct mailraft 
     error_clear(error);
     if (supervisor->manager.socket < 0)
         return ERROR_NONE;
-    write_reload_result(supervisor, "none");
+    write_line(supervisor, "pending-restart", "");
+    write_line(supervisor, "reload-result", "none");
     supervisor->server = server;
     supervisor->ready = true;
     uint64_t kinds = 1U << MAILRAFT_EVENT_STATE | 1U << MAILRAFT_EVENT_LEADER |
@@ -190,9 +191,12 @@ void supervisor_reloading(struct supervisor *supervisor)
     (void)tell(supervisor, text);
 }
 
-void supervisor_reloaded(struct supervisor *supervisor, bool succeeded)
+void supervisor_reloaded(struct supervisor *supervisor, const struct mailraft_error *outcome)
 {
-    write_reload_result(supervisor, succeeded ? "ok" : "refused");
+    bool succeeded = outcome->result == MAILRAFT_OK;
+    if (succeeded)
+        write_line(supervisor, "pending-restart", outcome->text);
+    write_line(supervisor, "reload-result", succeeded ? "ok" : "refused");
     wake(supervisor, true);
 }
 

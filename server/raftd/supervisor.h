@@ -47,8 +47,9 @@ void supervisor_reloading(struct supervisor *supervisor);
 
 /* The notify protocol cannot fail a reload, so the unit's ExecReload reads the outcome from
  * $RUNTIME_DIRECTORY/reload-result. That file exists from READY=1 on, which tells ExecReload that
- * this version reports one. */
-void supervisor_reloaded(struct supervisor *supervisor, bool succeeded);
+ * this version reports one. Beside it, pending-restart has a line that names the changes that need
+ * a restart, as of the last successful reload; the line is empty if there are none. */
+void supervisor_reloaded(struct supervisor *supervisor, const struct mailraft_error *outcome);
 
 /* The server is about to stop. It is followed until supervisor_end. */
 void supervisor_stopping(struct supervisor *supervisor);

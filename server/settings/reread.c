@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "common/memory.h"
+#include "server/settings/next_start.h"
 
 enum { CHANGES_MAX = CONFIG_KEYS_MAX };
 
@@ -18,6 +19,7 @@ struct changes {
     struct report *report;
     const char *path;
     const char *given;
+    struct buffer pending; /* the settings that only a restart applies */
     u32 count;
     struct change change[CHANGES_MAX];
 };
@@ -39,6 +41,7 @@ static void note_difference(void *context, const struct config_key *key, const c
                "or ACL LOAD for an aclfile",
                changes->path);
     } else if (now == NULL) {
+        next_start_add(&changes->pending, key->name);
         REPORT(changes->report, REPORT_WARN, "raftd",
                "%s changes %s: the old value applies until restart%s", changes->path, key->name,
                strcmp(key->name, "requirepass") == 0
@@ -55,6 +58,7 @@ static void note_difference(void *context, const struct config_key *key, const c
                "level, run raftctl upgrade",
                changes->path);
     } else if ((key->flags & CONFIG_RUNTIME) == 0) {
+        next_start_add(&changes->pending, key->name);
         REPORT(changes->report, REPORT_WARN, "raftd", "%s sets %s %s; it stays %s until restart",
                changes->path, key->name, shown(wanted), shown(now));
     } else {
@@ -103,8 +107,12 @@ enum error_code reread(struct settings *settings, const char *path, const char *
                        const struct reread_set *set, struct report *report, struct error *error)
 {
     struct changes changes = {.report = report, .path = path, .given = given};
-    if (settings_check_restart(settings, path, given, error) != ERROR_NONE ||
-        settings_compare(settings, path, given, note_difference, &changes, error) != ERROR_NONE) {
+    bool is_refused =
+        next_start_check(settings, path, given, &changes.pending, error) != ERROR_NONE ||
+        settings_compare(settings, path, given, note_difference, &changes, error) != ERROR_NONE;
+    next_start_record(settings, &changes.pending, is_refused ? error : NULL);
+    buffer_deinit(&changes.pending);
+    if (is_refused) {
         REPORT(report, REPORT_ERROR, "raftd", "SIGHUP: reload failed, nothing changed: %s",
                error->text);
         return error->code;

@@ -14,6 +14,7 @@
 #include "common/config_edit.h"
 #include "common/memory.h"
 #include "common/permissions.h"
+#include "server/settings/endpoints.h"
 
 /* ---- what changes ---- */
 
@@ -104,6 +105,27 @@ static enum error_code add_changed_defaults(struct settings *settings, int fd, c
         fsync(fd) != 0)
         return error_set_errno(error, ERROR_IO, errno, "write %s", aside);
     return ERROR_NONE;
+}
+
+/* Whether a server could start from the file at `path` and the lines `given` (or NULL). */
+static enum error_code settings_check_restart(struct settings *settings, const char *path,
+                                              const char *given, struct error *error)
+{
+    struct settings next;
+    char exposed[ADDRESS_SIZE];
+    settings_init(&next);
+    mutex_lock(&settings->lock);
+    next.values.no_clients = settings->values.no_clients;
+    memcpy(exposed, settings->values.exposed_address, sizeof(exposed));
+    mutex_unlock(&settings->lock);
+    next.is_tool = settings->is_tool;
+    enum error_code code = settings_load_all(&next, path, given, error);
+    if (code == ERROR_NONE)
+        code = settings_allow_exposure(&next, exposed, error);
+    if (code == ERROR_NONE && next.is_tool)
+        code = endpoints_check_all(&next.values, error);
+    settings_deinit(&next);
+    return code;
 }
 
 static enum error_code replace(struct settings *settings, const char *path,

@@ -42,24 +42,6 @@ static bool has_value(const struct config_key *key)
 
 /* ---- reading ---- */
 
-enum error_code settings_check_restart(struct settings *settings, const char *path,
-                                       const char *given, struct error *error)
-{
-    struct settings next;
-    char exposed[ADDRESS_SIZE];
-    settings_init(&next);
-    mutex_lock(&settings->lock);
-    next.values.no_clients = settings->values.no_clients;
-    memcpy(exposed, settings->values.exposed_address, sizeof(exposed));
-    mutex_unlock(&settings->lock);
-    next.is_tool = settings->is_tool;
-    enum error_code code = settings_load_all(&next, path, given, error);
-    if (code == ERROR_NONE)
-        code = settings_allow_exposure(&next, exposed, error);
-    settings_deinit(&next);
-    return code;
-}
-
 static bool secret_differs(struct settings *settings, const struct settings_values *file,
                            const struct config_key *key)
 {

@@ -12,7 +12,10 @@
 #include "server/peers/peers.h"
 #include "server/replica/replica.h"
 
-enum { SECRET_SIZE_ADVISED = 16 }; /* bytes */
+enum { SECRET_SIZE_ADVISED = 16, HTTP_TOKEN_SIZE = 512 }; /* bytes */
+
+#define SETTINGS_ADMIN_PORT_NEEDS_ADDRESS \
+    "admin-port needs an address: add client=HOST:PORT to the line of server %u"
 
 /* See size_defaults.c. */
 struct size_defaults {
@@ -67,7 +70,17 @@ struct settings_values {
     u32 log_format;
 };
 
+/* See next_start.h. */
+struct this_start {
+    server_id self;
+    bool has_own_transport;           /* which interprets the peer address */
+    char http_token[HTTP_TOKEN_SIZE]; /* "": none */
+    bool is_refused;                  /* by the last reload. Guarded by lock, as is: */
+    char outcome[ERROR_TEXT_SIZE];    /* why; otherwise the settings that await a restart */
+};
+
 struct settings {
+    struct this_start start;
     u64 memory_bytes; /* available to the process when the server started; 0: unknown */
 
     struct mutex lock;
@@ -164,11 +177,6 @@ struct member_limits size_defaults_of_old_members(const struct size_defaults *de
  * that, now and at every change. Errors: ERROR_CONFIG. */
 WARN_UNUSED enum error_code settings_allow_exposure(void *context, const char *address,
                                                     struct error *error);
-
-/* Whether this server could start from the file at `path` and the lines `given` on its command line
- * (or NULL). Errors: as settings_load. Blocks. */
-WARN_UNUSED enum error_code settings_check_restart(struct settings *settings, const char *path,
-                                                   const char *given, struct error *error);
 
 /* Logs weak secrets, and a world-readable file (`path`, or NULL) that holds one. */
 void settings_warn_of_secrets(const struct settings_values *values, const char *path,

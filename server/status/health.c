@@ -378,6 +378,8 @@ void health_judge(const struct server_status *status, const struct health_world 
     judge_clients(world, health);
     if (world->certificate[0] != '\0')
         COMPLAIN(health, HEALTH_CERTIFICATE, "%s", world->certificate);
+    if (world->restart[0] != '\0')
+        COMPLAIN(health, HEALTH_RESTART, "%s", world->restart);
     if ((status->head.parts & STATUS_SERVER) != 0) {
         judge_leader(status, world, health);
         judge_links(status, world, health);

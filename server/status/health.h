@@ -30,7 +30,8 @@
     X(PASSWORD, "password", false)       \
     X(DIRECTORY, "directory", true)      \
     X(LINKS, "links", false)             \
-    X(EXPIRY, "expiry", false)
+    X(EXPIRY, "expiry", false)           \
+    X(RESTART, "restart", false)
 
 enum health_kind {
 #define X(name, word, serves) HEALTH_##name,
@@ -119,6 +120,7 @@ struct health_world {
     u32 unreachable_count;
     const struct configuration *written; /* the members by cluster.conf; NULL: it names none */
     char certificate[HEALTH_WHY_SIZE];   /* what is wrong with it; "": nothing, or there is none */
+    char restart[HEALTH_WHY_SIZE];       /* what a restart would change; "": nothing */
     u32 clients;                         /* connections */
     u32 clients_max;                     /* 0: there is no client port */
     bool password_differs;               /* the replicated ACL rejects requirepass */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/caller.h"
+#include "server/settings/next_start.h"
 #include "server/status/health.h"
 
 /* A row covers the health checks and the kinds of reason that it lists, each between blanks.
@@ -59,6 +60,12 @@ static const struct {
     {" certificate ", {"replace the certificate's files", "security.md#tls"}},
     {" clients ", {"close idle clients, or raise max-clients", "monitoring.md#health-checks"}},
     {" password ", {"make requirepass match the stored password", "security.md#passwords"}},
+    {" start-would-fail ",
+     {"correct the file and reload it before this server restarts",
+      "monitoring.md#change-a-setting"}},
+    {" restart ",
+     {"restart one server at a time, each after raftctl ok-to-stop",
+      "monitoring.md#rolling-operations"}},
     {" no-quorum ",
      {"bring back a majority of the voters; force a new cluster only if they are permanently lost",
       "runbooks.md#a-majority-is-lost"}},
@@ -96,6 +103,8 @@ const struct advice *advice_for_reason(const struct reason *reason)
     const char *topic = reason->check[0] != '\0' ? reason->check : reason_word(reason->kind);
     if (strcmp(reason->text, HEALTH_CORRUPT) == 0) /* shares its check and kind with divergence */
         topic = "corrupt";
+    if (strncmp(reason->text, NEXT_START_FAILS, strlen(NEXT_START_FAILS)) == 0)
+        topic = "start-would-fail";
     return advice_for_topic(topic);
 }
 

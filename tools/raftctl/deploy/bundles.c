@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/config_edit.h"
+#include "server/settings/endpoints.h"
 #include "server/settings/overrides.h"
 #include "tools/raftctl/deploy/remote.h"
 
@@ -119,6 +120,8 @@ static void add_server(const struct deployment *deployment, const struct server_
                              http_port(deployment));
 
     struct buffer *parameters = add_installer(deployment, server->name, files);
+    buffer_append_format(parameters, "host=%s\nhas_peer_bind=%s\n", server->peer.text,
+                         peer_is_bound ? "yes" : "");
     buffer_append_format(parameters, "address=%s\nothers='",
                          peer_is_bound || server->peer.kind == HOST_NAME ? "" : server->peer.text);
     const char *separator = "";
@@ -197,11 +200,34 @@ static void add_prometheus(const struct deployment *deployment, const struct ser
     (void)add_installer(deployment, bundle, files);
 }
 
+/* Rejects what a tool accepts, but every server would refuse. Each host gets a password file. */
+static enum error_code check_settings(struct deployment *deployment, struct error *error)
+{
+    static const char *const exclusive[][2] = {{"cluster-secret", "cluster-secret-file"},
+                                               {"user", "aclfile"}};
+    struct settings_values values = deployment->settings.values; /* a shallow copy */
+    const char *text = overrides_text(&deployment->config);
+    char http[ADDRESS_SIZE];
+    if (config_has_key(text, "requirepass"))
+        return error_set(error, ERROR_CONFIG, "remove requirepass: the file \"password\" sets it");
+    for (size_t i = 0; i < ARRAY_LENGTH(exclusive); i++) {
+        if (config_has_key(text, exclusive[i][0]) && config_has_key(text, exclusive[i][1]))
+            return error_set(error, ERROR_CONFIG, "%s and %s are both set; remove one",
+                             exclusive[i][0], exclusive[i][1]);
+    }
+    (void)snprintf(http, sizeof(http), "[::]:%s", http_port(deployment));
+    if (values.http_bind[0] == '\0')
+        values.http_bind = http;
+    return endpoints_check_all(&values, error);
+}
+
 enum error_code bundles_compose(struct deployment *deployment, bool renew, struct files *files,
                                 struct error *error)
 {
     const struct configuration *members = &deployment->settings.values.configuration;
     struct server_bundle servers[SERVERS_MAX] = {0};
+    if (check_settings(deployment, error) != ERROR_NONE)
+        return error_add(error, "cluster.conf");
     for (u32 i = 0; i < members->count; i++) {
         const struct member *member = &members->members[i];
         struct server_bundle *server = &servers[i];
