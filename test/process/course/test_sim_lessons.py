@@ -1,4 +1,5 @@
 """The live page's tours and mistakes, and its two designs side by side."""
+import itertools
 import json
 import random
 import re
@@ -17,6 +18,12 @@ FAILED_CHECKS = {"keeps-leading": "election safety", "early-reply": "persist bef
                  "message-dropped": "expectation", "term-ignored": "expectation",
                  "timer-restarted": "no needless timer restart", "votes-kept": "expectation",
                  "old-term-committed": "leader completeness", "longer-log-wins": "leader completeness"}
+FAILING_STEPS = {("votes-kept", "dispatch-mailbox"): 4, "old-term-committed": 4, "longer-log-wins": 4}
+
+
+def step_times(scenario):
+    parts = re.split(r"(?m)^# S\d[^:]*:", scenario)[:-1]
+    return list(itertools.accumulate(sum(map(int, re.findall(r"run (\d+)ms", part))) * 10 ** 6 for part in parts))
 
 
 class Lessons(Session):
@@ -55,19 +62,21 @@ class Lessons(Session):
                 self.post("order", order.replace("N", str(dice.randint(1, 5))))
                 self.assertTrue(self.post("code", "1")["agree"], self.post("save"))
 
-    def test_each_mistake_fails_in_its_last_step_and_only_when_planted(self):
+    def test_each_mistake_fails_in_its_released_step_and_only_when_planted(self):
         self.start()
         for name, design, scenario in lessons("mistakes"):
             state = self.finish(scenario)
             self.assertEqual(state.get("property"), FAILED_CHECKS[name], (name, design))
-            earlier_steps = "".join(re.split(r"# S\d(?: \w+)?:", scenario)[:-2])
-            self.assertGreater(state["now"], sum(map(int, re.findall(r"run (\d+)ms", earlier_steps))) * 10 ** 6)
+            times = step_times(scenario)
+            self.assertEqual(state["now"], times[-1], (name, design))
             own, twin = self.post("code", "1")["sides"]
             self.assertEqual((own["mistake"], twin["mistake"]), (name, name))
             self.assertEqual(twin.get("property"), None if name == "votes-kept" else own["property"], (name, design))
             status, text, _ = self.play(self.post("save"))
             self.assertEqual(status, 1, text)
             self.assertIn(state["property"], text)
+            step = FAILING_STEPS.get((name, design), FAILING_STEPS.get(name, 3))
+            self.assertEqual([self.post("seek", f"{time}ns")["failed"] for time in times[step - 2:step]], [False, True])
             status, text, _ = self.play(scenario.replace(f"mistake {name}\n", ""))
             self.assertEqual(status, 0, text)
 
@@ -79,8 +88,8 @@ class Lessons(Session):
     def test_decisions_have_the_values_that_decided_them(self):
         self.start()
         for tour, time, server, rule, values in (
-                ("figure-8", "650ms", 1, "commit", {"yes": False, "index": 2, "term": 2, "currentTerm": 4,
-                                                    "stored": [[1, 3], [2, 3], [3, 2], [4, 0], [5, 0]]}),
+                ("figure-8", "650ms", 1, "commit", {"yes": False, "index": 3, "term": 2, "currentTerm": 4,
+                                                    "stored": [[1, 4], [2, 4], [3, 3], [4, 0], [5, 0]]}),
                 ("figure-7", "117ms", 5, "vote", {"yes": False, "votedFor": 0, "candidateTerm": 6, "ownTerm": 7}),
                 ("figure-7", "139ms", 7, "check", {"yes": False, "prevIndex": 10, "prevTerm": 6, "ownTerm": 3}),
                 ("figure-7", "139ms", 4, "check", {"yes": True, "ownTerm": 6})):

@@ -104,7 +104,7 @@ class Visit:
         self.assertEqual(self.text("#topic"), "What Raft does")
         self.assertLessEqual(self.value(CONTROLS), 5)  # the site adds a link
         self.assertEqual(self.value("['code', 'console', 'headline', 'ring', 'logs'].map(id => "
-                                    "by(id).checkVisibility({visibilityProperty: true}))"), [False] * 3 + [True] * 2)
+                                    "by(id).checkVisibility({visibilityProperty: true}))"), [False, False, False, True, False])
         self.press("+++")
         self.play_step()
         self.assertEqual((self.text("#progress"), self.text("#caption b")), ("2 of 8", "log"))
@@ -139,7 +139,7 @@ class Visit:
         self.press("]]]]")
         self.assertIn("Timeout", self.text("#pile [aria-pressed=true]"))
         self.press(",,")
-        self.assertEqual(self.text("#progress"), "2 of 7")
+        self.assertEqual(self.text("#progress"), "2 of 8")
 
     def disturb_messages(self):
         self.click("#toggle-free")
@@ -175,13 +175,14 @@ class Visit:
         self.assertNotIn("expect", self.text("#failure, #story, #why"))
         self.load(url + "tour=figure-8&step=4")
         self.assertEqual(self.value("state.now"), 650 * 10 ** 6)
-        self.assertIn("Entry 2 is on S1, S2, S3", self.text("#reasons .yes"))
+        self.assertIn("Entry 3 is on S1, S2, S3", self.text("#reasons .yes"))
         self.assertIn("has term 2, and S1 leads term 4", self.text("#reasons .no"))
-        self.assertEqual(self.text("#verdict"), "Entry 2 is not committed.")
+        self.assertEqual(self.text("#verdict"), "Entry 3 is not committed.")
         self.assertEqual(self.value("[...document.querySelectorAll('#logs .match')].map(mark => "
-                                    "[mark.closest('tr').rowIndex, mark.parentNode.cellIndex])"), [[2, 3], [3, 2]])
+                                    "[mark.closest('tr').rowIndex, mark.parentNode.cellIndex])"), [[2, 4], [3, 3]])
 
     def open_every_cell(self):
+        self.value("await openLesson({tour: 'election', step: 5})")
         for cell in self.value("[...document.querySelectorAll('#cells [aria-pressed]')].map(each => each.id)"):
             self.value(f"by('{cell}').click()")
             for design in DESIGNS:

@@ -332,7 +332,8 @@ struct scenario {
     u64 heartbeat_ns;
     struct duration_range latency;
     struct duration_range disk_sync;
-    const char *mistake; /* to plant in the design; NULL: none */
+    u64 client_latency_ns; /* 0: not given */
+    const char *mistake;   /* to plant in the design; NULL: none */
     struct scenario_option *options;
     struct scenario_start starts[SERVERS_MAX]; /* by id - 1 */
     u32 design_line;                           /* 0: not given */

@@ -15,6 +15,7 @@
  *               | "founded" , ( "now" | "before" | "auto" | "standalone" ) | "feature" , number
  *               | "latency" , times | "disk-sync" , times | "paper" , [ "strict" ]
  *               | "option" , text , text | "mistake" , name | "port"
+ *               | "client-latency" , time
  *               | "log" , server , terms | "term" , server , number ;
  *
  *   statement   = "run" , time , [ "changes" , number ]
@@ -324,7 +325,7 @@ static enum head_result parse_head(struct parser *parser)
     static const char *const words[] = {
         "cluster",   "spares",  "design",    "seed",    "seeds", "election-timeout",
         "heartbeat", "latency", "disk-sync", "option",  "log",   "term",
-        "founded",   "feature", "paper",     "mistake", "port"};
+        "founded",   "feature", "paper",     "mistake", "port",  "client-latency"};
     struct line_reader *reader = &parser->reader;
     struct scenario *scenario = reader->scenario;
     size_t which = 0;
@@ -382,8 +383,11 @@ static enum head_result parse_head(struct parser *parser)
     case 15:
         done = take_text(reader, "the name of a mistake", &scenario->mistake);
         break;
-    default:
+    case 16:
         done = scenario->has_port = true;
+        break;
+    default:
+        done = take_time(reader, &scenario->client_latency_ns);
     }
     return done && take_end(reader) ? HEAD_DONE : HEAD_FAILED;
 }

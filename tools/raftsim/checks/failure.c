@@ -8,6 +8,16 @@ const struct cluster_failure *cluster_failure(const struct cluster *cluster)
     return cluster->failed ? &cluster->failure : NULL;
 }
 
+void cluster_play_on(struct cluster *cluster, u64 until_ns)
+{
+    cluster->plays_on_until_ns = until_ns;
+}
+
+bool cluster_has_stopped(const struct cluster *cluster)
+{
+    return cluster->failed && cluster->world.now_ns >= cluster->plays_on_until_ns;
+}
+
 void cluster_fail(struct cluster *cluster, const char *property, cluster_set servers,
                   const char *format, ...)
 {

@@ -13,6 +13,7 @@
 #include "common/value.h"
 #include "server/kv/kv_transaction.h"
 #include "server/replica/commands/logged_reads.h"
+#include "tools/raftsim/play/scene_notes.h"
 #include "tools/raftsim/world/inside.h"
 
 enum {
@@ -22,7 +23,7 @@ enum {
 
 static u64 travel_ns(struct cluster *cluster)
 {
-    if (cluster->config.costs != NULL)
+    if (cluster->config.costs != NULL || cluster->config.client_latency_ns != 0)
         return cluster->config.client_latency_ns;
     return rng_range(&cluster->load_rng, TRAVEL_NS_MIN, TRAVEL_NS_MAX);
 }
@@ -113,6 +114,7 @@ static void conclude(struct flight *flight)
     client->answer.sent_ns = flight->sent_ns;
     client->answer.time_ns = client->cluster->world.now_ns;
     flight_record_answer(flight, flight->incoming.kind);
+    scene_note_reply(flight, client->answer.time_ns);
     if (client->observe != NULL)
         client->observe(client->observer, flight);
     struct flight **at = &client->flights;
@@ -162,8 +164,11 @@ static void connection_ended(void *object, u64 serial)
 void client_answer_leaves(struct client *client, u64 serial)
 {
     struct cluster *cluster = client->cluster;
-    world_at(&cluster->world, cluster->world.now_ns + travel_ns(cluster), answer_arrives, client,
-             serial);
+    u64 arrival_ns = cluster->world.now_ns + travel_ns(cluster);
+    const struct flight *flight = client->is_noted ? flight_of(client, serial) : NULL;
+    if (flight != NULL)
+        scene_note_reply(flight, arrival_ns);
+    world_at(&cluster->world, arrival_ns, answer_arrives, client, serial);
 }
 
 static void answer_leaves(struct sim_server *server, struct client *client, u64 serial)
@@ -525,6 +530,7 @@ static void travel(struct client *client, const struct flight *flight)
                                  .request = flight->request};
     call->request->references++;
     client->last_arrival_ns = u64_max(client->last_arrival_ns, now + travel_ns(cluster));
+    scene_note_request(flight, client->to, client->last_arrival_ns);
     world_at(&cluster->world, client->last_arrival_ns, call_arrives, call, 0);
     world_at(&cluster->world, now + CLIENT_TIMEOUT_MS * NS_PER_MS, gave_up, client, flight->serial);
 }
@@ -535,12 +541,10 @@ static void send_now(struct client *client, struct asked *request)
     server_id to = server_for(client, request);
     struct flight *flight = flight_create(client, request);
     flight_record(flight);
-    if (to == SERVER_NONE) {
-        conclude_without(flight, ANSWER_ERROR, "there is no leader");
-        return;
-    }
-    if (cluster->servers[to].process == NULL) {
-        conclude_without(flight, ANSWER_ERROR, "connection refused");
+    if (to == SERVER_NONE || cluster->servers[to].process == NULL) {
+        scene_note_request(flight, to, flight->sent_ns);
+        conclude_without(flight, ANSWER_ERROR,
+                         to == SERVER_NONE ? "there is no leader" : "connection refused");
         return;
     }
     connect_to(client, &cluster->servers[to]);

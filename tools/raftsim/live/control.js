@@ -40,7 +40,7 @@ const send = (path, body, accept) => enqueue(async () => {
   accept?.();
   if (isGuided()) lessonHead = state.head;
   if (path === "open") { pickedMessage = 0; remark = FIRST_REMARK; }
-  if (state.failed || state.full) play(false);
+  if (hasStopped() || state.full) play(false);
   draw();
   await fetchCode();
   if (changed("story", state.runs, state.told)) drawStory(await post("story"));
@@ -117,8 +117,8 @@ const HEAD_DEFAULTS = {design: "per-state", cluster: 3, seed: 42}; // those of t
 function draw() {
   const server = chosenServer();
   chosen = server.id;
-  drawRing();
   drawLesson();
+  drawRing();
   drawLogs();
   drawHeadline();
   by("drop").hidden = by("postpone").hidden = !messageInHand();

@@ -1,8 +1,8 @@
 // ---- tours, planted mistakes, free play and links ----
-/* global CATALOG, TOKEN, add, by, changed, choose, draw, enqueue, fetchCode, inspect, move, order, play, post, seek,
-   showView, state, update */
+/* global CATALOG, TOKEN, add, by, changed, choose, draw, drawLayout, enqueue, fetchCode, inspect, move, needsCode, noticed,
+   order, play, post, seek, showView, state, update */
 /* global chosen:writable */
-/* exported brokenProperty, drawLesson, followLesson, isGuided, lessonPace, noteChange, openPage, wireLessons */
+/* exported brokenProperty, drawLesson, followLesson, hasStopped, isGuided, lessonPace, noteChange, openPage, wireLessons */
 const STEP_MS_MAX = 5000; // of real time; a long step plays faster than the chosen speed
 // The first tour introduces these one at a time, and the page hides each until then.
 const CONCEPTS = ["servers", "log", "majority", "leader", "timer", "term"];
@@ -14,11 +14,12 @@ const LESSONS = [...inOrder(CATALOG.tour).map(each => ({...each, link: {tour: ea
   })];
 let lesson = null; // one of LESSONS, or null in free play
 let bookmark = LESSONS[0].link; // where the user left the lessons
-let showsCode = false, hasChosenCode = false; // until the user chooses, a lesson opens the code when it first refers to it
+let showsCode = false, hasChosenCode = false; // until the user chooses, each step decides
 
 const isGuided = () => lesson !== null;
-const nextStep = () => isGuided() && !state.failed && lesson.steps.find(step => step.at > state.now);
-const currentStep = () => !state.failed && lesson.steps.find(step => step.at >= state.now) || lesson.steps.at(-1);
+const hasStopped = () => state.stopped ?? state.failed; // a mistake plays on after the check that it fails
+const nextStep = () => isGuided() && !hasStopped() && lesson.steps.find(step => step.at > state.now);
+const currentStep = () => !hasStopped() && lesson.steps.find(step => step.at >= state.now) || lesson.steps.at(-1);
 const followingLesson = () => LESSONS[LESSONS.findIndex(each => each.name === lesson.name) + 1];
 const prefersStill = () => matchMedia("(prefers-reduced-motion: reduce)").matches;
 
@@ -71,6 +72,9 @@ function drawLesson() {
   update(by("toggle-free"), {}, step ? "Free play" : "Back to the lesson");
   by("failure").hidden = !state.failed;
   setEmphasized(by("failure"), brokenProperty());
+  by("noticed").hidden = !noticed();
+  setEmphasized(by("noticed"), noticed());
+  drawLayout(step, showsCode);
   if (!step) return;
   update(by("lesson"), {class: state.mistake ? "broken" : ""});
   update(by("topic"), {}, lesson.title);
@@ -84,7 +88,7 @@ function turnTo(step) {
   bookmark = {...lesson.link, step: lesson.steps.indexOf(step) + 1};
   setLink(bookmark);
   showView(step.view);
-  if (!hasChosenCode) showsCode = lesson.steps.slice(0, bookmark.step).some(each => each.view && !CONCEPTS.includes(each.view));
+  if (!hasChosenCode) showsCode = needsCode(step);
 }
 
 async function jumpTo(step) {
@@ -97,7 +101,7 @@ async function jumpTo(step) {
 async function advance() {
   if (!isGuided()) return;
   const step = currentStep(), next = lesson.steps[lesson.steps.indexOf(step) + 1];
-  if (!next && (state.failed || step.at === state.now)) return followingLesson() ? openLesson(followingLesson().link) : playFreely();
+  if (!next && (hasStopped() || step.at === state.now)) return followingLesson() ? openLesson(followingLesson().link) : playFreely();
   if (!next || prefersStill()) return jumpTo(next || step);
   await seek(step.at + 1);
   turnTo(next);

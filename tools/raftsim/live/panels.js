@@ -1,18 +1,23 @@
 // ---- beside the ring: the logs, the story, and answers to "why" ----
 const ms = ns => (ns / 1e6).toFixed(1) + " ms";
 
+const COLUMNS_MIN = 4;
+
 function drawLogs() {
-  const box = by("logs");
-  if (!changed("logs", state.servers.map(server => ({...server, deadline: 0})), box.clientWidth, isGuided())) return;
+  const box = by("logs"), {view, unknown} = document.body.dataset;
+  if (!changed("logs", state.servers.map(server => ({...server, deadline: 0})), box.clientWidth, isGuided(), chosen, view, unknown)) return;
   const longest = Math.max(...state.servers.map(server => server.log.length));
-  const leader = state.servers.find(server => server.id === chosen && server.peers) ?? state.servers.find(server => server.id === state.leader);
+  const showsProgress = !isGuided() || ["progress", "check", "commit"].includes(view);
+  const leader = showsProgress && (state.servers.find(server => server.id === chosen && server.peers) ??
+    state.servers.find(server => server.id === state.leader));
+  const keys = [...new Set(state.servers.flatMap(valuesOf).map(pair => pair.key))].sort();
+  const columns = Math.max(COLUMNS_MIN, longest + (leader ? 1 : 0));
+  by("index-key").hidden = !leader;
   box.replaceChildren();
-  box.style.setProperty("--columns", longest + 2);
   const table = add(box, "table"), head = add(table, "tr");
-  const cellWidth = add(head, "th").offsetWidth + 5, isWide = box.clientWidth > 40 * parseFloat(getComputedStyle(box).fontSize);
-  const columns = Math.max(longest + 1, Math.floor(box.clientWidth / cellWidth) - (isWide ? 8 : 1));
-  for (let i = 0; i < columns; i++) add(head, "th", {}, state.first + i);
-  if (isWide && leader) add(head, "th", {class: "progress"}, `as S${leader.id} sees it`);
+  add(head, "th");
+  for (let i = 0; i < columns; i++) add(head, "th", {class: state.servers.some(server => server.commands?.[i]) ? "wide-entry" : ""}, state.first + i);
+  if (keys.length) add(head, "th", {class: "held"}, keys.join(", "));
   for (const server of state.servers) {
     const row = add(table, "tr", {class: server.state}), peer = leader?.peers?.find(each => each.id === server.id);
     add(add(row, "th"), "span", {class: "tag " + server.state}, "S" + server.id);
@@ -20,17 +25,36 @@ function drawLogs() {
       const cell = addEntry(row, server, index);
       for (const mark of ["match", "next"]) if (peer?.[mark] === index) add(cell, "i", {class: "progress " + mark, title: `${mark}Index ${index}`});
     }
-    if (isWide && peer) add(row, "th", {class: "progress"}, `matchIndex ${peer.match}, nextIndex ${peer.next}`);
+    if (keys.length) addValues(add(row, "th", {class: "held"}), server, keys);
   }
-  box.scrollLeft = Math.max(0, head.children[longest + 1].offsetLeft + cellWidth - box.clientWidth);
+  // The width in ems, from which a lesson chooses the font size.
+  const wide = head.querySelectorAll(".wide-entry").length;
+  box.style.setProperty("--ems", 3 + 1.9 * (columns - wide) + 6.1 * wide + 4.6 * keys.length);
+  box.scrollLeft = box.scrollWidth;
+}
+
+function addValues(cell, server, keys) {
+  if (!server.values) return add(cell, "small", {}, "down");
+  for (const key of keys) {
+    const pair = server.values.find(each => each.key === key);
+    if (pair) addValue(cell, pair.value).title = `S${server.id} has ${key} = ${pair.value}`;
+    else add(cell, "small", {}, "unset");
+  }
 }
 
 function addEntry(row, server, index) {
-  const term = server.log[index - state.first];
+  const term = server.log[index - state.first], command = server.commands?.[index - state.first];
   if (term === undefined) return add(row, "td", {class: "empty"});
   const kind = index <= server.snapshot ? "committed snapshotted" : index <= server.commit ? "committed" : index > server.durable ? "unsynced" : "durable";
+  const content = command || (index === 1 ? "the initial configuration" : "no command");
   const cell = add(row, "td", {class: kind, style: "--hue:" + (term * 137 + 290) % 360,
-    title: `entry ${index}${index === 1 ? " (the initial configuration)" : ""}, term ${term}: ${kind}`}, term);
+    title: `entry ${index} (${content}), term ${term}: ${kind}`});
+  add(cell, "span", {class: "of-term"}, term);
+  if (command) {
+    const words = command.split(" "), value = words.length > 2 ? words.pop() : "", text = add(cell, "span", {class: "entry"});
+    add(text, "span", {class: "verb"}, words.join(" ") + " ");
+    if (value) addValue(text, value);
+  }
   if (!isGuided()) cell.onclick = () => ask("index " + index);
   return cell;
 }

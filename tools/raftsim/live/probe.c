@@ -54,6 +54,7 @@ static void begin_turn(struct server_turns *turns, const struct server *server,
     turns->current += current_turn(turns)->is_kept;
     *current_turn(turns) = (struct turn){.time_ns = world_current()->now_ns,
                                          .state = server->state,
+                                         .after = server->state,
                                          .mail = summarize(mail),
                                          .is_kept = mail != NULL ? !is_housekeeping(mail)
                                                                  : server->state == RAFT_LEADER};
@@ -149,8 +150,10 @@ void probe_server_put_back(struct server *server)
 void probe_server_enter(struct server *server, enum raft_state state, const char *why)
 {
     struct server_turns *turns = running_turns();
-    if (turns != NULL)
+    if (turns != NULL) {
         current_turn(turns)->is_kept = true;
+        current_turn(turns)->after = state;
+    }
     server_enter(server, state, why);
 }
 
@@ -235,6 +238,8 @@ static void write_turn(const struct turn *turn, struct trace_line *to)
     trace_object_begin(to, NULL);
     trace_u64(to, "at", turn->time_ns);
     trace_string(to, "state", raft_state_word(turn->state));
+    if (turn->mail.from != SERVER_NONE)
+        trace_string(to, "after", raft_state_word(turn->after));
     write_summary(turn->mail, to);
     write_cells(turn, to);
     write_lines(&turn->lines, to);

@@ -45,6 +45,7 @@ struct mail_summary {
 struct turn {
     u64 time_ns;
     enum raft_state state; /* when the turn began */
+    enum raft_state after; /* the last one that it entered, or the same */
     struct mail_summary mail;
     bool is_kept; /* false: housekeeping, which the next turn overwrites */
     u32 cell_count;

@@ -77,6 +77,7 @@ static void write_state(const struct live *live, struct buffer *to)
     trace_bool(&line, "chosen", live->is_chosen);
     trace_u64(&line, "told", session->told);
     trace_u64(&line, "orders", session->done);
+    trace_bool(&line, "stopped", cluster_has_stopped(session->cluster));
     trace_bool(&line, "full", session_is_full(session));
     write_outcome(session, &line);
     trace_string(&line, "head", session->script.head);

@@ -44,7 +44,8 @@ function buildRing() {
     for (const [name, r] of [["halo", 57], ["track", 49], ["body", 44]]) add(group, "circle", {class: name, r});
     add(group, "circle", {class: "timer", r: 49, pathLength: 1});
     add(group, "text", {class: "name", y: -20}, "S" + id);
-    for (const [name, y] of [["role", 4], ["term", 22], ["caption", y1 < -5 ? -66 : 68]]) add(group, "text", {class: name, y});
+    for (const [name, y] of [["role", 4], ["term", 22], ["caption", y1 < -4 ? -66 : 72]]) add(group, "text", {class: name, y});
+    add(group, "g", {class: "data"});
     group.onclick = () => choose(id);
     group.onkeydown = event => { if (event.key === "Enter") choose(id); };
     for (const other of state.servers.filter(server => server.id > id)) {
@@ -115,4 +116,5 @@ function drawRing() {
   for (const link of by("links").children) drawLink(link);
   const flying = new Set(state.messages.map(drawMessage));
   for (const group of [...by("messages").children]) if (!flying.has(group)) group.remove();
+  drawClients();
 }

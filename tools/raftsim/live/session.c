@@ -9,6 +9,7 @@
 #include <xxhash.h>
 
 #include "common/text.h"
+#include "tools/raftsim/play/scene.h"
 #include "tools/raftsim/world/variants.h"
 #include "tools/raftsim/world/world.h"
 
@@ -54,9 +55,6 @@ static void take_line(void *context, const char *line, size_t size)
 
 static void take_answer(void *context, struct client *client)
 {
-    static const char *const kinds[] = {
-        [ANSWER_NONE] = "none",   [ANSWER_OK] = "ok",       [ANSWER_NIL] = "nil",
-        [ANSWER_ERROR] = "error", [ANSWER_MOVED] = "moved", [ANSWER_UNKNOWN] = "unknown"};
     struct live_session *session = context;
     const struct client_answer *answer = client_answer(client);
     char text[CLIENT_TEXT_SIZE * TEXT_ESCAPE_FACTOR];
@@ -65,7 +63,14 @@ static void take_answer(void *context, struct client *client)
     (void)snprintf(next_story_line(session), SESSION_LINE_SIZE,
                    "{\"name\":\"Answer\",\"nid\":\"0\",\"t\":%" PRIu64 ",\"sent\":%" PRIu64
                    ",\"kind\":\"%s\",\"text\":\"%s\"}",
-                   answer->time_ns, answer->sent_ns, kinds[answer->kind], text);
+                   answer->time_ns, answer->sent_ns, scene_answer_word(answer->kind), text);
+}
+
+static void watch_client(struct live_session *session, const char *name)
+{
+    struct client *client = cluster_client(session->cluster, name);
+    client_watch(client, take_answer, session);
+    scene_notes_follow(client);
 }
 
 /* ---- orders ---- */
@@ -134,7 +139,7 @@ static void carry_out(struct live_session *session, const struct live_order *ord
     ASSERT(parse_order(session, order->text, &parsed, &error) == ERROR_NONE);
     const struct statement *statement = parsed->first;
     if (statement->client != NULL)
-        client_watch(cluster_client(session->cluster, statement->client), take_answer, session);
+        watch_client(session, statement->client);
     player_play(session->player, statement);
     if (statement->kind == STATEMENT_AFTER)
         cluster_run(session->cluster, 0); /* while the statement exists */
@@ -183,7 +188,8 @@ static enum error_code start_over(struct live_session *session, struct error *er
         return error->code;
     }
     session->cluster = player_cluster(session->player);
-    client_watch(cluster_client(session->cluster, "main"), take_answer, session);
+    scene_notes_attach(session->cluster, &session->notes);
+    watch_client(session, "main");
     return ERROR_NONE;
 }
 
@@ -218,12 +224,13 @@ static void go_forward(struct live_session *session, u64 time_ns, enum session_s
 {
     struct script *script = &session->script;
     struct goal goal = {session, stop, session->traced, session->told};
+    cluster_play_on(session->cluster, session->scenario->mistake != NULL ? script->end_ns : 0);
     for (; session->done < script->count; session->done++) {
         const struct live_order *order = &script->orders[session->done];
         if (order->after_run)
             run_to(session, u64_min(order->time_ns, time_ns), &goal);
         if (cluster_now_ns(session->cluster) < order->time_ns ||
-            cluster_failure(session->cluster) != NULL)
+            cluster_has_stopped(session->cluster))
             break;
         carry_out(session, order);
     }
@@ -256,6 +263,7 @@ bool session_mirror(struct live_session *twin, const struct live_session *sessio
     twin->is_twin = true;
     twin->scenario = session->scenario;
     twin->script.count = session->done;
+    twin->script.end_ns = session->script.end_ns;
     memcpy(twin->script.orders, session->script.orders, session->done * sizeof(struct live_order));
     if (twin->runs == session->runs) {
         cluster_run(twin->cluster, 0); /* makes its world the current one */
@@ -304,6 +312,7 @@ enum error_code session_order(struct live_session *session, const char *text, st
                          "this session has reached its end: go back, or start a new one");
     if (word_order(session, text, &order, error) != ERROR_NONE)
         return error->code;
+    cluster_play_on(session->cluster, 0);
     carry_out(session, &order);
     cluster_run(session->cluster, 0);
     const struct cluster_failure *failure = cluster_failure(session->cluster);
@@ -396,7 +405,7 @@ enum error_code session_open_new(struct live_session *session, const struct sess
     char text[SESSION_HEAD_SIZE];
     (void)snprintf(text, sizeof(text),
                    "cluster %" PRIu64 "\nspares %d\ndesign %s\nseed %" PRIu64
-                   "\nlatency 10ms..15ms\ndisk-sync 1ms..3ms\n%s",
+                   "\nlatency 10ms..15ms\nclient-latency 5ms\ndisk-sync 1ms..3ms\n%s",
                    setup->servers, SPARES, scenario_design_word(setup->design), setup->seed,
                    setup->paper ? "paper strict\n" : "");
     return session_open(session, text, "live", error);

@@ -12,6 +12,7 @@
 #include "tools/lib/explain/past.h"
 #include "tools/raftsim/live/probe.h"
 #include "tools/raftsim/play/scenario_play.h"
+#include "tools/raftsim/play/scene_notes.h"
 
 enum {
     SESSION_SERVERS_MAX = 12, /* spares included; more do not fit the ring */
@@ -53,6 +54,7 @@ struct live_session {
     char story[SESSION_STORY_LINES][SESSION_LINE_SIZE]; /* a ring of JSON objects */
 
     struct recording recording;
+    struct scene_notes notes;
     u64 trace_digest; /* of every byte of this run's trace */
     u64 sent;         /* messages between servers */
     u64 sent_digest;  /* of their times and fields */
@@ -77,7 +79,8 @@ WARN_UNUSED enum error_code session_open(struct live_session *session, const cha
 
 enum session_stop { STOP_AT_TIME, STOP_AT_EVENT, STOP_AT_STORY };
 
-/* Goes to that time, forward or back, or only to the next event or line of the story before it. */
+/* Goes to that time, forward or back, or only to the next event or line of the story before it.
+ * A failed check stops time, but an opened scenario with a planted mistake plays to its end. */
 void session_go(struct live_session *session, u64 time_ns, enum session_stop stop);
 /* Whether it has taken all the steps that it may: time then stands still. */
 bool session_is_full(const struct live_session *session);

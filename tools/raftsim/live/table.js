@@ -1,15 +1,30 @@
 // ---- the chosen server's mail, and the table of inputs against states ----
-/* global CATALOG, DECISIONS, STATES, TABLE, add, by, ms, pick, simulator, update */
+/* global CATALOG, DECISIONS, STATES, TABLE, add, by, isMisjudged, ms, pick, simulator, state, update */
 /* exported addPrimerLink, cellsOf, drawPile, drawTable, keyOf, wireTable */
 const MAIL_NAMES = {vote: "RequestVote", "vote-reply": "Vote", "pre-vote": "Pre-vote", "pre-vote-reply": "Pre-vote",
   append: "AppendEntries", "append-reply": "Append", commands: "Command", timer: "Timeout"};
 
 const keyOf = turn => turn ? `${turn.at} ${turn.from} ${turn.words}` : "";
-const entryOf = ({state, input}) => TABLE[input][1 + STATES.indexOf(state)];
+const entryOf = cell => TABLE[cell.input][1 + STATES.indexOf(cell.state)];
 
 // In the order in which they ran. Extensions of Raft have no cell.
 const cellsOf = turn => !turn ? [] : turn.words === "timer" ? [{state: turn.state, input: "TIMEOUT"}] :
   turn.cells.filter(cell => TABLE[cell.input]);
+
+// What became of a cell's action in a turn: {mark, instead, note}, or undefined if the turn did not reach that cell.
+// The mark is "ran", "wrong" (a changed rule has allowed it) or "skipped". `instead` replaces an action that a rule has declined.
+function outcomeIn(turn, cell) {
+  const cells = cellsOf(turn), reached = cells.find(each => each.state === cell.state && each.input === cell.input);
+  const [action, , , rule] = entryOf(cell), skipped = {mark: "skipped", note: `“${action}” did not happen. The rule is: `};
+  const isHandedOn = action === "store" && cells.some(each => each.state === "candidate" && each.input === cell.input);
+  if (isHandedOn && state.mistake && !turn.check) return skipped;
+  if (!reached) return undefined;
+  const hasStayed = turn.after && (action === "step down" ? turn.after === cell.state : action === "campaign" && turn.after === "follower");
+  if (reached.skipped || hasStayed) return skipped;
+  if (!turn[rule]) return {mark: "ran"};
+  if (turn[rule].yes && isMisjudged(rule, turn)) return {mark: "wrong", note: `“${action}” should not have happened. The rule is: `};
+  return {mark: "ran", instead: turn[rule].yes ? "" : DECISIONS[rule].declined};
+}
 
 function addMail(mail, tag) {
   const [kind] = mail.words.split(" "), [, term] = mail.words.match(/ t(\d+)/) || [];
@@ -46,15 +61,17 @@ function addPrimerLink(parent, name, place) {
   else add(parent, "span", {}, place.text);
 }
 
-function drawCellNote(cell, hasMail) {
+function drawCellNote(cell, turn) {
   const note = by("rule");
   note.replaceChildren();
   if (!cell.input) {
-    note.append(hasMail ? "This mail belongs to an extension, which Figure 2 does not cover." :
+    note.append(turn ? "This mail belongs to an extension, which Figure 2 does not cover." :
       "Each cell says what a server does with one input in one state. The running cell lights up.");
     return;
   }
   const [, rule, explanation] = entryOf(cell);
+  const remark = outcomeIn(turn, cell)?.note;
+  if (remark) add(note, "b", {}, remark);
   note.append(explanation);
   const sources = add(note, "small", {}, (rule ? `Figure 2: ${rule}. ` : "") + "In the primer:");
   addPrimerLink(sources, "loop", CATALOG.primer.loop[cell.state][cell.input]);
@@ -63,27 +80,26 @@ function drawCellNote(cell, hasMail) {
 }
 
 function drawTable(cell, turn) {
-  const ran = cellsOf(turn);
   for (const box of by("cells").querySelectorAll("th, td")) {
-    const {state, input} = box.dataset, inColumn = state === cell.state, inRow = Boolean(input) && input === cell.input;
-    const hasRun = ran.some(each => each.state === state && each.input === input);
-    update(box, {class: [inColumn && "column", inRow && "across", hasRun && "ran"].filter(Boolean).join(" ")});
-    if (state && input) update(box.firstChild, {"aria-pressed": inColumn && inRow});
+    const own = box.dataset, inColumn = own.state === cell.state, inRow = Boolean(own.input) && own.input === cell.input;
+    const isCell = own.state && own.input, outcome = isCell && outcomeIn(turn, own);
+    update(box, {class: [inColumn && "column", inRow && "across", outcome?.mark].filter(Boolean).join(" ")});
+    if (isCell) update(box.firstChild, {"aria-pressed": inColumn && inRow}, outcome?.instead || entryOf(own)[0]);
   }
-  drawCellNote(cell, Boolean(turn));
+  drawCellNote(cell, turn);
 }
 
 function wireTable() {
   const head = add(by("cells"), "tr");
   add(head, "th");
-  for (const state of STATES) add(head, "th", {"data-state": state, scope: "col"}, state);
+  for (const role of STATES) add(head, "th", {"data-state": role, scope: "col"}, role);
   for (const [input, [title]] of Object.entries(TABLE)) {
     const row = add(by("cells"), "tr");
     add(row, "th", {"data-input": input, scope: "row"}, title);
-    for (const state of STATES) {
-      const cell = {state, input}, [summary, , , decision] = entryOf(cell);
-      const box = add(row, "td", {"data-state": state, "data-input": input});
-      add(box, "button", {id: `${state}-${input}`}, summary).onclick = () => pick({cell});
+    for (const role of STATES) {
+      const cell = {state: role, input}, [summary, , , decision] = entryOf(cell);
+      const box = add(row, "td", {"data-state": role, "data-input": input});
+      add(box, "button", {id: `${role}-${input}`}, summary).onclick = () => pick({cell});
       if (!decision) continue;
       add(box, "button", {id: "open-" + decision, class: "opener", title: DECISIONS[decision].title}, "rule")
         .onclick = () => pick({cell, view: decision});

@@ -26,7 +26,7 @@ void player_fail(struct player *player, const struct statement *statement, const
 
 bool player_goes_on(const struct player *player)
 {
-    return player->error->code == ERROR_NONE && cluster_failure(player->cluster) == NULL &&
+    return player->error->code == ERROR_NONE && !cluster_has_stopped(player->cluster) &&
            !player->seen;
 }
 
@@ -291,6 +291,7 @@ static enum error_code set_up(const struct scenario *scenario, const struct play
     config->latency = (struct cluster_range){scenario->latency.min_ns, scenario->latency.max_ns};
     config->disk_sync =
         (struct cluster_range){scenario->disk_sync.min_ns, scenario->disk_sync.max_ns};
+    config->client_latency_ns = scenario->client_latency_ns;
     const char *mistake = scenario->mistake;
     if (mistake != NULL || options->recording != NULL)
         config->code = variant_find(options->design, mistake != NULL ? mistake : "");

@@ -7,10 +7,16 @@
 
 /* Adds fields to the JSON object that `to` has begun; times are nanoseconds of virtual time:
  *   servers   those that were ever started: state, term, vote, election deadline, terms of the log;
- *             for a leader also the nextIndex and matchIndex of its peers
+ *             for a leader also the nextIndex and matchIndex of its peers; the entries' commands,
+ *             and the server's own values of the keys that clients have named last
  *   first     the index at which all those logs begin; only the newest entries are listed
  *   links     those with a fault
- *   messages  those in flight, up to a bound, with their times of departure and arrival */
+ *   messages  those in flight, up to a bound, with their times of departure and arrival
+ *   calls     the clients' latest commands, oldest first, each with its reply once that has left
+ * The cluster must have notes (scene_notes.h). */
 void scene_write(const struct cluster *cluster, struct trace_line *to);
+
+/* A reply's kind, as the scene names it. */
+const char *scene_answer_word(enum client_answer_kind kind);
 
 #endif

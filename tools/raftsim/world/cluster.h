@@ -118,6 +118,7 @@ struct cluster_config {
     bool observe_events;          /* subscribe to the library's events, and check them */
     bool skip_protobuf;           /* serialize only on links that corrupt; see message_loop_back */
     struct cluster_range disk_sync; /* duration of a sync */
+    u64 client_latency_ns; /* one way, between clients and servers; 0 without costs: random */
     struct cluster_option options[CLUSTER_OPTIONS_MAX];
     u32 option_count;
     struct cluster_initial initial[CLUSTER_SERVERS_MAX + 1]; /* by id */
@@ -128,10 +129,9 @@ struct cluster_config {
 
     /* How long steps take (costs.h); borrowed; NULL: no time, and the rest is not used. */
     const struct costs *costs;
-    u32 processors;        /* of each machine; at least 1 */
-    bool one_machine;      /* all servers, and whoever asks them, share one, and its disk */
-    u64 client_latency_ns; /* one way, between clients and servers */
-    u64 bytes_per_s;       /* that a link between servers takes; 0: any number */
+    u32 processors;   /* of each machine; at least 1 */
+    bool one_machine; /* all servers, and whoever asks them, share one, and its disk */
+    u64 bytes_per_s;  /* that a link between servers takes; 0: any number */
 
     /* Each may be NULL. Takes whole lines, with their newline. */
     void (*trace)(void *context, const char *line, size_t size); /* JSON lines, the event trace */
@@ -189,6 +189,12 @@ struct cluster_failure {
 
 /* The first failure, or NULL while all is well. Borrowed. */
 const struct cluster_failure *cluster_failure(const struct cluster *cluster);
+
+/* A failure normally stops time. From now on, time passes until `until_ns` even after one, so that
+ * its consequences show. Later failures are not recorded. */
+void cluster_play_on(struct cluster *cluster, u64 until_ns);
+/* Whether the run has failed, and time no longer passes. */
+bool cluster_has_stopped(const struct cluster *cluster);
 
 /* Fails the run. Only the first call counts. `property` is static. */
 void cluster_fail(struct cluster *cluster, const char *property, cluster_set servers,

@@ -296,6 +296,7 @@ struct client {
     u32 flight_count;
     u32 pipeline;       /* commands in flight at most */
     bool unrecorded;    /* checked by the oracle, but left out of the search's history */
+    bool is_noted;      /* play/scene_notes.h */
     bool draws_budgets; /* some of its commands get a tiny one (checks/tiny_budgets.h) */
     u64 serial;         /* of the newest command sent */
     server_id to;       /* whom it was sent to */
@@ -402,6 +403,8 @@ struct cluster {
     struct disk_device devices[CLUSTER_SERVERS_MAX + 1]; /* their disks; */
     struct worker asker;           /* the clients' thread, if it is on that one, */
     const struct client *answered; /* and whose answer it was given last */
+    struct scene_notes *notes;     /* play/scene_notes.h; may be NULL */
+    u64 plays_on_until_ns;         /* see cluster_play_on */
     bool failed;
     bool finished;
     bool skips_search; /* no history is recorded to cross-check the oracle's verdict */

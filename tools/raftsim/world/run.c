@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "tools/lib/history/linearizability.h"
+#include "tools/raftsim/play/scene_notes.h"
 #include "tools/raftsim/world/inside.h"
 
 /* In one instant of virtual time: more is no progress. */
@@ -16,14 +17,18 @@ bool cluster_run_until(struct cluster *cluster, bool (*holds)(void *context), vo
     world_enter(world);
     for (;;) {
         struct process *ran = NULL;
-        if (cluster->failed)
+        if (cluster_has_stopped(cluster))
             return false;
+        if (cluster->failed)
+            deadline_ns = u64_min(deadline_ns, cluster->plays_on_until_ns);
         if (holds != NULL && holds(context))
             return true;
         if (!world_step(world, deadline_ns, &ran))
             return false;
-        if (ran != NULL && ran->server != SERVER_NONE)
+        if (ran != NULL && ran->server != SERVER_NONE) {
+            scene_note_log(&cluster->servers[ran->server]);
             checks_ran(cluster, &cluster->servers[ran->server]);
+        }
         steps = world->now_ns / NS_PER_MS == instant / NS_PER_MS ? steps + 1 : 0;
         instant = world->now_ns;
         if (steps > STEPS_AT_ONCE_MAX)

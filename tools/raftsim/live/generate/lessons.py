@@ -4,7 +4,8 @@ import sys
 from pathlib import Path
 
 VIEWS = ("servers", "log", "majority", "leader", "timer", "term",
-         "vote", "check", "commit", "change", "NEWER_TERM", "REQUEST_VOTE")
+         "vote", "check", "commit", "change", "progress", "NEWER_TERM", "REQUEST_VOTE", "APPEND_REPLY")
+PANELS = ("ring", "logs", "table", "code")
 
 
 def lesson(path: Path) -> dict[str, object]:
@@ -17,10 +18,14 @@ def lesson(path: Path) -> dict[str, object]:
     for line in text.splitlines():
         if run := re.fullmatch(r"run (\d+)ms", line):
             now_ns += int(run[1]) * 10 ** 6
-        elif caption := re.fullmatch(r"# S(\d)(?: (\w+))?: (.+)", line):
+        elif caption := re.fullmatch(r"# S(\d)(?: (\w+))?(?: @([\w,]+))?: (.+)", line):
             if caption[2] not in (None, *VIEWS):
                 sys.exit(f'{path}: "{caption[2]}": expected one of {", ".join(VIEWS)}')
-            steps.append({"at": now_ns, "server": int(caption[1]), "view": caption[2] or "", "text": caption[3]})
+            panels = caption[3].split(",") if caption[3] else None
+            if not set(panels or ()) <= set(PANELS):
+                sys.exit(f'{path}: "@{caption[3]}": expected some of {", ".join(PANELS)}')
+            steps.append({"at": now_ns, "server": int(caption[1]), "view": caption[2] or "", "panels": panels,
+                          "text": caption[4]})
         elif line == "# Start":
             found["start"] = now_ns
         elif line.startswith("# Broken: "):

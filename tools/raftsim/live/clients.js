@@ -1,0 +1,144 @@
+// ---- the clients: their commands and replies, the servers' values, and what a user would notice ----
+/* global add, by, changed, isGuided, placeOf, serverScale, state, update */
+/* exported addValue, drawClients, noticed, valuesOf */
+const CARD = {width: 156, height: 68, places: [[-178, -216], [178, -216]]};
+const CALLS_LISTED = 3;
+
+const callsSoFar = () => state.calls ?? [];
+const hasReturned = call => call.returns <= state.now;
+const shorten = (text, length) => text.length > length ? text.slice(0, length - 1) + "…" : text;
+const colourOf = word => /^[a-z]+$/.test(word) && CSS.supports("color", word) ? word : "";
+const replyOf = call => ({ok: call.reply, nil: "(nil)", unknown: "no answer"})[call.kind] ?? "error";
+const outcomeOf = call => !hasReturned(call) ? "waiting" : ["ok", "nil"].includes(call.kind) ? "answered" : "failed";
+const valuesOf = server => [...server.values ?? []].sort((one, other) => one.key.localeCompare(other.key));
+
+// Free play gives each command a numbered client of its own.
+const nameOf = call => /^c\d+$/.test(call.client) ? "Client" : "Client " + call.client;
+
+// A value that names a colour is shown in it.
+function addValue(parent, text) {
+  const colour = colourOf(text);
+  return add(parent, "b", colour ? {class: "value tinted", style: "--tint:" + colour} : {class: "value"}, shorten(text, 9));
+}
+
+// ---- in the ring ----
+
+// The latest call of the two clients that were active last.
+function shownCalls() {
+  const latest = new Map(callsSoFar().map(call => [call.client, call]));
+  return [...latest.values()].sort((one, other) => one.sent - other.sent).slice(-CARD.places.length)
+    .sort((one, other) => one.client.localeCompare(other.client, "en", {numeric: true}));
+}
+
+// If another server is in the way, the line bends through the middle of the ring.
+function wayTo(id, [x, y]) {
+  const [x2, y2] = placeOf(id), y1 = y + CARD.height / 2;
+  const isBlocked = state.servers.some(server => server.id !== id && [.2, .4, .6, .8].some(part => {
+    const [otherX, otherY] = placeOf(server.id);
+    return Math.hypot(x + part * (x2 - x) - otherX, y1 + part * (y2 - y1) - otherY) < 70;
+  }));
+  const [bendX, bendY] = isBlocked ? [0, -20] : y2 < y1 + 20 ? [x * .6, y1 + 45] : [(x + x2) / 2, (y1 + y2) / 2];
+  const rim = 52 * serverScale() / Math.max(1, Math.hypot(x2 - bendX, y2 - bendY));
+  return `M${x} ${y1}Q${bendX} ${bendY} ${x2 + (bendX - x2) * rim} ${y2 + (bendY - y2) * rim}`;
+}
+
+function buildClient(call, place) {
+  const group = add(by("clients"), "g", {class: "client " + outcomeOf(call)});
+  if (state.servers.some(server => server.id === call.to)) add(group, "path", {class: "way", d: wayTo(call.to, place)});
+  const card = add(group, "g", {transform: `translate(${place})`});
+  add(card, "rect", {x: -CARD.width / 2, y: -CARD.height / 2, width: CARD.width, height: CARD.height, rx: 9});
+  add(card, "text", {class: "who", y: -21}, nameOf(call));
+  add(card, "text", {class: "command"}, shorten(call.command, 16));
+  add(card, "text", {class: "outcome", y: 21}, hasReturned(call) ? "← " + shorten(replyOf(call), 12) : "waiting…");
+  add(card, "title", {}, call.command + (hasReturned(call) ? ": " + (call.reply || replyOf(call)) : ""));
+}
+
+// A request on its way to the server, or a reply on its way back.
+function drawTrip(call, way) {
+  const isReply = call.replied <= state.now, [begin, end] = isReply ? [call.replied, call.returns] : [call.sent, call.arrives];
+  if (!way || state.now >= end) return;
+  const part = (state.now - begin) / (end - begin), text = shorten(isReply ? replyOf(call) : call.command, 16);
+  const {x, y} = way.getPointAtLength(way.getTotalLength() * (isReply ? 1 - part : part)), width = 18 + 8.6 * text.length;
+  const trip = add(by("trips"), "g", {class: "trip " + (isReply ? "back" : "there"), transform: `translate(${x} ${y})`});
+  add(trip, "rect", {x: -width / 2, y: -12, width, height: 24, rx: 12});
+  add(trip, "text", {}, text);
+}
+
+function drawServerValue(server) {
+  const group = by("server" + server.id).querySelector(".data"), [pair] = server.values ?? [];
+  if (!changed("value" + server.id, pair) && group.hasChildNodes()) return;
+  group.replaceChildren();
+  if (!pair) return;
+  const text = `${shorten(pair.key, 6)} = ${shorten(pair.value, 6)}`, width = 14 + 8.4 * text.length, colour = colourOf(pair.value);
+  update(group, {class: colour ? "data tinted" : "data", style: colour && "--tint:" + colour});
+  add(group, "rect", {x: -width / 2, y: 36, width, height: 24, rx: 6});
+  add(group, "text", {y: 48}, text);
+}
+
+// ---- below the logs ----
+
+function drawCallList() {
+  const calls = callsSoFar().slice(-CALLS_LISTED);
+  if (!changed("calls", calls.map(call => [call.client, call.to, call.command, hasReturned(call) && replyOf(call)]))) return;
+  by("calls").replaceChildren();
+  for (const call of calls) {
+    const line = add(by("calls"), "li", {class: outcomeOf(call)});
+    add(line, "small", {}, nameOf(call) + (call.to ? " to S" + call.to : ""));
+    add(line, "code", {}, shorten(call.command, 24));
+    if (hasReturned(call)) addValue(add(line, "span", {class: "outcome", title: call.reply}, "← "), replyOf(call));
+    else add(line, "span", {class: "outcome"}, "waiting…");
+  }
+}
+
+function drawClients() {
+  const calls = shownCalls();
+  if (changed("clients", calls, calls.map(outcomeOf), state.servers.map(server => server.id))) {
+    by("clients").replaceChildren();
+    calls.forEach((call, position) => buildClient(call, CARD.places[position]));
+  }
+  by("trips").replaceChildren();
+  calls.forEach((call, position) => drawTrip(call, by("clients").children[position].querySelector(".way")));
+  state.servers.forEach(drawServerValue);
+  drawCallList();
+}
+
+// ---- what a user would notice. Asterisks enclose the main words. ----
+
+// A read that began after a write was acknowledged, and returned a value that no later or concurrent write explains.
+function lostWrite() {
+  const calls = callsSoFar().map(call => {
+    const [verb, key, ...rest] = call.command.split(" ");
+    return {...call, verb, key, value: rest.join(" ")};
+  });
+  for (const read of calls.filter(call => call.verb === "get" && outcomeOf(call) === "answered").reverse()) {
+    const writes = calls.filter(call => call.key === read.key && call.verb !== "get");
+    const explains = write => write.verb !== "set" || read.kind === "ok" && write.value === read.reply;
+    const lost = writes.findLast(write => write.verb === "set" && write.kind === "ok" && write.returns <= read.sent &&
+      !writes.some(other => explains(other) && !(other.kind === "ok" && other.returns <= write.sent)));
+    if (lost) return `*An acknowledged write has vanished:* “${lost.command}” got OK, but a later read ` +
+      (read.kind === "nil" ? "finds nothing." : `returns “${read.reply}”.`);
+  }
+  return "";
+}
+
+// A server that merely lags has applied a prefix of the other's log.
+function hasForked(one, other) {
+  const isKnown = index => index > Math.max(one.snapshot ?? 0, other.snapshot ?? 0) && index <= Math.min(one.applied, other.applied);
+  return one.applied === other.applied ||
+    one.log.some((term, at) => isKnown(state.first + at) && (term !== other.log[at] || one.commands[at] !== other.commands[at]));
+}
+
+function differentValues() {
+  const running = state.servers.filter(server => server.values);
+  for (const one of running)
+    for (const other of running.filter(each => each.id > one.id && hasForked(one, each)))
+      for (const {key, value} of one.values) {
+        const theirs = other.values.find(pair => pair.key === key)?.value;
+        if (theirs !== undefined && theirs !== value)
+          return `*Two servers disagree:* ${key} is “${value}” on S${one.id}, and “${theirs}” on S${other.id}.`;
+      }
+  return "";
+}
+
+// Free play has writers that the page does not see, so there it only illustrates a check that has failed.
+const noticed = () => isGuided() || state.failed ? lostWrite() || differentValues() : "";

@@ -1,0 +1,36 @@
+// ---- which panels are on screen. A narrow screen has room for one of a step's panels, and tabs for the others. ----
+/* global DECISIONS, TABLE, add, by, changed, draw, enqueue, fetchCode, update */
+/* exported drawLayout, needsCode, panelsOf */
+const PANEL_NAMES = {ring: "Cluster", logs: "Logs", table: "Table", code: "Code"};
+let frontPanel = "ring";
+
+const isCodePanel = panel => panel === "table" || panel === "code";
+const needsCode = step => panelsOf(step).some(isCodePanel);
+
+// The most important one comes first.
+function panelsOf(step) {
+  if (step.panels) return step.panels;
+  return TABLE[step.view] ? ["table", "code"] : DECISIONS[step.view] || step.view === "change" ? ["code", "ring"] : ["ring", "logs"];
+}
+
+function drawTabs(panels) {
+  by("tabs").replaceChildren();
+  for (const panel of panels.length > 1 ? panels : []) {
+    add(by("tabs"), "button", {id: "tab-" + panel, class: "tab"}, PANEL_NAMES[panel]).onclick = () => {
+      frontPanel = panel;
+      draw();
+      enqueue(fetchCode);
+    };
+  }
+}
+
+// `step` is false in free play. The user may have shown or hidden the code, against the step's choice.
+function drawLayout(step, showsCode) {
+  const panels = step && needsCode(step) === showsCode ? panelsOf(step) : showsCode ? ["code", "table", "ring", "logs"] : ["ring", "logs"];
+  if (changed("panels", panels, step?.text)) {
+    [frontPanel] = panels;
+    drawTabs(panels);
+  }
+  for (const tab of by("tabs").children) update(tab, {"aria-pressed": tab.id === "tab-" + frontPanel});
+  update(document.body, {"data-panels": panels.join(" "), "data-front": frontPanel, "data-view": step ? step.view : ""});
+}
