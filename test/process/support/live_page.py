@@ -201,6 +201,7 @@ class Visit:
 
     def start_a_cluster(self):
         self.click("#toggle-free")
+        self.click("#toggle-code")
         for design in ("step", "dispatch-mailbox"):
             self.click("[popovertarget=setup]")
             self.value(f"by('design').value = '{design}', by('paper').checked = false")
