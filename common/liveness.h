@@ -33,6 +33,7 @@ struct liveness {
     _Atomic u64 paused_ns;    /* total time that did not count against clients' timeouts */
     _Atomic bool logs_reads;  /* clients may send reads through the log */
     _Atomic bool has_waiters; /* the port's: clients wait for what others write */
+    _Atomic bool is_stopping; /* a planned stop has begun: the server should not become leader */
     _Atomic bool on_disk;     /* the watcher's: it is the disk that it waits for */
     _Atomic bool loading;     /* the watcher's: that wait loads a snapshot */
     _Atomic bool watched;     /* somebody looks: copies of the status are wanted */

@@ -529,8 +529,8 @@ enum mailraft_result mailraft_repair(struct mailraft *server, struct mailraft_er
 enum mailraft_result mailraft_backup(struct mailraft *server, const char *path,
                                      struct mailraft_error *error);
 
-/* Transfers leadership (thesis §3.10) to server `to`; 0 selects the server that can take over
- * soonest. Blocks. */
+/* Transfers leadership (thesis §3.10) to server `to`; 0 selects the nearest suitable server of
+ * the highest leader-priority. A transfer to a lower priority is undone. Blocks. */
 enum mailraft_result mailraft_transfer(struct mailraft *server, uint32_t to,
                                        struct mailraft_error *error);
 

@@ -561,6 +561,7 @@ static void drain(struct mailraft *server, bool removed)
     struct mail_slot *slot = server_slot(server->server);
     u64 now_ns = clock_monotonic_ns();
     u64 deadline_ns = now_ns + patience_ns;
+    atomic_store(&server->server->liveness.is_stopping, true);
     watcher_give_up_at(&server->watcher, deadline_ns + 2 * attempts_ns);
     if (!alone)
         hand_over_before_stop(&server->hand_over, slot, u64_min(deadline_ns, now_ns + attempts_ns));

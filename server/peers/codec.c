@@ -83,6 +83,17 @@ static pb_size_t body_tag(enum message_kind kind)
     return 0;
 }
 
+static u32 priority_to_wire(struct priority_report report)
+{
+    return report.is_known ? (u32)report.value + 1 : 0;
+}
+
+static struct priority_report priority_from_wire(u32 wire, bool is_stopping)
+{
+    u16 value = wire != 0 ? (u16)u64_min(wire - 1, PRIORITY_MAX) : 0;
+    return (struct priority_report){value, wire != 0, is_stopping};
+}
+
 static mailraft_AppendRequest append_to_wire(const struct append_request *request)
 {
     return (mailraft_AppendRequest){
@@ -100,6 +111,7 @@ static mailraft_AppendRequest append_to_wire(const struct append_request *reques
         .busy_ns = request->busy_ns,
         .lacks_space = request->lacks_space,
         .hold = request->hold,
+        .priority = priority_to_wire(request->priority),
         .clock_ahead_ms = request->offset.ahead_ms,
         .clock_behind_ms = request->offset.behind_ms,
     };
@@ -141,6 +153,9 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .repaired = reply->version.repaired,
         .date_ms = reply->date_ms,
         .sync_ns = reply->sync_ns,
+        .priority = priority_to_wire(reply->priority),
+        .stopping = reply->priority.is_stopping,
+        .reached = reply->reached,
         .unapplied_ns = reply->unapplied_ns,
         .follows_commits = reply->follows_commits,
         .busy_ns = reply->busy_ns,
@@ -172,6 +187,7 @@ static void body_to_wire(const struct message *message, mailraft_Message *wire)
             .last = id_to_wire(message->as.vote_request.last),
             .transfer = message->as.vote_request.transfer,
             .recorded = message->as.vote_request.recorded,
+            .probe = message->as.vote_request.probe,
         };
         break;
     case mailraft_Message_vote_reply_tag:
@@ -334,6 +350,7 @@ static enum error_code append_from_wire(const mailraft_AppendRequest *wire,
         .busy_ns = wire->busy_ns,
         .lacks_space = wire->lacks_space,
         .hold = (enum command_hold)u64_min(wire->hold, HOLD_EXPIRING),
+        .priority = priority_from_wire(wire->priority, false),
         .offset = {wire->clock_ahead_ms, wire->clock_behind_ms},
     };
     if (!id_is_sound(request->prev) || request->prev.term > message->term)
@@ -381,6 +398,8 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
         .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes, wire->lua_fingerprint},
         .date_ms = wire->date_ms,
         .sync_ns = wire->sync_ns,
+        .priority = priority_from_wire(wire->priority, wire->stopping),
+        .reached = wire->reached,
         .unapplied_ns = wire->unapplied_ns,
         .follows_commits = wire->follows_commits,
         .busy_ns = wire->busy_ns,
@@ -501,8 +520,10 @@ static enum error_code install_reply_from_wire(const mailraft_InstallReply *wire
 static enum error_code vote_from_wire(const mailraft_VoteRequest *wire, struct message *message,
                                       struct error *error)
 {
-    message->as.vote_request = (struct vote_request){
-        .last = id_from_wire(&wire->last), .transfer = wire->transfer, .recorded = wire->recorded};
+    message->as.vote_request = (struct vote_request){.last = id_from_wire(&wire->last),
+                                                     .transfer = wire->transfer,
+                                                     .recorded = wire->recorded,
+                                                     .probe = wire->probe};
     if (!id_is_sound(message->as.vote_request.last) ||
         message->as.vote_request.last.term > message->term)
         return refuse(error, message, "invalid last entry");

@@ -31,6 +31,8 @@ static void note_vote(struct votes_given *given, const struct election_news *new
 void elections_tell(struct server *server, const struct election_news *news)
 {
     char text[ELECTION_NEWS_SIZE];
+    if (news->probe)
+        return;
     if (news->kind == NEWS_VOTE_GIVEN) {
         note_vote(&server->votes_given, news);
         events_voted(&server->events, news);

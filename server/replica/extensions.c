@@ -25,7 +25,7 @@ void extensions_observe(struct server *server, const struct role *role, const st
 {
     follow_note_mail(server, mail, now_ns);
     if (mail_is_message(mail))
-        role_note_sender(&server->raft, role, &mail->as.message);
+        role_note_sender(&server->raft, role, &mail->as.message, now_ns);
 }
 
 void extensions_take_forward(struct server *server, const struct role *role,

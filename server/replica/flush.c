@@ -20,6 +20,7 @@
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/acknowledge.h"
 #include "server/rules/identity/peer_identity.h"
+#include "server/rules/placement/reach.h"
 
 static void commit_and_apply(struct server *server, struct leader_pending *lead)
 {
@@ -62,6 +63,7 @@ bool server_flush(struct server *server, struct leader_pending *lead)
     if (server->failure.code != ERROR_NONE || !server_take_synced(server, false))
         return false;
     identity_report(raft, clock_monotonic_ns(), &server->outbox);
+    reach_probe(raft, &server->outbox);
     /* (1) and (2): what the disk holds already. */
     if (!raft->metadata_unsaved)
         outbox_send_early(&server->outbox, server->transport);

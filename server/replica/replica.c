@@ -37,6 +37,7 @@ void server_apply_options(struct server *server)
     raft->election_timeout_ns_min = server->options.election_timeout_ns_min;
     raft->election_timeout_ns_max = server->options.election_timeout_ns_max;
     raft->heartbeat_ns = server->options.heartbeat_ns;
+    raft->priorities.setting = server->options.priorities;
     raft->holds_feature_level = server->options.holds_feature_level;
     raft->paper_only = server->options.paper_only;
     raft->paper_strict = server->options.paper_strict;

@@ -87,6 +87,7 @@ struct server_options {
     bool paper_strict;          /* likewise */
     bool holds_feature_level;
     bool ttl_counts_outages;
+    struct priority_setting priorities;
     u32 feature_max; /* it shows no higher feature level, as an older build does; 0: its newest */
     u64 seed;        /* for election timeouts and the id of this start: another one at each start */
 };

@@ -36,6 +36,8 @@ static void begin_round_at(struct server *server, u64 now_ns)
     server->raft.date_ns = clock_monotonic_ns();
     server->raft.follows_commits =
         atomic_load_explicit(&server->liveness.has_waiters, memory_order_relaxed);
+    server->raft.priorities.is_stopping =
+        atomic_load_explicit(&server->liveness.is_stopping, memory_order_relaxed);
     liveness_begin_round(&server->liveness, server->loop_time.began_ns);
 }
 

@@ -2,6 +2,8 @@
  * implementation", step by step. See replication.h. */
 #include "server/rules/identity/trust.h"
 #include "server/rules/membership/lineage.h"
+#include "server/rules/placement/priority.h"
+#include "server/rules/placement/reach.h"
 #include "server/rules/replication.h"
 #include "server/rules/requests/read_lease.h"
 #include "server/rules/safeguards/backlog.h"
@@ -164,6 +166,7 @@ static void describe_self(const struct raft *raft, u64 now_ns, struct append_rep
         !raft->holds_feature_level && raft->configuration.feature < raft->trust.own.feature;
     answer->capacity = raft->capacity;
     answer->version = raft->version;
+    answer->priority = priority_report(raft);
     answer->date_ms = raft->date_ms;
     answer->follows_commits = raft->follows_commits;
     answer->sync_ns = slow_disk_report(raft, now_ns);
@@ -187,6 +190,7 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     raft->clock_offset = append->offset;
     raft->leader_lacks_space = append->lacks_space;
     raft->leader_hold = append->hold;
+    priority_follow(raft, request, now_ns);
 
     raft_message(raft, MESSAGE_APPEND_ENTRIES_REPLY, request->from, request, reply);
     struct append_reply *answer = &reply->as.append_reply;
@@ -200,6 +204,7 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     answer->repairing = raft->acked_through.index != 0;
     answer->last_acked = answer->repairing ? raft_last_acked(raft) : (struct entry_id){0, 0};
     describe_self(raft, now_ns, answer);
+    answer->reached = reach_follow(raft, request, now_ns);
     divergence_answer(raft, request, &answer->digest);
     answer->committed = lost_commit_last(raft);
     const char *lost = find_lost_commit(raft, request);

@@ -133,6 +133,7 @@ enum election_news_kind {
 struct election_news {
     enum election_news_kind kind;
     bool pre_vote;
+    bool probe; /* the request only tested the link (reach.h) */
     bool granted;
     server_id peer;  /* the candidate, or the voter */
     u64 term;        /* that was asked for */

@@ -2,6 +2,8 @@
 #include "server/rules/extensions.h"
 
 #include "server/rules/identity/trust.h"
+#include "server/rules/placement/priority.h"
+#include "server/rules/placement/reach.h"
 #include "server/rules/term.h"
 #include "server/rules/votes.h"
 
@@ -56,8 +58,11 @@ bool role_accepts_forward(struct raft *raft, const struct role *role, const stru
 
 /* ---- connections and identity ---- */
 
-void role_note_sender(struct raft *raft, const struct role *role, const struct message *message)
+void role_note_sender(struct raft *raft, const struct role *role, const struct message *message,
+                      u64 now_ns)
 {
+    priority_observe(raft, message);
+    reach_observe(raft, message, now_ns);
     if (role->state == RAFT_LEADER)
         leadership_hear_candidate(raft, role->leadership, message);
 }

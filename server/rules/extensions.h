@@ -48,7 +48,8 @@ bool role_accepts_forward(struct raft *raft, const struct role *role, const stru
 /* ---- connections and identity ---- */
 
 /* Called for every message, before its term is checked. A leader notes who campaigns. */
-void role_note_sender(struct raft *raft, const struct role *role, const struct message *message);
+void role_note_sender(struct raft *raft, const struct role *role, const struct message *message,
+                      u64 now_ns);
 
 /* The connection to `peer` is new. Repeats what may have been lost with the old one. */
 void role_peer_connected(struct raft *raft, const struct role *role, server_id peer,

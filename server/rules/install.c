@@ -310,7 +310,7 @@ enum replicate_verdict install_replicate(struct raft *raft, struct leadership *l
     /* The first message asks how much of the file is there already, as does one that is due:
      * perhaps the pieces before it, or their replies, were lost. */
     bool due = progress->sent_ns == 0 || now_ns >= progress->sent_ns + raft->heartbeat_ns ||
-               progress->round_sent < leadership->round;
+               progress_awaits_round(raft, leadership, progress);
     bool asks = !progress->snapshot_ready && !progress->probe_sent;
     if (!due && !asks)
         return REPLICATE_NOTHING;

@@ -14,6 +14,7 @@
 #include "common/quota.h"
 #include "common/types.h"
 #include "server/rules/identity/identity.h"
+#include "server/rules/placement/priority_table.h"
 #include "server/rules/safeguards/digest.h"
 
 /* X(NAME, word for traces and scenario files). The order is the number on the wire; never reuse. */
@@ -45,6 +46,7 @@ struct vote_request {
     struct entry_id last; /* candidate's last log entry (§5.4.1) */
     bool transfer;        /* leadership was handed to it: voters put stickiness aside */
     bool recorded;        /* its configuration names its directory (trust.h) */
+    bool probe;           /* a PRE_VOTE that only tests the link (reach.h) */
 };
 
 /* PRE_VOTE_REPLY and REQUEST_VOTE_REPLY. message.term is the voter's own current term. */
@@ -82,6 +84,7 @@ struct append_request {
     struct entry_id lacking;     /* such an entry that its log lacks; {0, 0}: none */
     u64 busy_ns;                 /* not 0: a keep-alive, or one relayed (keep_alive.h) */
     struct clock_offset offset;  /* of the receiver's wall clock (dates.h) */
+    struct priority_report priority; /* the sender's (priority.h) */
 };
 
 enum append_result {
@@ -121,6 +124,8 @@ struct append_reply {
     u64 unapplied_ns;         /* log time of its oldest committed, unapplied entry; 0: none */
     struct digest_report digest;
     struct version_report version;
+    struct priority_report priority;
+    u32 reached;               /* a member_set: whom the sender reaches (reach.h); 0: not known */
     struct entry_id committed; /* the sender's last committed entry; {0, 0}: not reported */
     u64 busy_ns;               /* not 0: a keep-alive (keep_alive.h), which answers no request */
 };

@@ -24,6 +24,7 @@ void raft_init(struct raft *raft, server_id self, u64 log_memory_bytes_max)
 {
     *raft = (struct raft){
         .self = self, .next_call = 1, .no_op_at_start = true, .room_bytes = UINT64_MAX};
+    raft->priorities.setting.unlisted = PRIORITY_DEFAULT;
     log_init(&raft->log, log_memory_bytes_max);
 }
 

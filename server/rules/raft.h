@@ -119,6 +119,8 @@ struct raft {
 
     struct trust trust; /* who of the others is recognised; persistent in part (trust.h) */
 
+    struct priority_table priorities; /* priority.h */
+
     server_id leader;        /* of current_term; SERVER_NONE: not known */
     u64 leader_heard_ns;     /* when the leader was last heard; 0: never, or its connection ended */
     bool leader_lacks_space; /* as its latest AppendEntries said */

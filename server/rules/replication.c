@@ -3,6 +3,7 @@
 
 #include "server/rules/identity/trust.h"
 #include "server/rules/install.h"
+#include "server/rules/placement/priority.h"
 #include "server/rules/requests/read_lease.h"
 #include "server/rules/safeguards/lost_commit.h"
 
@@ -81,6 +82,7 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->lease_renewed_ns = now_ns;
     leadership->round_due = false;
     leadership->hands_over = false;
+    leadership->measures_syncs = false;
     leadership->awake_ns = now_ns;
     leadership->slept_ns = 0;
     leadership->woke_ns = 0;
@@ -130,6 +132,12 @@ u64 leadership_append_in_place(struct raft *raft, struct leadership *leadership,
 
 struct progress *leadership_peer(struct leadership *leadership, server_id id)
 {
+    const struct progress *progress = leadership_find_peer(leadership, id);
+    return progress != NULL ? &leadership->peers[progress - leadership->peers] : NULL;
+}
+
+const struct progress *leadership_find_peer(const struct leadership *leadership, server_id id)
+{
     for (u32 position = 0; position < leadership->count; position++) {
         if (leadership->peers[position].id == id)
             return &leadership->peers[position];
@@ -151,6 +159,13 @@ void progress_begin_wait(struct progress *progress, u64 now_ns)
 bool progress_is_silent(const struct raft *raft, const struct progress *progress, u64 now_ns)
 {
     return now_ns >= progress->contact_ns + raft->election_timeout_ns_min;
+}
+
+bool progress_awaits_round(const struct raft *raft, const struct leadership *leadership,
+                           const struct progress *progress)
+{
+    return progress->round_sent < leadership->round &&
+           configuration_is_voter(&raft->configuration, progress->id);
 }
 
 bool progress_is_absent(const struct raft *raft, const struct progress *progress, u64 now_ns)
@@ -227,6 +242,7 @@ static void begin_append(struct raft *raft, struct leadership *leadership,
     append->checks_commit = true;
     append->lacks_space = leadership->lacks_space;
     append->hold = leadership->hold;
+    append->priority = priority_report(raft);
     append->lacking = progress->ahead;
     append->offset = progress->clock.offset;
     append->busy_ns = progress->relay_ns;
@@ -377,7 +393,7 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
                                  struct progress *progress, u64 now_ns, struct message *message)
 {
     bool due = progress->sent_ns == 0 || now_ns >= next_message_ns(raft, progress) ||
-               progress->round_sent < leadership->round;
+               progress_awaits_round(raft, leadership, progress);
     if (progress->repair_index != 0)
         install_continue_repair(raft, progress);
     if (progress->ahead.index != 0)
@@ -587,6 +603,9 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     progress->version = answer->version;
     progress->reports_suspect = answer->digest.verdict >= DIGEST_DISPUTED;
     progress->sync_ns = answer->sync_ns;
+    progress->priority = answer->priority;
+    progress->reached = answer->reached;
+    priority_take_report(raft, progress->id, answer->priority);
     if (progress->unprobed && reply->call >= progress->first_call &&
         answer->result != APPEND_REFUSED_CONFLICT)
         progress->unprobed = false;
@@ -701,8 +720,12 @@ void progress_answered(struct progress *progress, const struct message *reply, u
     /* An answer to a later call: the one that was timed is lost, or came to nothing. */
     u64 trip_ns = now_ns > progress->timed_ns ? now_ns - progress->timed_ns : 0;
     u64 before_ns = progress->trip_ns - progress->trip_ns / 8;
-    if (reply->call == progress->timed_call)
+    u64 limit_ns = progress->trip_min_ns + progress->trip_min_ns / 8 + NS_PER_US;
+    if (reply->call == progress->timed_call) {
         progress->trip_ns = u64_max(u64_max(trip_ns, before_ns), 1);
+        progress->trip_min_ns =
+            u64_max(progress->trip_min_ns != 0 ? u64_min(trip_ns, limit_ns) : trip_ns, 1);
+    }
     progress->timed_call = 0;
 }
 

@@ -87,6 +87,7 @@ struct progress {
     u64 timed_call;      /* its answer shows how long a round trip takes; 0: none is timed */
     u64 timed_ns;        /* when that was sent */
     u64 trip_ns;         /* a round trip with it, rather too long than too short; 0: not known */
+    u64 trip_min_ns;     /* the same, but of the fastest recent ones: its distance */
     u64 first_call;      /* refusals of calls before this one are stale */
     bool probe_sent;     /* PROBE: one is on its way. SNAPSHOT: a question that must be answered
                             before anything else */
@@ -117,6 +118,9 @@ struct progress {
      * are then ignored until replicate_anew. */
     struct entry_id ahead;
     u64 backlog_ns; /* how far it lags in applying (backlog.h); 0: little, or unknown */
+    struct priority_report priority; /* as it last reported, */
+    member_set reached;              /* with the members that it reaches (reach.h); 0: not known */
+    u64 healthy_ns; /* since when it has outranked the leader without a fault; 0: it does not */
     struct catch_up catch_up;
     struct digest_progress digests;
     struct version_report version; /* as it last reported, */
@@ -192,6 +196,7 @@ struct leadership {
     u64 lease_renewed_ns;   /* when read_lease_renew last asked for a round */
     bool round_due;         /* reads came: the next messages carry a new round */
     bool hands_over;        /* a successor was told to campaign: from then on there is no lease */
+    bool measures_syncs;    /* ticks are wanted, to see when a slow disk recovers (successor.h) */
     bool lacks_space;       /* growing writes were refused when it last replicated (reserve.h) */
     enum command_hold hold; /* at the same time */
     u64 awake_ns;           /* when it last looked into its mail; its clock */
@@ -236,6 +241,7 @@ void leadership_hear_candidate(struct raft *raft, struct leadership *leadership,
 
 /* The progress of the server with this id, or NULL when it is neither a member nor leaving. */
 struct progress *leadership_peer(struct leadership *leadership, server_id id);
+const struct progress *leadership_find_peer(const struct leadership *leadership, server_id id);
 
 /* Whether the peer has replied to a request of this leadership, or was added during it. */
 bool progress_has_replied(const struct leadership *leadership, const struct progress *progress);
@@ -245,6 +251,11 @@ void progress_begin_wait(struct progress *progress, u64 now_ns);
 
 /* Whether the peer has not answered for an election timeout. */
 bool progress_is_silent(const struct raft *raft, const struct progress *progress, u64 now_ns);
+
+/* Whether a read round has begun that the peer must be sent at once. Only voters confirm a round,
+ * so other peers see it with their next message. */
+bool progress_awaits_round(const struct raft *raft, const struct leadership *leadership,
+                           const struct progress *progress);
 
 /* Whether the peer is silent or disconnected. */
 bool progress_is_absent(const struct raft *raft, const struct progress *progress, u64 now_ns);

@@ -2,9 +2,12 @@
 #include "server/rules/transfer.h"
 
 #include "server/rules/identity/trust.h"
+#include "server/rules/placement/priority.h"
+#include "server/rules/placement/successor.h"
 #include "server/rules/safeguards/slow_disk.h"
 #include "server/rules/safeguards/supply.h"
 #include "server/rules/time/overdue.h"
+#include "server/rules/time/ticks.h"
 
 enum {
     /* After an attempt of its own that came to nothing, a leader without room waits this many
@@ -27,6 +30,9 @@ static const char words_no_supply[] =
 
 static const char words_reload[] =
     "transferring leadership to it: this server must reload its corrupt state";
+
+static const char words_priority[] =
+    "transferring leadership to it: it has a higher leader-priority";
 
 const char *transfer_words_no_room(const struct raft *raft)
 {
@@ -119,92 +125,19 @@ bool transfer_is_told(const struct transfer *transfer)
 
 /* ---- to whom ---- */
 
-static const struct progress *find_peer(const struct leadership *leadership, server_id id)
-{
-    for (u32 position = 0; position < leadership->count; position++) {
-        if (leadership->peers[position].id == id)
-            return &leadership->peers[position];
-    }
-    return NULL;
-}
-
-/* Whether what the peer needs next lies in memory, so that it can be there in time. */
-static bool can_catch_up(const struct raft *raft, const struct progress *progress)
-{
-    return progress->reading == 0 && (progress->next_index > raft->log.last_index ||
-                                      log_in_memory(&raft->log, progress->next_index));
-}
-
-/* TRANSFER_BEGUN: it could lead. */
-static enum transfer_result judge(const struct raft *raft, const struct leadership *leadership,
-                                  server_id id, u64 now_ns)
-{
-    const struct progress *progress = find_peer(leadership, id);
-    if (progress == NULL)
-        return TRANSFER_UNKNOWN;
-    if (!configuration_keeps_vote(&raft->configuration, id))
-        return TRANSFER_NO_VOTER;
-    if (progress_is_silent(raft, progress, now_ns))
-        return TRANSFER_DOWN;
-    if (progress->gone)
-        return TRANSFER_GONE;
-    if (progress->lost_acked || !trust_counts(raft, id))
-        return TRANSFER_SET_BACK;
-    if (progress->digests.verdict == DIGEST_DIVERGED)
-        return TRANSFER_DIVERGED;
-    if (progress->no_space || progress->full)
-        return TRANSFER_FULL;
-    return can_catch_up(raft, progress) ? TRANSFER_BEGUN : TRANSFER_LAGS;
-}
-
-static bool is_better(const struct progress *one, const struct progress *other)
-{
-    if (one->backlog_ns != other->backlog_ns)
-        return one->backlog_ns < other->backlog_ns;
-    return one->match_index > other->match_index;
-}
-
 /* A leader that can still serve waits for such a successor. */
 static bool can_serve_at_once(const struct leadership *leadership, server_id id)
 {
-    const struct progress *progress = find_peer(leadership, id);
+    const struct progress *progress = leadership_find_peer(leadership, id);
     return progress != NULL && progress->backlog_ns == 0;
-}
-
-/* Considers only peers whose syncs take at most `sync_ns_max`. */
-static server_id choose(const struct raft *raft, const struct leadership *leadership,
-                        u64 sync_ns_max, u64 now_ns)
-{
-    const struct progress *best = NULL;
-    for (u32 position = 0; position < leadership->count; position++) {
-        const struct progress *progress = &leadership->peers[position];
-        if (progress->id == raft->self || progress->sync_ns > sync_ns_max ||
-            judge(raft, leadership, progress->id, now_ns) != TRANSFER_BEGUN)
-            continue;
-        if (best == NULL || is_better(progress, best))
-            best = progress;
-    }
-    return best != NULL ? best->id : SERVER_NONE;
 }
 
 server_id transfer_choose(const struct raft *raft, const struct leadership *leadership, u64 now_ns)
 {
-    return choose(raft, leadership, UINT64_MAX, now_ns);
+    return successor_choose(raft, leadership, UINT64_MAX, now_ns);
 }
 
 /* ---- its life ---- */
-
-/* How long the syncs of a quorum take, as its members have reported. */
-static u64 quorum_sync_ns(const struct raft *raft, const struct leadership *leadership)
-{
-    u64 speeds[SERVERS_MAX];
-    for (u32 position = 0; position < leadership->count; position++) {
-        const struct progress *progress = &leadership->peers[position];
-        speeds[position] =
-            UINT64_MAX - (progress->id == raft->self ? raft->sync_ns : progress->sync_ns);
-    }
-    return UINT64_MAX - trust_quorum_value(raft, speeds);
-}
 
 /* An election timeout plus `trips` round trips and syncs, of this peer or a quorum, whichever is
  * slower. A reply does not wait for the log writer, so a round trip includes no sync. The target
@@ -213,7 +146,7 @@ static u64 allowance_ns(const struct raft *raft, const struct leadership *leader
                         const struct progress *progress, u64 trips)
 {
     u64 trip_ns = u64_max(progress->trip_ns, leadership_trip_ns(raft, leadership));
-    u64 sync_ns = u64_max(progress->sync_ns, quorum_sync_ns(raft, leadership));
+    u64 sync_ns = u64_max(progress->sync_ns, successor_quorum_sync_ns(raft, leadership));
     u64 limit_ns = raft->election_timeout_ns_max;
     return raft->election_timeout_ns_min +
            trips * u64_min(trip_ns + u64_min(sync_ns, limit_ns), limit_ns);
@@ -249,12 +182,13 @@ enum transfer_result transfer_begin(const struct raft *raft, const struct leader
         *who = raft->self;
         return TRANSFER_NOBODY;
     }
-    enum transfer_result result = judge(raft, leadership, *who, now_ns);
+    enum transfer_result result = successor_check(raft, leadership, *who, now_ns);
     if (result != TRANSFER_BEGUN)
         return result;
     transfer->target = *who;
     transfer->deadline_ns =
-        now_ns + allowance_ns(raft, leadership, find_peer(leadership, *who), HAND_OVER_TRIPS);
+        now_ns +
+        allowance_ns(raft, leadership, leadership_find_peer(leadership, *who), HAND_OVER_TRIPS);
     transfer->unmeasured_ns = trip_is_measured(raft, leadership) ? 0 : now_ns;
     transfer->told_ns = 0;
     return TRANSFER_BEGUN;
@@ -286,7 +220,8 @@ bool transfer_from_slow_disk(const struct raft *raft, const struct leadership *l
     if (transfer_goes_on(transfer) || (rests && !is_stalled))
         return false;
     u64 sync_ns_max = slow_disk_successor_ns(raft, leadership, now_ns);
-    server_id who = sync_ns_max != 0 ? choose(raft, leadership, sync_ns_max, now_ns) : SERVER_NONE;
+    server_id who =
+        sync_ns_max != 0 ? successor_choose(raft, leadership, sync_ns_max, now_ns) : SERVER_NONE;
     if (who == SERVER_NONE || (!is_stalled && !can_serve_at_once(leadership, who)))
         return false;
     transfer->rests_ns = now_ns + rest_ns;
@@ -321,6 +256,20 @@ static bool transfer_for_reload(const struct raft *raft, const struct leadership
            transfer_begin(raft, leadership, transfer, SERVER_NONE, now_ns, &who) == TRANSFER_BEGUN;
 }
 
+/* `who` is the result of successor_preferred. */
+static bool transfer_for_priority(struct raft *raft, struct leadership *leadership,
+                                  struct transfer *transfer, server_id who, u64 now_ns)
+{
+    if (who == SERVER_NONE || transfer->over ||
+        transfer_begin(raft, leadership, transfer, who, now_ns, &who) != TRANSFER_BEGUN)
+        return false;
+    priority_count_attempt(raft, who);
+    raft->priorities.transfers++;
+    leadership_peer(leadership, who)->healthy_ns = 0;
+    ticks_before_transfer(raft, leadership);
+    return true;
+}
+
 bool transfer_must_part(const struct raft *raft, const struct transfer *transfer)
 {
     const struct configuration *newest = &raft->configuration;
@@ -337,7 +286,8 @@ static bool awaits_successor(const struct raft *raft, const struct leadership *l
     if (!divergence_is_quarantined(&raft->divergence) ||
         now_ns >= leadership->began_ns + REST_TIMEOUTS * raft->election_timeout_ns_min)
         return false;
-    const struct progress *best = find_peer(leadership, transfer_choose(raft, leadership, now_ns));
+    const struct progress *best =
+        leadership_find_peer(leadership, transfer_choose(raft, leadership, now_ns));
     return best == NULL || best->match_index < leadership->first_index;
 }
 
@@ -374,7 +324,7 @@ enum transfer_verdict transfer_go_on(struct raft *raft, struct leadership *leade
 {
     if (!transfer_goes_on(transfer))
         return TRANSFER_WAIT;
-    const struct progress *progress = find_peer(leadership, transfer->target);
+    const struct progress *progress = leadership_find_peer(leadership, transfer->target);
     if (progress != NULL)
         correct_deadline(raft, leadership, progress, transfer);
     /* Whose connection ends before it was told will not take over. Once it was told it campaigns,
@@ -422,6 +372,9 @@ struct transfer_news transfer_advance(struct raft *raft, struct leadership *lead
     news.is_trouble = news.why_begun != NULL;
     if (transfer_without_vote(raft, leadership, transfer, now_ns))
         news.why_begun = transfer_words_parting(raft);
+    server_id preferred = successor_preferred(raft, leadership, now_ns);
+    if (transfer_for_priority(raft, leadership, transfer, preferred, now_ns))
+        news.why_begun = words_priority;
     news.target = transfer->target;
     news.verdict =
         transfer_go_on(raft, leadership, transfer, now_ns, order, &news.result, &news.who);
@@ -434,7 +387,7 @@ u64 transfer_next_ns(const struct raft *raft, const struct leadership *leadershi
     if (!transfer_goes_on(transfer))
         return UINT64_MAX;
     /* A target that was told may be behind again: its disk may have lost what it had. */
-    if (!is_ready(raft, leadership, find_peer(leadership, transfer->target)))
+    if (!is_ready(raft, leadership, leadership_find_peer(leadership, transfer->target)))
         return transfer->deadline_ns;
     u64 due_ns = transfer->told_ns != 0 ? transfer->told_ns + raft->heartbeat_ns : 0;
     return u64_min(transfer->deadline_ns, due_ns);

@@ -21,52 +21,7 @@
 #define MAILRAFT_RULES_TRANSFER_H
 
 #include "server/rules/replication.h"
-
-/* What becomes of an order that only a leader can carry out: to hand over, to readmit a server
- * (identities.h), or to change the members (membership.h). Each is about one server; the sentences
- * are in mail/failure.c. */
-#define TRANSFER_RESULTS(X) \
-    X(TRANSFER_BEGUN)       \
-    X(TRANSFER_DONE)        \
-    X(TRANSFER_UNKNOWN)     \
-    X(TRANSFER_NO_VOTER)    \
-    X(TRANSFER_DOWN)        \
-    X(TRANSFER_GONE)        \
-    X(TRANSFER_FULL)        \
-    X(TRANSFER_SET_BACK)    \
-    X(TRANSFER_LAGS)        \
-    X(TRANSFER_NOBODY)      \
-    X(TRANSFER_BUSY)        \
-    X(TRANSFER_FAILED)      \
-    X(TRANSFER_OTHER)       \
-    X(TRANSFER_NOT_LEADER)  \
-    X(TRANSFER_NO_LEADER)   \
-    X(TRANSFER_OPEN)        \
-    X(READMIT_NO_MEMBER)    \
-    X(READMIT_RECOGNISED)   \
-    X(READMIT_AGAIN)        \
-    X(READMIT_NOT_MET)      \
-    X(READMIT_WAIT)         \
-    X(READMIT_TOO_OLD)      \
-    X(MEMBER_UNKNOWN)       \
-    X(MEMBER_ID_USED)       \
-    X(MEMBER_HAS_VOTE)      \
-    X(MEMBER_IN_CHANGE)     \
-    X(MEMBER_LAST)          \
-    X(MEMBER_NO_QUORUM)     \
-    X(MEMBER_TOO_MANY)      \
-    X(MEMBER_ADDRESS_TAKEN) \
-    X(MEMBER_ADDRESS_BAD)   \
-    X(MEMBER_WAIT)          \
-    X(MEMBER_TOO_OLD)       \
-    X(MEMBER_NO_SPACE)      \
-    X(TRANSFER_DIVERGED)
-
-enum transfer_result {
-#define X(name) name,
-    TRANSFER_RESULTS(X)
-#undef X
-};
+#include "server/rules/transfer_result.h"
 
 /* What every design says of the server that a transfer was to go to, as a warning: that it was
  * given up with this result, or that it begins for want of room. */
@@ -97,8 +52,7 @@ bool transfer_goes_on(const struct transfer *transfer);
  * leader. */
 bool transfer_is_told(const struct transfer *transfer);
 
-/* The voter that would take over soonest: heard of lately, with room on its disk, and of those the
- * one with the least backlog (backlog.h), then the longest log. SERVER_NONE: nobody could. */
+/* The best successor (successor.h). SERVER_NONE: no server could take over. */
 server_id transfer_choose(const struct raft *raft, const struct leadership *leadership, u64 now_ns);
 
 /* Begins to hand over to `target`, not this server itself; SERVER_NONE: to whom transfer_choose
@@ -155,8 +109,9 @@ static inline bool transfer_has_news(const struct transfer_news *news)
     return news->why_begun != NULL || news->verdict != TRANSFER_WAIT;
 }
 
-/* Begins a transfer if the leader's disk (see also supply.h) or its membership calls for one, then
- * calls transfer_go_on. `refused`: a command has found no log space since the last call. */
+/* Begins a transfer if the leader's disk (see also supply.h), its membership or a higher priority
+ * (successor.h) calls for one, then calls transfer_go_on. It may append a tick. `refused`: a
+ * command has found no log space since the last call. */
 struct transfer_news transfer_advance(struct raft *raft, struct leadership *leadership,
                                       struct transfer *transfer, bool refused, u64 now_ns,
                                       struct message *order);

@@ -14,6 +14,7 @@ bool votes_answer(struct raft *raft, const struct message *request, bool hears_l
     bool granted = reply.as.vote_reply.granted;
     *news = (struct election_news){.kind = NEWS_VOTE_GIVEN,
                                    .pre_vote = pre_vote,
+                                   .probe = request->as.vote_request.probe,
                                    .granted = granted,
                                    .peer = request->from,
                                    .term = request->term,

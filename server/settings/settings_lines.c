@@ -239,6 +239,73 @@ static void format_policy(const void *field, struct buffer *text)
 
 const struct config_syntax settings_policy_syntax = {take_policy, format_policy};
 
+static bool parse_priority(const char *word, u32 *priority)
+{
+    u64 number = 0;
+    bool is_valid = quantity_parse_u64(word, &number) && number <= PRIORITY_MAX;
+    *priority = (u32)number;
+    return is_valid;
+}
+
+static enum error_code list_priority(struct priority_setting *setting, const char *word,
+                                     const char *separator, struct error *error)
+{
+    char number[24];
+    u64 id;
+    u32 priority;
+    int size = snprintf(number, sizeof(number), "%.*s", (int)(separator - word), word);
+    if (size >= (int)sizeof(number) || !quantity_parse_u64(number, &id) || id == 0 ||
+        id > UINT32_MAX || !parse_priority(separator + 1, &priority))
+        return error_set(error, ERROR_CONFIG,
+                         "\"%s\" is not ID=PRIORITY; expected a server ID and a priority from 0 to "
+                         "%d, with spaces between servers, such as 1=10 3=0",
+                         word, PRIORITY_MAX);
+    for (u32 i = 0; i < setting->count; i++) {
+        if (setting->listed[i].id == id)
+            return error_set(error, ERROR_CONFIG, "server %u is listed twice", (server_id)id);
+    }
+    if (setting->count == SERVERS_MAX)
+        return error_set(error, ERROR_CONFIG, "at most %d servers can be listed", SERVERS_MAX);
+    setting->listed[setting->count].id = (server_id)id;
+    setting->listed[setting->count++].priority = priority;
+    return ERROR_NONE;
+}
+
+/* `leader-priority 10`, `leader-priority 1=10 3=0` or `leader-priority 5 3=0` */
+static enum error_code take_priorities(void *field, const struct config_line *line,
+                                       struct error *error)
+{
+    struct priority_setting setting = {.unlisted = PRIORITY_DEFAULT};
+    bool is_valid = line->count > 1;
+    for (size_t i = 1; i < line->count && is_valid; i++) {
+        const char *separator = strchr(line->words[i], '=');
+        if (separator == NULL)
+            is_valid = i == 1 && parse_priority(line->words[i], &setting.unlisted);
+        else if (list_priority(&setting, line->words[i], separator, error) != ERROR_NONE)
+            return error->code;
+    }
+    if (!is_valid)
+        return error_set(error, ERROR_CONFIG,
+                         "expected a priority from 0 to %d, or ID=PRIORITY for each server, such "
+                         "as 1=10 3=0",
+                         PRIORITY_MAX);
+    *(struct priority_setting *)field = setting;
+    return ERROR_NONE;
+}
+
+static void format_priorities(const void *field, struct buffer *text)
+{
+    const struct priority_setting *setting = field;
+    bool shows_unlisted = setting->count == 0 || setting->unlisted != PRIORITY_DEFAULT;
+    if (shows_unlisted)
+        buffer_append_format(text, "%u", setting->unlisted);
+    for (u32 i = 0; i < setting->count; i++)
+        buffer_append_format(text, "%s%u=%u", i == 0 && !shows_unlisted ? "" : " ",
+                             setting->listed[i].id, setting->listed[i].priority);
+}
+
+const struct config_syntax settings_priority_syntax = {take_priorities, format_priorities};
+
 /* `slowlog-log-slower-than 10000` */
 static enum error_code take_slow(void *field, const struct config_line *line, struct error *error)
 {

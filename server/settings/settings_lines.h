@@ -11,6 +11,7 @@ extern const struct config_syntax settings_fault_syntax;
 extern const struct config_syntax settings_maxmemory_syntax;
 extern const struct config_syntax settings_policy_syntax;
 extern const struct config_syntax settings_keyspace_syntax;
+extern const struct config_syntax settings_priority_syntax;
 extern const struct config_syntax settings_slow_syntax;
 extern const struct config_syntax settings_sentinel_port_syntax;
 extern const struct config_syntax settings_user_syntax;

@@ -58,6 +58,7 @@ static const struct config_key keys[] = {
     RANGE("election-timeout", RUNTIME, server.election_timeout_ns, "150ms..300ms", 10 * NS_PER_MS,
           60 * NS_PER_S),
     DURATION("heartbeat", RUNTIME, server.heartbeat_ns, "50ms", NS_PER_MS, 30 * NS_PER_S),
+    CUSTOM("leader-priority", RUNTIME, server.priorities, "1", settings_priority_syntax),
     DURATION("read-lease", RUNTIME, server.read_lease_ns, "0ms", 0, READ_LEASE_NS_MAX),
     WORD("readonly-reads", RUNTIME, clients.readonly_reads, "linearizable", read_words),
     YES_NO("hold-feature-level", RUNTIME, server.holds_feature_level, "no"),

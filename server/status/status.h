@@ -37,7 +37,8 @@ enum status_part {
     STATUS_REPAIR = 4,    /* the disk has lost entries */
     STATUS_LEADER = 8,    /* it leads */
     STATUS_TRANSFER = 16, /* and hands leadership over */
-    STATUS_SNAPSHOT = 32  /* of a peer: it gets a snapshot */
+    STATUS_SNAPSHOT = 32, /* of a peer: it gets a snapshot */
+    STATUS_PREFERRED = 64 /* of a peer: it has a higher priority than the leader */
 };
 
 #define STATUS_DURATIONS(name, help)                       \
@@ -75,7 +76,11 @@ enum status_part {
     X(FLAG, recognised, STATUS_PLAIN, STATUS_ALWAYS)         \
     X(GAUGE, snapshot_offset, STATUS_BYTES, STATUS_SNAPSHOT) \
     X(GAUGE, snapshot_bytes, STATUS_BYTES, STATUS_SNAPSHOT)  \
-    X(GAUGE, stuck_ms, STATUS_MS, STATUS_ALWAYS)
+    X(GAUGE, stuck_ms, STATUS_MS, STATUS_ALWAYS)             \
+    X(GAUGE, priority, STATUS_PLAIN, STATUS_ALWAYS)          \
+    X(WORD, obstacle, STATUS_PLAIN, STATUS_PREFERRED)        \
+    X(GAUGE, unreached, STATUS_PLAIN, STATUS_PREFERRED)      \
+    X(GAUGE, wait_ms, STATUS_MS, STATUS_PREFERRED)
 
 /* raft_unrecognised_N: why a server is not recognised. */
 #define STATUS_STRANGER_FIELDS(X) X(WORD, why, STATUS_PLAIN, STATUS_ALWAYS)

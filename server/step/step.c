@@ -3,6 +3,7 @@
  * First the term, then what the state makes of the event, and at the end what every event may have
  * led to: something to apply or to store, messages that wait for nothing, another alarm. */
 #include "server/rules/identity/peer_identity.h"
+#include "server/rules/placement/reach.h"
 #include "server/rules/term.h"
 #include "server/step/inside.h"
 
@@ -44,7 +45,7 @@ static bool check_term_or_refuse(struct step *step, const struct message *messag
 {
     struct raft *raft = step->raft;
     const struct role role = step_role(step);
-    role_note_sender(raft, &role, message);
+    role_note_sender(raft, &role, message, step->now_ns);
     switch (check_term(raft, message, role_hears_leader(raft, &role, step->now_ns))) {
     case TERM_NEWER: /* [All Servers 2, §5.1] */
         adopt_term(raft, message->term);
@@ -122,8 +123,10 @@ void step(struct step *step, const struct step_event *event, struct step_actions
         if (event->kind == ON_BATCH_END)
             compact(step, &event->as.batch_end);
         step_settle_trust(step);
-        if (event->kind == ON_BATCH_END)
+        if (event->kind == ON_BATCH_END) {
             identity_report(step->raft, step->now_ns, &step->outbox);
+            reach_probe(step->raft, &step->outbox);
+        }
         step_store(step);
         step_speak(step);
         set_alarm(step);

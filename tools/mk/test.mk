@@ -127,7 +127,7 @@ $(RELEASE:%=previous-%): previous-%:
 rolling: $(RELEASE:%=rolling-%) ## rolling upgrades from the releases, under load; from one: RELEASE=79b07cd
 $(RELEASE:%=rolling-%): rolling-%: all previous
 	@PREVIOUS_RAFTD=$(CURDIR)/build/previous/$*/build/release/raftd test/run-process -j $(PROCESS_JOBS) $(B) \
-	    $(or $(if $(QUICK),$(QUICK_ROLLING_$*)),test_rolling test_rolling_identity)
+	    $(or $(if $(QUICK),$(QUICK_ROLLING_$*)),test_rolling test_rolling_identity MixedReleases)
 released-scenarios: all ## play the scenario files of the releases
 	@test/compat/released-scenarios $(B)
 abi: library previous ## compare the binary interface of the libraries with the releases; fail if a public name is gone (tools/setup extended)

@@ -13,6 +13,7 @@
 #include "tools/lib/explain/clusters.h"
 #include "tools/lib/explain/explain.h"
 #include "tools/lib/explain/json.h"
+#include "tools/lib/explain/priorities.h"
 #include "tools/raftctl/assessment.h"
 #include "tools/raftctl/subcommand.h"
 
@@ -153,7 +154,7 @@ static void print_disk(const struct target *target, int digits)
 
 /* ---- the store ---- */
 
-static const char store_format[] = "%3s  %10s  %5s  %12s  %10s  %12s  %10s\n";
+static const char store_format[] = "%3s  %10s  %5s  %12s  %10s  %12s  %10s  %8s\n";
 
 static const char *value_of(const struct target *target, const char *key, char text[WORD_SIZE])
 {
@@ -167,7 +168,7 @@ static const char *quota_of(const struct target *target, const char *key, char t
 
 static void print_store(const struct target *target)
 {
-    char cells[7][WORD_SIZE];
+    char cells[8][WORD_SIZE];
     if (target_is_valid(target))
         printf(store_format, value_of(target, "raft_id", cells[0]),
                value_of(target, "mailraft_version", cells[1]),
@@ -175,7 +176,8 @@ static void print_store(const struct target *target)
                value_of(target, "machine_keys", cells[3]),
                of_bytes(info_number(target, "raft_state_bytes"), cells[4]),
                quota_of(target, "raft_memory_quota_bytes", cells[5]),
-               quota_of(target, "raft_disk_quota_bytes", cells[6]));
+               quota_of(target, "raft_disk_quota_bytes", cells[6]),
+               value_of(target, "raft_priority", cells[7]));
 }
 
 /* ---- the verdict ---- */
@@ -213,12 +215,21 @@ static void print_absent(const struct raftctl *raftctl, const struct verdict *ve
     printf("\n");
 }
 
+static void print_priorities(const struct raftctl *raftctl, const struct verdict *verdict)
+{
+    struct reasons reasons = {.count = 0};
+    priorities_explain(raftctl, verdict, &reasons);
+    for (u32 i = 0; i < reasons.count; i++)
+        printf("server %u: %s\n", reasons.list[i].server, reasons.list[i].text);
+}
+
 static void print_verdict(const struct raftctl *raftctl, const struct verdict *verdict)
 {
     struct reasons reasons = {.count = 0};
     explain_cluster(verdict, &reasons);
     printf("\n");
     assessment_print(assessment_of(raftctl), is_shown);
+    print_priorities(raftctl, verdict);
     if (verdict->agreed)
         printf("further failures tolerated: %u\n", verdict->tolerated);
     for (u32 i = 0; i < reasons.count; i++)
@@ -248,7 +259,8 @@ void status_print(const struct raftctl *raftctl, const struct verdict *verdict)
     for (u32 i = 0; i < raftctl->target_count; i++)
         print_disk(&raftctl->targets[i], digits);
     printf("\n");
-    printf(store_format, "id", "release", "level", "keys", "data", "memory quota", "disk quota");
+    printf(store_format, "id", "release", "level", "keys", "data", "memory quota", "disk quota",
+           "priority");
     for (u32 i = 0; i < raftctl->target_count; i++)
         print_store(&raftctl->targets[i]);
     if (verdict->clusters > 1)
@@ -279,6 +291,7 @@ static void add_json_server(json_t *to, const struct target *target)
         {"state", "raft_state"},
         {"term", "raft_current_term"},
         {"leader", "raft_leader_id"},
+        {"priority", "raft_priority"},
         {"commit", "raft_commit_index"},
         {"applied", "raft_last_applied"},
         {"last_index", "raft_last_index"},

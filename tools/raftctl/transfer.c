@@ -3,14 +3,30 @@
 #include <stdio.h>
 
 #include "tools/lib/explain/judge.h"
+#include "tools/lib/explain/priorities.h"
 #include "tools/raftctl/subcommand.h"
 
 static struct {
-    server_id to; /* 0: the follower that can take over soonest */
+    server_id to; /* 0: the leader chooses */
 } options;
 
 /* The order is answered when the next leader is known, which may take an election. */
 #define PATIENCE_NS (10 * NS_PER_S)
+
+/* `before` led when the servers were last asked. */
+static void warn_of_priority(const struct raftctl *raftctl, const struct target *before,
+                             server_id leader)
+{
+    server_id higher = priorities_find_higher(raftctl, before, leader);
+    if (higher == SERVER_NONE)
+        return;
+    (void)fflush(stdout);
+    (void)fprintf(stderr,
+                  "raftctl: warning: this transfer will be undone as soon as server %u is ready, "
+                  "because it has a higher leader-priority. To move leadership permanently, change "
+                  "leader-priority.\n",
+                  higher);
+}
 
 static enum error_code transfer_run(struct raftctl *raftctl, struct error *error)
 {
@@ -30,6 +46,8 @@ static enum error_code transfer_run(struct raftctl *raftctl, struct error *error
     else
         code =
             error_set(error, ERROR_UNAVAILABLE, "%s returned a non-integer reply", leader->address);
+    if (code == ERROR_NONE)
+        warn_of_priority(raftctl, leader, (server_id)reply->integer);
     answer_free(reply);
     return code;
 }
@@ -60,8 +78,11 @@ const struct subcommand transfer_command = {
     .argp = {.parser = parse_option,
              .args_doc = "[N]",
              .doc =
-                 "Transfer leadership to server N, or to the follower that can take over soonest.\v"
-                 "Writes pause during the transfer. If it fails, the old leader continues.\n\n"
+                 "Transfer leadership to server N, or to the nearest follower of the highest "
+                 "leader-priority.\v"
+                 "Writes pause during the transfer. If it fails, the old leader continues. "
+                 "A transfer to a server with a lower leader-priority than another voter's is "
+                 "undone within seconds.\n\n"
                  "Exit status: 0 success; 69 the transfer was rejected or failed; 64 usage error; "
                  "78 invalid "
                  "configuration.",

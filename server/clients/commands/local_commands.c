@@ -379,7 +379,7 @@ void command_run_log(struct call *call)
                 (struct submission){.class = COMMAND_BACKUP, .body = command_backup_body(&order)});
 }
 
-/* RAFT.TRANSFER [id]: to whoever can take over soonest, when it is not said to whom. */
+/* RAFT.TRANSFER [id]: without an ID, the leader chooses (successor.h). */
 void command_run_transfer(struct call *call)
 {
     u64 target = SERVER_NONE;

@@ -372,8 +372,11 @@ void lead_hand_over(struct server *server, struct leader_pending *lead, u64 now_
 {
     struct message order;
     lead_look_for_room(server, lead, now_ns);
+    u64 last_index = server->raft.log.last_index;
     struct transfer_news news = transfer_advance(&server->raft, &lead->leadership, &lead->transfer,
                                                  lead->short_of_room, now_ns, &order);
+    if (server->raft.log.last_index != last_index)
+        events_appended(&server->events, server->raft.log.last_index);
     lead->short_of_room = false;
     lead_take_transfer_news(server, lead, &news, now_ns);
     if (news.verdict == TRANSFER_SEND)

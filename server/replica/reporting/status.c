@@ -11,6 +11,8 @@
 #include "server/replica/reporting/tolerance.h"
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/identity/trust.h"
+#include "server/rules/placement/priority.h"
+#include "server/rules/placement/successor.h"
 #include "server/rules/reason_text.h"
 #include "server/rules/requests/read_lease.h"
 #include "server/rules/time/dates.h"
@@ -35,6 +37,8 @@ static void take_server(const struct server *server, struct server_status *statu
     status->raft_leader_id = observed_leader(raft);
     status->leader_heard_ns = raft->leader_heard_ns;
     status->raft_elections_begun = raft->elections;
+    status->raft_priority = priority_of(raft, raft->self);
+    status->raft_priority_transfers = raft->priorities.transfers;
     status->raft_leader_changes = server->news.leader_changes;
     status->raft_election_timeout_ms = raft->election_timeout_ns_max / NS_PER_MS;
     status->raft_directory_id = server->metadata.directory_id;
@@ -414,6 +418,7 @@ static struct status_peer peer_of(const struct raft *raft, const struct progress
         .trip_us = progress->trip_ns / NS_PER_US,
         .stuck_ms = stuck_ms_of(raft, progress, seen, now_ns),
         .gone = progress->gone,
+        .priority = priority_of(raft, progress->id),
         .no_space = progress->no_space,
         .full = progress->full,
         .set_back = distrust == DISTRUST_SET_BACK || distrust == DISTRUST_LOST_ENTRIES,
@@ -421,6 +426,28 @@ static struct status_peer peer_of(const struct raft *raft, const struct progress
         .snapshot_offset = progress->snapshot_offset,
         .snapshot_bytes = progress->snapshot.size,
     };
+}
+
+/* Why each member with a higher priority does not lead. */
+static void take_preferences(const struct raft *raft, const struct leadership *leadership,
+                             struct server_status *status, u64 now_ns)
+{
+    u64 highest = 0;
+    for (u32 i = 0; i < status->peer_count; i++) {
+        struct status_peer *peer = &status->peers[i];
+        const struct progress *progress = leadership_find_peer(leadership, peer->head.server);
+        if (progress == NULL || !successor_outranks(raft, progress))
+            continue;
+        struct preference preference = successor_preference(raft, leadership, progress, now_ns);
+        peer->head.parts |= STATUS_PREFERRED;
+        peer->obstacle = obstacle_word(preference.obstacle);
+        peer->unreached = preference.unreached;
+        peer->wait_ms = preference.wait_ns / NS_PER_MS;
+        if (preference.obstacle != OBSTACLE_LEARNER && peer->priority > highest) {
+            highest = peer->priority;
+            status->raft_preferred_id = progress->id;
+        }
+    }
 }
 
 static void take_leadership(struct server *server, const struct leader_pending *lead,
@@ -436,6 +463,7 @@ static void take_leadership(struct server *server, const struct leader_pending *
         if (progress->ahead.index != 0)
             status->raft_follower_ahead = progress->id;
     }
+    take_preferences(&server->raft, &lead->leadership, status, now_ns);
     if (transfer_goes_on(&lead->transfer)) {
         status->head.parts |= STATUS_TRANSFER;
         status->raft_transfer_to = lead->transfer.target;

@@ -64,9 +64,13 @@ static u64 tick_due_ns(const struct raft *raft, const struct leadership *leaders
 {
     if (outages_are_counted(raft) && !leadership->outage.is_anchored && may_tick(raft, leadership))
         return 0;
-    if ((raft->due_ns == 0 && raft->due_date_ms == 0) || !may_tick(raft, leadership))
+    bool is_idle = raft->due_ns == 0 && raft->due_date_ms == 0 && !leadership->measures_syncs;
+    if (is_idle || !may_tick(raft, leadership))
         return UINT64_MAX;
-    return u64_min(ttl_tick_due_ns(raft, leadership), date_tick_due_ns(raft, leadership));
+    u64 due_ns = u64_min(ttl_tick_due_ns(raft, leadership), date_tick_due_ns(raft, leadership));
+    if (leadership->measures_syncs)
+        due_ns = u64_min(due_ns, log_time_at(&raft->log, raft->log.last_index) + TICK_NS);
+    return due_ns;
 }
 
 static void append_tick(struct raft *raft, struct leadership *leadership)

@@ -73,9 +73,10 @@ START_TEST(status_write__a_line_for_each_row_of_a_list)
     CK_LINE("raft_vote_2:term=4,pre_vote=0,granted=1,ago_ms=0,why=so");
     CK_LINE("raft_unrecognised_3:it was set back");
     CK_LINE("raft_peer_2:mode=probe,match=5,next=0,trails=0,in_flight_bytes=0,contact_ms=0,"
-            "trip_us=0,gone=0,no_space=0,full=0,set_back=0,recognised=0,stuck_ms=0");
-    ck_assert_ptr_nonnull(
-        strstr(text, "recognised=0,snapshot_offset=0,snapshot_bytes=500,stuck_ms=0\r\n"));
+            "trip_us=0,gone=0,no_space=0,full=0,set_back=0,recognised=0,stuck_ms=0,"
+            "priority=0");
+    ck_assert_ptr_nonnull(strstr(
+        text, "recognised=0,snapshot_offset=0,snapshot_bytes=500,stuck_ms=0,priority=0\r\n"));
 }
 END_TEST
 

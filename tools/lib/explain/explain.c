@@ -11,6 +11,7 @@
 #include "tools/lib/explain/absent.h"
 #include "tools/lib/explain/links.h"
 #include "tools/lib/explain/lost_data.h"
+#include "tools/lib/explain/priorities.h"
 #include "tools/lib/explain/refusals.h"
 #include "tools/lib/explain/slowness.h"
 
@@ -333,6 +334,7 @@ static void explain_leader(const struct raftctl *raftctl, const struct verdict *
                           "it has led for %" PRIu64 " s: %s",
                           info_number(verdict->leader, "raft_state_seconds"),
                           info_value(verdict->leader, "raft_state_why", why));
+    priorities_explain(raftctl, verdict, reasons);
     if (verdict->agreed)
         return;
     explain_all(raftctl, verdict, reasons);
@@ -561,6 +563,7 @@ void explain(const struct raftctl *raftctl, const struct verdict *verdict,
         explain_all(raftctl, verdict, reasons);
         if (verdict->leader == NULL)
             explain_campaigns(raftctl, verdict, reasons);
+        priorities_explain(raftctl, verdict, reasons);
         conclude(verdict, reasons);
         return;
     case WHY_LEADER:

@@ -15,7 +15,7 @@ static const struct {
               {" vote votes voted ", WHY_VOTE},
               {" index entry committed commit ", WHY_INDEX},
               {" lag lags lagging behind trail trails follow follows slow ", WHY_LAG},
-              {" leader lead leads term ", WHY_LEADER}};
+              {" leader lead leads leading preferred priority term ", WHY_LEADER}};
 
 static const char others[] =
     " why is are was were there no not the a an any this that my it did does do has have been "

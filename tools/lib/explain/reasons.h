@@ -33,6 +33,7 @@
     X(REASON_ATTENTION, "attention", false, "")                                                   \
     X(REASON_MEMORY_QUOTA, "memory-quota", false, "")                                             \
     X(REASON_DISK_QUOTA, "disk-quota", false, "")                                                 \
+    X(REASON_PRIORITY, "priority", false, "")                                                     \
     X(REASON_LINK, "link", true, "")                                                              \
     X(REASON_OLD_LOGS, "old-logs", true, "§5.4.1: a voter refuses a candidate with an older log") \
     X(REASON_STUCK, "stuck", true, "§5.3: the leader sends the missing entries")                  \

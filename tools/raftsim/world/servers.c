@@ -430,6 +430,7 @@ void cluster_stop(struct cluster *cluster, server_id id)
         cluster_kill(cluster, id); /* it has not opened its storage yet: nobody reads its mail */
     if (server->server == NULL)
         return;
+    atomic_store(&server->server->liveness.is_stopping, true);
     struct process *before;
     struct mail *mail = sim_mail_begin(server, MAIL_COMMANDS, &before);
     struct command *order =
