@@ -49,6 +49,8 @@ void clients_set_budgets(struct clients *clients, const struct budget_settings *
 void clients_tune(struct clients *clients, const struct clients_options *options);
 /* The number of connections, and the limit in effect. Thread: any. */
 void clients_count(const struct clients *clients, u32 *connections, u32 *connections_max);
+/* The IP addresses that the port listens on, as in struct listeners. Thread: any. */
+const char *clients_listening(const struct clients *clients);
 /* The bytes that are charged to clients-memory-bytes. Thread: any. */
 u64 clients_memory(const struct clients *clients);
 /* Whether the replicated ACL rejects requirepass. Thread: any. */

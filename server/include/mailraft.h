@@ -544,7 +544,11 @@ enum mailraft_result mailraft_remove(struct mailraft *server, uint32_t id,
                                      struct mailraft_error *error);
 
 /* As mailraft_add, but the server stays a learner: it gets the log and serves requests, and counts
- * in no quorum. mailraft_promote gives it a vote once it has caught up. */
+ * in no quorum. mailraft_promote gives it a vote once it has caught up.
+ *
+ * With the built-in store, a server whose vote would lower a quota below the stored data stays a
+ * learner: mailraft_promote returns MAILRAFT_REFUSED, and an addition or replacement waits, with a
+ * warning in that server's health. raftctl member promote --force overrides this. */
 enum mailraft_result mailraft_add_learner(struct mailraft *server, uint32_t id, const char *address,
                                           struct mailraft_error *error);
 enum mailraft_result mailraft_promote(struct mailraft *server, uint32_t id,

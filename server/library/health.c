@@ -70,6 +70,10 @@ void server_judge(void *context, const struct server_status *status, struct heal
     take_connected(server, &world);
     take_unreachable(server, status, &world);
     take_room(server, status, &world);
+    struct other_cluster other = peers_other_cluster(server->peers);
+    world.other_server = other.server;
+    world.other_cluster = other.uuid;
+    name_watch_warning(&server->name_watch, world.address);
     if (server->tls != NULL)
         (void)tls_has_trouble(server->tls, world.certificate, sizeof(world.certificate));
     next_start_describe(settings, world.restart, sizeof(world.restart));
@@ -100,6 +104,17 @@ static enum mailraft_verdict verdict_of(enum health_verdict verdict)
     UNREACHABLE();
 }
 
+/* The released struct has no space for the later checks, so "members" stands in for these. */
+static const struct health_check *check_of(const struct health *health, u32 kind)
+{
+    static const enum health_kind later[] = {HEALTH_CLUSTERS, HEALTH_ADDRESS, HEALTH_PROMOTION};
+    for (size_t i = 0; kind == HEALTH_MEMBERS && i < ARRAY_LENGTH(later); i++) {
+        if (health->checks[later[i]].verdict != HEALTH_IS_OK)
+            return &health->checks[later[i]];
+    }
+    return &health->checks[kind];
+}
+
 static void give(const struct health *from, struct mailraft_health *to)
 {
     to->alive = from->alive;
@@ -109,8 +124,8 @@ static void give(const struct health *from, struct mailraft_health *to)
     for (u32 kind = 0; kind < MAILRAFT_CHECKS_MAX; kind++) {
         struct mailraft_check *check = &to->checks[kind];
         check->name = health_word((enum health_kind)kind);
-        check->verdict = verdict_of(from->checks[kind].verdict);
-        (void)snprintf(check->why, sizeof(check->why), "%s", from->checks[kind].why);
+        check->verdict = verdict_of(check_of(from, kind)->verdict);
+        (void)snprintf(check->why, sizeof(check->why), "%s", check_of(from, kind)->why);
     }
 }
 

@@ -10,6 +10,7 @@
 #include "server/library/hand_over.h"
 #include "server/library/leader_notice.h"
 #include "server/library/listeners.h"
+#include "server/library/name_watch.h"
 #include "server/library/names.h"
 #include "server/library/relay.h"
 #include "server/library/requests.h"
@@ -72,6 +73,7 @@ struct mailraft {
     struct thread thread;    /* the server's */
     struct thread announcer;
     struct watcher watcher;
+    struct name_watch name_watch;
     _Atomic u32 members; /* of the cluster */
 };
 

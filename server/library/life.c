@@ -149,13 +149,14 @@ static void tell_event(void *context, const struct mailraft_event *event)
         clients_tell_event(server->clients, event);
 }
 
-static void check_leadership(void *context, u64 now_ns)
+static void check_periodically(void *context, u64 now_ns)
 {
     struct mailraft *server = context;
     leader_notice_look(&server->leader_notice, &server->server->liveness, now_ns);
+    name_watch_look(&server->name_watch, now_ns);
 }
 
-static const struct watcher_ops watcher_ops = {tell_stall, give_up, check_leadership};
+static const struct watcher_ops watcher_ops = {tell_stall, give_up, check_periodically};
 
 /* ---- opening ---- */
 
@@ -351,6 +352,17 @@ static enum error_code open_clients(struct mailraft *server, struct error *error
                           error);
 }
 
+static void watch_names(struct mailraft *server)
+{
+    struct name_watch *watch = &server->name_watch;
+    if (server->options.transport == NULL)
+        name_watch_add(watch, (struct watched_port){server->bind.peer_address,
+                                                    peers_listening(server->peers)});
+    if (server->clients != NULL)
+        name_watch_add(watch, (struct watched_port){server->bind.client_address,
+                                                    clients_listening(server->clients)});
+}
+
 static bool reopen(struct mailraft *server);
 
 static void run(void *argument)
@@ -386,10 +398,13 @@ static enum error_code open_all(struct mailraft *server, struct error *error)
                             &server->tls, error);
     if (code == ERROR_NONE)
         code = open_peers(server, error);
-    if (code == ERROR_NONE)
-        code = open_clients(server, error);
     if (code != ERROR_NONE)
         return code;
+    name_watch_init(&server->name_watch, server->peers, &server->report);
+    code = open_clients(server, error);
+    if (code != ERROR_NONE)
+        return code;
+    watch_names(server);
     settings_follow(&server->settings, server->peers, server->clients);
     /* Said before the server runs: from then on the settings are its own. */
     REPORT(&server->report, REPORT_INFO, "raftd",
@@ -450,6 +465,7 @@ static void close_all(struct mailraft *server)
     announce_stop(server);
     if (server->clients != NULL)
         clients_destroy(server->clients);
+    name_watch_deinit(&server->name_watch);
     tls_destroy(server->tls);
     close_trace(server);
     if (server->history != NULL)

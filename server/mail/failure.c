@@ -43,6 +43,9 @@
       "ERR too few voters are reachable to continue without server %u: start them first")         \
     X(MEMBER_NO_SPACE,                                                                            \
       "ERR changing server %u would leave too few voters with free disk space; free space first") \
+    X(MEMBER_TOO_SMALL, "ERR as a voter, server %u would lower the quota below the stored data, " \
+                        "which stops writes: "                                                    \
+                        "enlarge it, delete keys, or use --force; nothing changed")               \
     X(MEMBER_TOO_MANY, "ERR server %u exceeds the limit of 32 members, including those leaving")  \
     X(MEMBER_ADDRESS_TAKEN,                                                                       \
       "ERR the address of server %u is used by another member; nothing changed")                  \

@@ -195,6 +195,8 @@ struct peers {
     struct dials dials;
     struct faults faults;
     struct said crowd; /* that a server cannot be called */
+    struct other_cluster other_cluster;
+    u64 other_cluster_ns; /* the time of its last handshake */
     /* Not guarded. */
     struct configuration file; /* the `server` lines at start-up */
     struct mail_slot *slot;
@@ -318,6 +320,9 @@ WARN_UNUSED enum error_code greeting_receive(struct greeting *greeting, int sock
 /* Sends a first frame; it fits into the empty buffer of a new socket. */
 WARN_UNUSED enum error_code greeting_send(int socket, struct tls_stream *tls, bool answer,
                                           const struct hello *hello, struct error *error);
+
+/* Records an authenticated hello or reply if it is from another cluster. Thread: any. */
+void other_cluster_note(struct peers *peers, const struct hello *hello);
 
 /* What this server shows now. Thread: any. */
 struct hello handshake_hello(struct peers *peers, server_id to);

@@ -545,6 +545,19 @@ struct transport *peers_transport(struct peers *peers)
     return &peers->transport;
 }
 
+const char *peers_listening(const struct peers *peers)
+{
+    return peers->door.listeners.names;
+}
+
+bool peers_dialled_address(struct peers *peers, u32 n, char address[ADDRESS_SIZE])
+{
+    if (n >= atomic_load_explicit(&peers->count, memory_order_acquire))
+        return false;
+    peer_address(peers->peer[n], address);
+    return true;
+}
+
 u32 peers_status(struct peers *peers, struct peer_status *status, u32 capacity)
 {
     u32 count = atomic_load_explicit(&peers->count, memory_order_acquire);

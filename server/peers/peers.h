@@ -131,4 +131,18 @@ u32 peers_status(struct peers *peers, struct peer_status *status, u32 capacity);
  * reconnection takes, or an injected fault has the same effect. Thread: any. */
 bool peers_is_unreachable(struct peers *peers, server_id id);
 
+/* An authenticated server of another cluster that keeps calling this one, or keeps replying at a
+ * member's address. All zeros: none. Thread: any. */
+struct other_cluster {
+    server_id server;
+    u64 uuid;
+};
+struct other_cluster peers_other_cluster(struct peers *peers);
+
+/* The IP addresses that the peer port listens on, as in struct listeners. Thread: any. */
+const char *peers_listening(const struct peers *peers);
+
+/* Where peer number `n`, from 0, is dialled; "": nowhere. False: there are fewer. Thread: any. */
+bool peers_dialled_address(struct peers *peers, u32 n, char address[ADDRESS_SIZE]);
+
 #endif

@@ -91,9 +91,10 @@ static enum error_code shake_hands(struct peer *peer, int socket, u64 deadline_n
         code = secure_judge(peer->peers, peer->id, peer->tls, error);
     if (code == ERROR_NONE)
         code = check_secret(secrets, &hello, answer, error);
-    if (code == ERROR_NONE)
-        code = handshake_judge_answer(peer, answer, error);
-    return code;
+    if (code != ERROR_NONE)
+        return code;
+    other_cluster_note(peer->peers, answer);
+    return handshake_judge_answer(peer, answer, error);
 }
 
 /* Also ends the TLS on it. */

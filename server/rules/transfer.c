@@ -103,6 +103,7 @@ bool transfer_may_succeed_later(enum transfer_result result)
     case MEMBER_ADDRESS_BAD:
     case MEMBER_WAIT:
     case MEMBER_TOO_OLD:
+    case MEMBER_TOO_SMALL:
         return false;
     }
     UNREACHABLE();

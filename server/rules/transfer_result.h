@@ -40,7 +40,8 @@
     X(MEMBER_WAIT)          \
     X(MEMBER_TOO_OLD)       \
     X(MEMBER_NO_SPACE)      \
-    X(TRANSFER_DIVERGED)
+    X(TRANSFER_DIVERGED)    \
+    X(MEMBER_TOO_SMALL)
 
 enum transfer_result {
 #define X(name) name,

@@ -35,6 +35,23 @@ const char *health_verdict_word(enum health_verdict verdict)
     return verdicts[verdict];
 }
 
+static const char *rounded_bytes(u64 bytes, char text[QUANTITY_TEXT_SIZE])
+{
+    u64 unit = bytes >= 10 * MIB ? MIB : bytes >= 10 * KIB ? KIB : 1;
+    return quantity_format_bytes(bytes / unit * unit, text);
+}
+
+const char *health_quota_drop(const char *quota, u64 from_bytes, u64 to_bytes,
+                              char text[QUOTA_DROP_TEXT_SIZE])
+{
+    char from[QUANTITY_TEXT_SIZE];
+    char to[QUANTITY_TEXT_SIZE];
+    (void)snprintf(text, QUOTA_DROP_TEXT_SIZE, "the %.8s quota from %.20s to %.20s", quota,
+                   from_bytes != 0 ? rounded_bytes(from_bytes, from) : "unlimited",
+                   rounded_bytes(to_bytes, to));
+    return text;
+}
+
 /* ---- what is wrong ---- */
 
 static void PRINTF_LIKE(4, 5) say(struct health *health, enum health_kind kind,
@@ -354,6 +371,29 @@ static void judge_members(const struct server_status *status, const struct confi
     }
 }
 
+static void judge_promotion(const struct server_status *status, struct health *health)
+{
+    char drop[QUOTA_DROP_TEXT_SIZE];
+    const struct status_member *self = member_of(status, (server_id)status->raft_id);
+    if (self != NULL && self->held)
+        COMPLAIN(health, HEALTH_PROMOTION, "it " HEALTH_HELD "; " HEALTH_HELD_ADVICE,
+                 health_quota_drop(self->lowers, self->quota_from, self->quota_to, drop),
+                 self->head.server);
+}
+
+/* Only warnings: either cluster may be the one to keep, and the server may be reachable anyway. */
+static void judge_network(const struct health_world *world, struct health *health)
+{
+    if (world->other_server != SERVER_NONE)
+        COMPLAIN(health, HEALTH_CLUSTERS,
+                 "two clusters meet at a member's address: server %" PRIu32
+                 " of cluster %016" PRIx64
+                 " is running too, and both clusters may accept writes and grant the same lock",
+                 world->other_server, world->other_cluster);
+    if (world->address[0] != '\0')
+        COMPLAIN(health, HEALTH_ADDRESS, "%s", world->address);
+}
+
 /* ---- all of it ---- */
 
 /* A server that lacks space still serves reads and deletes, and fails `applied` once it falls
@@ -376,6 +416,7 @@ void health_judge(const struct server_status *status, const struct health_world 
     judge_thread(status, health);
     judge_disk(status, health);
     judge_clients(world, health);
+    judge_network(world, health);
     if (world->certificate[0] != '\0')
         COMPLAIN(health, HEALTH_CERTIFICATE, "%s", world->certificate);
     if (world->restart[0] != '\0')
@@ -396,6 +437,7 @@ void health_judge(const struct server_status *status, const struct health_world 
         judge_history(status, health);
         judge_identities(status, health);
         judge_members(status, world->written, health);
+        judge_promotion(status, health);
     } else {
         COMPLAIN(health, HEALTH_LEADER, "no status is available yet");
     }

@@ -31,7 +31,10 @@
     X(DIRECTORY, "directory", true)      \
     X(LINKS, "links", false)             \
     X(EXPIRY, "expiry", false)           \
-    X(RESTART, "restart", false)
+    X(RESTART, "restart", false)         \
+    X(CLUSTERS, "clusters", false)       \
+    X(ADDRESS, "address", false)         \
+    X(PROMOTION, "promotion", false)
 
 enum health_kind {
 #define X(name, word, serves) HEALTH_##name,
@@ -99,6 +102,12 @@ enum {
 #define HEALTH_REMOVE_DEAD                                    \
     "if its host is lost, run raftctl member remove %" PRIu32 \
     ", because dead voters raise the quorum"
+#define HEALTH_ON_LOOPBACK "resolves to loopback"
+#define HEALTH_SET_BIND    "set peer-bind and client-bind to 0.0.0.0"
+/* %s is from health_quota_drop. */
+#define HEALTH_HELD "stays a learner: its vote would lower %s, below the stored data"
+#define HEALTH_HELD_ADVICE \
+    "enlarge it, delete keys, or run raftctl member promote %" PRIu32 " --force"
 
 struct health_check {
     enum health_verdict verdict;
@@ -128,6 +137,9 @@ struct health_world {
     u64 log_file_bytes;                  /* the log's next file takes so much; 0: not known */
     u64 resident_bytes;                  /* of this process */
     u64 memory_bytes;                    /* available to it; 0: unknown */
+    server_id other_server;              /* of another cluster, in a recent handshake; 0: none */
+    u64 other_cluster;                   /* that cluster's UUID */
+    char address[HEALTH_WHY_SIZE];       /* why its name does not lead to it; "": it does */
 };
 
 void health_judge(const struct server_status *status, const struct health_world *world,
@@ -146,6 +158,11 @@ static inline bool health_removal_helps(u32 voters, u32 dead)
 {
     return dead * 2 < voters && (voters - dead) / 2 < voters / 2;
 }
+
+enum { QUOTA_DROP_TEXT_SIZE = 80 };
+/* "the memory quota from 3968MiB to 64MiB". `from_bytes` is 0 for no limit. Returns `text`. */
+const char *health_quota_drop(const char *quota, u64 from_bytes, u64 to_bytes,
+                              char text[QUOTA_DROP_TEXT_SIZE]);
 
 const char *health_word(enum health_kind kind);
 const char *health_verdict_word(enum health_verdict verdict);

@@ -32,13 +32,14 @@ enum status_unit { STATUS_PLAIN, STATUS_BYTES, STATUS_US, STATUS_MS, STATUS_SECO
 /* Parts of a status that are not always there: a bit each in its `parts`. */
 enum status_part {
     STATUS_ALWAYS = 0,
-    STATUS_SERVER = 1,    /* the server's thread has said something, now or before it stalled */
-    STATUS_STALL = 2,     /* that thread has stalled */
-    STATUS_REPAIR = 4,    /* the disk has lost entries */
-    STATUS_LEADER = 8,    /* it leads */
-    STATUS_TRANSFER = 16, /* and hands leadership over */
-    STATUS_SNAPSHOT = 32, /* of a peer: it gets a snapshot */
-    STATUS_PREFERRED = 64 /* of a peer: it has a higher priority than the leader */
+    STATUS_SERVER = 1,     /* the server's thread has said something, now or before it stalled */
+    STATUS_STALL = 2,      /* that thread has stalled */
+    STATUS_REPAIR = 4,     /* the disk has lost entries */
+    STATUS_LEADER = 8,     /* it leads */
+    STATUS_TRANSFER = 16,  /* and hands leadership over */
+    STATUS_SNAPSHOT = 32,  /* of a peer: it gets a snapshot */
+    STATUS_PREFERRED = 64, /* of a peer: it has a higher priority than the leader */
+    STATUS_LOWERS = 128    /* of a member: its vote lowers a quota, or would */
 };
 
 #define STATUS_DURATIONS(name, help)                       \
@@ -58,7 +59,11 @@ enum status_part {
     X(HEX, directory, STATUS_PLAIN, STATUS_ALWAYS)    \
     X(GAUGE, readmitted, STATUS_PLAIN, STATUS_ALWAYS) \
     X(GAUGE, change, STATUS_PLAIN, STATUS_ALWAYS)     \
-    X(WORD, becomes, STATUS_PLAIN, STATUS_ALWAYS)
+    X(WORD, becomes, STATUS_PLAIN, STATUS_ALWAYS)     \
+    X(WORD, lowers, STATUS_PLAIN, STATUS_LOWERS)      \
+    X(GAUGE, quota_from, STATUS_BYTES, STATUS_LOWERS) \
+    X(GAUGE, quota_to, STATUS_BYTES, STATUS_LOWERS)   \
+    X(FLAG, held, STATUS_PLAIN, STATUS_LOWERS)
 
 /* raft_peer_N: the leader's view of another server. */
 #define STATUS_PEER_FIELDS(X)                                \

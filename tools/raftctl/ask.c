@@ -12,6 +12,7 @@
 #include "server/settings/overrides.h"
 #include "tools/lib/explain/judge.h"
 #include "tools/raftctl/conf.h"
+#include "tools/raftctl/own_server.h"
 #include "tools/raftctl/secure.h"
 
 enum { ALIVE_MS = 1000 }; /* how often it is tried whether a server that takes its time is alive */
@@ -63,17 +64,31 @@ enum error_code ask_prepare(struct raftctl *raftctl, struct error *error)
     enum error_code code = choose_targets(raftctl, error);
     if (code == ERROR_NONE)
         code = credentials_find(&own, raftctl->settings.values.requirepass, error);
-    return code == ERROR_NONE ? secure_begin(raftctl, own.are_given, error) : code;
+    if (code == ERROR_NONE)
+        code = secure_begin(raftctl, own.are_given, error);
+    if (code == ERROR_NONE)
+        own_server_find(raftctl, &own);
+    return code;
+}
+
+static enum error_code begin_call(const struct target *target, u64 timeout_ns,
+                                  struct caller **connection, struct error *error)
+{
+    char local[ADDRESS_SIZE];
+    bool is_own = own_server_is(target->address, local);
+    enum error_code code =
+        caller_begin(is_own ? local : target->address, timeout_ns, connection, error);
+    if (code == ERROR_NONE)
+        secure_caller(*connection, is_own);
+    return code;
 }
 
 enum error_code ask_begin(const struct raftctl *raftctl, const struct target *target,
                           struct caller **connection, struct error *error)
 {
-    enum error_code code = caller_begin(target->address, raftctl->timeout_ns, connection, error);
-    if (code == ERROR_NONE) {
-        secure_caller(*connection);
+    enum error_code code = begin_call(target, raftctl->timeout_ns, connection, error);
+    if (code == ERROR_NONE)
         caller_say_who(*connection, &own);
-    }
     return code;
 }
 
@@ -140,6 +155,7 @@ static void go_on(const struct raftctl *raftctl, struct target *target)
 
 void ask_all(struct raftctl *raftctl)
 {
+    own_server_find(raftctl, &own);
     u64 deadline_ns = clock_monotonic_ns() + raftctl->timeout_ns;
     for (u32 i = 0; i < raftctl->target_count; i++)
         begin_question(raftctl, &raftctl->targets[i]);
@@ -318,9 +334,7 @@ enum error_code ask_for_server(struct raftctl *raftctl, const struct target **ch
 enum error_code ask_connect(const struct target *target, u64 timeout_ns, struct caller **connection,
                             struct error *error)
 {
-    enum error_code code = caller_begin(target->address, timeout_ns, connection, error);
-    if (code == ERROR_NONE)
-        secure_caller(*connection);
+    enum error_code code = begin_call(target, timeout_ns, connection, error);
     if (code == ERROR_NONE)
         code = caller_connect(*connection, timeout_ns, error);
     if (code == ERROR_NONE) {

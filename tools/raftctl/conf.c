@@ -36,7 +36,7 @@ static bool is_unconfigured(void)
     return unconfigured;
 }
 
-static const char *path_of(const struct raftctl *raftctl)
+const char *conf_path(const struct raftctl *raftctl)
 {
     static const char *found; /* searched for once */
     const char *variable = getenv("MAILRAFT_CONFIG");
@@ -52,7 +52,7 @@ static const char *path_of(const struct raftctl *raftctl)
 static enum error_code load_as_written(struct raftctl *raftctl, struct error *error)
 {
     struct buffer given;
-    const char *path = path_of(raftctl);
+    const char *path = conf_path(raftctl);
     if (path == default_path && access(path, F_OK) != 0 && errno == ENOENT)
         path = NULL;
     buffer_init(&given);
@@ -73,7 +73,7 @@ enum error_code conf_load(struct raftctl *raftctl, struct error *error)
 {
     enum error_code code = load_as_written(raftctl, error);
     if (code == ERROR_NONE)
-        locate_named_files(&raftctl->settings.values, path_of(raftctl));
+        locate_named_files(&raftctl->settings.values, conf_path(raftctl));
     return code;
 }
 
@@ -129,7 +129,7 @@ static enum error_code remove_server(const void *context, struct buffer *text, s
     u64 id;
     if (quantity_parse_u64(words[1], &id) && id > 0 && config_comment_out(text, "server", id))
         return ERROR_NONE;
-    return error_set(error, ERROR_USAGE, "%s has no server %.32s", path_of(raftctl), words[1]);
+    return error_set(error, ERROR_USAGE, "%s has no server %.32s", conf_path(raftctl), words[1]);
 }
 
 static enum error_code edit(struct raftctl *raftctl, rewrite_editor *editor, struct error *error)
@@ -139,7 +139,7 @@ static enum error_code edit(struct raftctl *raftctl, rewrite_editor *editor, str
     raftctl->settings.is_tool = true;
     enum error_code code = overrides_add_environment(&given, error);
     if (code == ERROR_NONE)
-        code = rewrite_with(&raftctl->settings, path_of(raftctl), overrides_text(&given), editor,
+        code = rewrite_with(&raftctl->settings, conf_path(raftctl), overrides_text(&given), editor,
                             raftctl, error);
     buffer_deinit(&given);
     return code;
@@ -160,7 +160,7 @@ static enum error_code print_next_id(const struct raftctl *raftctl, struct error
 {
     struct buffer text;
     buffer_init(&text);
-    enum error_code code = config_read(path_of(raftctl), &text, error);
+    enum error_code code = config_read(conf_path(raftctl), &text, error);
     if (code == ERROR_NONE)
         printf("%" PRIu64 "\n", config_highest_number(&text, "server") + 1);
     buffer_deinit(&text);

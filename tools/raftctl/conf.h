@@ -9,6 +9,9 @@
  * no server is configured, sets raftctl->standalone. Errors: settings_load's. */
 WARN_UNUSED enum error_code conf_load(struct raftctl *raftctl, struct error *error);
 
+/* The file that conf_load reads. */
+const char *conf_path(const struct raftctl *raftctl);
+
 /* With -s: reads no file, but takes the password and TLS settings from the variables. */
 WARN_UNUSED enum error_code conf_load_environment(struct raftctl *raftctl, struct error *error);
 

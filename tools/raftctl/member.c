@@ -12,6 +12,7 @@
 #include "common/progress_bar.h"
 #include "tools/lib/explain/json.h"
 #include "tools/lib/explain/judge.h"
+#include "tools/lib/explain/voter_quotas.h"
 #include "tools/raftctl/subcommand.h"
 
 static struct {
@@ -130,10 +131,16 @@ static void progress_words(const struct target *leader, server_id id, bool may_b
 static void print_listed(const struct target *leader, const struct listed *listed)
 {
     char words[SENTENCE_SIZE] = "";
-    if (strcmp(listed->becomes, "voter") == 0 && listed->voter == 0)
+    struct member_quota quota = voter_quotas_of(leader, listed->id);
+    if (quota.is_held)
+        (void)snprintf(words, sizeof(words), HEALTH_HELD, quota.drop);
+    else if (strcmp(listed->becomes, "voter") == 0 && listed->voter == 0)
         progress_words(leader, listed->id, false, words);
     else if (strcmp(listed->becomes, "gone") == 0)
         (void)snprintf(words, sizeof(words), "leaves with change %" PRIu64, listed->change);
+    else if (quota.drop[0] != '\0')
+        (void)snprintf(words, sizeof(words), "%s %s",
+                       listed->voter != 0 ? "lowers" : "its vote would lower", quota.drop);
     printf("%3u  %-7s  %-21s  %-21s  %s\n", listed->id, listed->voter != 0 ? "voter" : "learner",
            listed->peer, listed->client[0] != '\0' ? listed->client : "-", words);
 }
@@ -242,6 +249,30 @@ static void say_progress(const struct target *leader, u64 change, bool is_early,
     (void)fflush(stdout);
 }
 
+/* Fails if the change waits for a held learner. With --force, it repeats the force instead: a new
+ * leader does not know of it. */
+static enum error_code check_held(const struct target *leader, u64 change, struct error *error)
+{
+    struct listed listed;
+    for (const char *at = leader->info; next_listed(leader, &at, &listed);) {
+        struct member_quota quota = voter_quotas_of(leader, listed.id);
+        if (listed.change != change || !quota.is_held)
+            continue;
+        if (!options.force)
+            return error_set(error, ERROR_UNAVAILABLE,
+                             "server %u " HEALTH_HELD "; " HEALTH_HELD_ADVICE, listed.id,
+                             quota.drop, listed.id);
+        char id[16];
+        const char *const words[] = {"RAFT.MEMBER", "PROMOTE", id, "FORCE"};
+        struct answer *reply = NULL;
+        struct error ignored; /* the next look tries again */
+        (void)snprintf(id, sizeof(id), "%u", listed.id);
+        (void)!ask_one(leader, ANSWER_NS, ARRAY_LENGTH(words), words, &reply, &ignored);
+        answer_free(reply);
+    }
+    return ERROR_NONE;
+}
+
 /* Prints how it goes on, and returns when it is committed how it has ended. Blocks. */
 static enum error_code follow(struct raftctl *raftctl, u64 change, struct error *error)
 {
@@ -263,6 +294,10 @@ static enum error_code follow(struct raftctl *raftctl, u64 change, struct error 
         heard_ns = now_ns;
         if (!has_ended(leader, change, error)) {
             ended_by = 0;
+            if (check_held(leader, change, error) != ERROR_NONE) {
+                progress_bar_end(&progress);
+                return error->code;
+            }
             say_progress(leader, change, now_ns < began_ns + FIRST_REPLY_NS, said, &progress);
             continue;
         }
@@ -357,6 +392,32 @@ static enum error_code give(struct raftctl *raftctl, struct order *order, u64 *c
     }
 }
 
+/* To an order that a change in progress already fulfils, the leader replies with the server's ID.
+ * Returns that change, or else the reply. */
+static u64 change_of_reply(const struct target *leader, u64 reply)
+{
+    struct listed listed;
+    u64 change = reply;
+    for (const char *at = leader != NULL ? leader->info : ""; next_listed(leader, &at, &listed);) {
+        if (listed.id == reply && listed.change != 0 && strcmp(listed.becomes, "voter") == 0)
+            change = listed.change;
+    }
+    return change;
+}
+
+/* The leader's refusal has no figures. */
+static void print_refused_drop(const struct target *leader, const struct error *refusal)
+{
+    static const char start[] = "ERR as a voter, server ";
+    if (leader == NULL || strncmp(refusal->text, start, strlen(start)) != 0)
+        return;
+    server_id id = (server_id)strtoul(refusal->text + strlen(start), NULL, 10);
+    struct member_quota quota = voter_quotas_of(leader, id);
+    if (quota.drop[0] != '\0')
+        (void)fprintf(stderr, "server %u would lower %s; the data takes %" PRIu64 " bytes\n", id,
+                      quota.drop, info_number(leader, "raft_state_bytes"));
+}
+
 static enum error_code member_run(struct raftctl *raftctl, struct error *error)
 {
     struct order order = {.words = {"RAFT.MEMBER"}, .count = 1};
@@ -373,8 +434,11 @@ static enum error_code member_run(struct raftctl *raftctl, struct error *error)
     enum error_code code = add_addresses(raftctl, &order, error);
     if (code == ERROR_NONE)
         code = give(raftctl, &order, &change, error);
-    if (code != ERROR_NONE)
+    if (code != ERROR_NONE) {
+        print_refused_drop(ask_leader(raftctl), error);
         return code;
+    }
+    change = change_of_reply(ask_leader(raftctl), change);
     if (strcasecmp(options.words[0], "readmit") == 0) {
         printf("server %s is readmitted: it votes as soon as its log has caught up\n",
                options.words[1]);
@@ -394,7 +458,8 @@ enum { OPTION_LEARNER = 256, OPTION_NO_WAIT };
 static const struct argp_option option_table[] = {
     {"learner", OPTION_LEARNER, NULL, 0, "add the server as a non-voting member", 0},
     {"force", 'f', NULL, 0,
-     "proceed even if the remaining voters have no reachable majority; writes fail until they do",
+     "proceed even if writes then fail: the remaining voters have no reachable majority, or a new "
+     "voter lowers a quota below the stored data",
      0},
     {"no-wait", OPTION_NO_WAIT, NULL, 0, "do not wait for the change to complete", 0},
     {"write-out", 'w', "FORMAT", 0, "output format of list: table (default) or json", 0},

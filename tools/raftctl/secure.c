@@ -86,9 +86,12 @@ static void reload_certificates(void)
     pthread_mutex_unlock(&lock);
 }
 
-void secure_caller(struct caller *caller)
+void secure_caller(struct caller *caller, bool is_own_host)
 {
+    struct tool_tls choice = chosen;
+    if (is_own_host && choice.server_name == NULL)
+        choice.server_name = "";
     if (chosen.tls != NULL)
         reload_certificates();
-    caller_secure_tool(caller, &chosen);
+    caller_secure_tool(caller, &choice);
 }

@@ -14,7 +14,9 @@ extern const struct argp_child secure_options[];
 WARN_UNUSED enum error_code secure_begin(const struct raftctl *raftctl, bool has_password,
                                          struct error *error);
 
-/* Lets a new connection speak TLS: from the beginning, or when the server wants it. */
-void secure_caller(struct caller *caller);
+/* Lets a new connection speak TLS: from the beginning, or when the server wants it. No
+ * certificate names the local address of this host's server (own_server.h), so there only the CA is
+ * checked. */
+void secure_caller(struct caller *caller, bool is_own_host);
 
 #endif

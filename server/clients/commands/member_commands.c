@@ -17,21 +17,21 @@ struct member_word {
     u32 servers_max;
     u32 addresses_min;
     u32 addresses_max;
-    const char *option; /* NULL: none */
+    bool may_force;
     const char *takes;
 };
 
 #define ADDRESS_WORDS "host:port [host:port for clients]"
 
 static const struct member_word member_words[] = {
-    {"ADD", MEMBERSHIP_ADD, 0, 1, 1, 2, "LEARNER", "[server] " ADDRESS_WORDS " [LEARNER]"},
-    {"REMOVE", MEMBERSHIP_REMOVE, 1, 1, 0, 0, "FORCE", "server [FORCE]"},
-    {"PROMOTE", MEMBERSHIP_PROMOTE, 1, 1, 0, 0, NULL, "server"},
-    {"DEMOTE", MEMBERSHIP_DEMOTE, 1, 1, 0, 0, "FORCE", "server [FORCE]"},
-    {"REPLACE", MEMBERSHIP_REPLACE, 1, 2, 0, 2, "FORCE",
+    {"ADD", MEMBERSHIP_ADD, 0, 1, 1, 2, true, "[server] " ADDRESS_WORDS " [LEARNER] [FORCE]"},
+    {"REMOVE", MEMBERSHIP_REMOVE, 1, 1, 0, 0, true, "server [FORCE]"},
+    {"PROMOTE", MEMBERSHIP_PROMOTE, 1, 1, 0, 0, true, "server [FORCE]"},
+    {"DEMOTE", MEMBERSHIP_DEMOTE, 1, 1, 0, 0, true, "server [FORCE]"},
+    {"REPLACE", MEMBERSHIP_REPLACE, 1, 2, 0, 2, true,
      "server [next server] [" ADDRESS_WORDS "] [FORCE]"},
-    {"SET", MEMBERSHIP_SET, 1, SERVERS_MAX, 0, 0, "FORCE", "server... [FORCE]"},
-    {"MOVE", MEMBERSHIP_MOVE, 1, 1, 1, 2, NULL, "server " ADDRESS_WORDS},
+    {"SET", MEMBERSHIP_SET, 1, SERVERS_MAX, 0, 0, true, "server... [FORCE]"},
+    {"MOVE", MEMBERSHIP_MOVE, 1, 1, 1, 2, false, "server " ADDRESS_WORDS},
 };
 
 /* The arguments behind the subcommand, by kind. */
@@ -40,7 +40,8 @@ struct member_arguments {
     server_id servers[SERVERS_MAX];
     u32 address_count;
     char addresses[2][ADDRESS_SIZE];
-    bool option;
+    bool learner;
+    bool force;
 };
 
 static bool take_argument(const struct member_word *word, const struct kv_argument *argument,
@@ -57,8 +58,11 @@ static bool take_argument(const struct member_word *word, const struct kv_argume
     if (!argument_text(argument, text, sizeof(text)))
         return false;
     if (strchr(text, ':') == NULL) {
-        taken->option = word->option != NULL && strcasecmp(text, word->option) == 0;
-        return taken->option;
+        bool learner = word->kind == MEMBERSHIP_ADD && strcasecmp(text, "LEARNER") == 0;
+        bool force = word->may_force && strcasecmp(text, "FORCE") == 0;
+        taken->learner |= learner;
+        taken->force |= force;
+        return learner || force;
     }
     if (taken->address_count == word->addresses_max)
         return false;
@@ -70,8 +74,8 @@ static struct membership_order order_of(const struct member_word *word,
                                         const struct member_arguments *taken)
 {
     struct membership_order order = {.kind = word->kind, .server = taken->servers[0]};
-    order.learner = word->kind == MEMBERSHIP_ADD && taken->option;
-    order.force = word->kind != MEMBERSHIP_ADD && taken->option;
+    order.learner = taken->learner;
+    order.force = taken->force;
     if (word->kind == MEMBERSHIP_REPLACE) {
         order.replaced = taken->servers[0];
         order.server = taken->servers[1];

@@ -73,6 +73,11 @@ void clients_tune(struct clients *clients, const struct clients_options *options
     clients_wake(clients);
 }
 
+const char *clients_listening(const struct clients *clients)
+{
+    return clients->port->listeners.names;
+}
+
 void clients_count(const struct clients *clients, u32 *connections, u32 *connections_max)
 {
     *connections = clients->account.connections;

@@ -34,6 +34,8 @@ struct observed {
     bool log_deleted;
     bool snapshot_deleted;
     member_set dead_voters; /* that have been logged in this configuration, by position */
+    member_set held;        /* the same for learners whose vote would stop writes, */
+    member_set lowering;    /* and for voters that lower the memory quota */
     struct observed_progress peers[SERVERS_MAX]; /* by position in the leadership */
 };
 

@@ -7,6 +7,7 @@
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/membership/bootstrap.h"
 #include "server/rules/membership/lineage.h"
+#include "server/rules/membership/membership.h"
 #include "server/status/health.h"
 #include "server/storage/deleted.h"
 
@@ -65,7 +66,7 @@ static void log_configuration(struct server *server)
                "the feature level %s %" PRIu32 " event=feature_level index=%" PRIu64,
                seen->configuration == 0 ? "is" : "rose to", now->feature, now->index);
     log_members(server, now);
-    seen->dead_voters = 0;
+    seen->dead_voters = seen->held = seen->lowering = 0;
     seen->level = now->feature;
     seen->configuration = now->index;
 }
@@ -158,6 +159,36 @@ static void log_dead_voters(struct server *server, u64 now_ns)
     server->observed.dead_voters = dead;
 }
 
+static void log_quota_drops(struct server *server)
+{
+    const struct raft *raft = &server->raft;
+    const struct leadership *leadership = server->lead != NULL ? &server->lead->leadership : NULL;
+    struct observed *seen = &server->observed;
+    member_set held = 0;
+    member_set lowering = 0;
+    for (u32 p = 0; p < raft->configuration.count; p++) {
+        char words[QUOTA_DROP_TEXT_SIZE];
+        server_id id = raft->configuration.members[p].id;
+        struct quota_drop drop = membership_quota_drop(raft, leadership, p);
+        if (drop.quota == NULL)
+            continue;
+        held |= (member_set)membership_is_held(raft, leadership, p) << p;
+        if (leadership != NULL && strcmp(drop.quota, "memory") == 0)
+            lowering |= raft->configuration.voters & (member_set)1 << p;
+        (void)health_quota_drop(drop.quota, drop.from_bytes, drop.to_bytes, words);
+        if (((held & ~seen->held) >> p & 1) != 0)
+            REPORT(server->world.report, REPORT_WARN, "server",
+                   "server %" PRIu32 " " HEALTH_HELD "; " HEALTH_HELD_ADVICE
+                   " event=promotion_held",
+                   id, words, id);
+        if (((lowering & ~seen->lowering) >> p & 1) != 0)
+            REPORT(server->world.report, REPORT_INFO, "server",
+                   "server %" PRIu32 " lowers %s event=quota_lowered", id, words);
+    }
+    seen->held = held;
+    seen->lowering = lowering;
+}
+
 void operator_log_look(struct server *server, u64 now_ns)
 {
     if (server->world.tell == NULL)
@@ -169,4 +200,5 @@ void operator_log_look(struct server *server, u64 now_ns)
     server->observed.files_at_ns = now_ns + NS_PER_S;
     log_files(server);
     log_dead_voters(server, now_ns);
+    log_quota_drops(server);
 }

@@ -11,6 +11,7 @@
 #include "server/replica/reporting/tolerance.h"
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/identity/trust.h"
+#include "server/rules/membership/membership.h"
 #include "server/rules/placement/priority.h"
 #include "server/rules/placement/successor.h"
 #include "server/rules/reason_text.h"
@@ -331,6 +332,24 @@ static void take_members(const struct configuration *configuration, struct serve
     }
 }
 
+static void take_quota_drops(const struct raft *raft, const struct leadership *leadership,
+                             struct server_status *status)
+{
+    for (u32 position = 0; position < raft->configuration.count; position++) {
+        struct status_member *member = &status->member[position];
+        struct quota_drop drop = membership_quota_drop(raft, leadership, position);
+        if (drop.quota == NULL)
+            continue;
+        member->head.parts |= STATUS_LOWERS;
+        member->lowers = drop.quota;
+        member->quota_from = drop.from_bytes;
+        member->quota_to = drop.to_bytes;
+        member->held = membership_is_held(raft, leadership, position);
+    }
+    if (leadership != NULL)
+        status->raft_memory_quota_server = voter_quota_smallest(raft, leadership);
+}
+
 /* Whom this server does not recognise, and whether the others recognise it. */
 static void take_trust(const struct raft *raft, struct server_status *status)
 {
@@ -499,6 +518,7 @@ void server_take_status(struct server *server, const struct leader_pending *lead
     take_outlets(&server->world, status);
     take_snapshots(server, status);
     take_members(&server->raft.configuration, status);
+    take_quota_drops(&server->raft, lead != NULL ? &lead->leadership : NULL, status);
     take_trust(&server->raft, status);
     take_votes(&server->votes_given, status);
     struct clock_offset offset =

@@ -182,6 +182,40 @@ static server_id leaves_only_diverged(const struct raft *raft, struct leadership
     return diverged;
 }
 
+struct quota_drop membership_quota_drop(const struct raft *raft,
+                                        const struct leadership *leadership, u32 position)
+{
+    const struct configuration *configuration = &raft->configuration;
+    u64 change = configuration->members[position].plan.change;
+    member_set bit = (member_set)1 << position;
+    member_set voters = configuration->voters;
+    member_set after =
+        joins(configuration, position, change) ? voters_after(configuration, change) : voters | bit;
+    return voter_quota_drop(raft, leadership, position, voters & ~bit, after);
+}
+
+static bool is_forced(const struct leadership *leadership, u32 position, u64 change)
+{
+    return leadership != NULL && leadership->peers[position].forced_change == change;
+}
+
+bool membership_is_held(const struct raft *raft, const struct leadership *leadership, u32 position)
+{
+    u64 change = raft->configuration.members[position].plan.change;
+    return joins(&raft->configuration, position, change) &&
+           !is_forced(leadership, position, change) &&
+           membership_quota_drop(raft, leadership, position).below_data;
+}
+
+/* A new leader does not know the size of the data before it has applied its predecessors' log. */
+static bool quota_permits(const struct raft *raft, const struct leadership *leadership,
+                          u32 position, u64 change)
+{
+    struct quota_drop drop = membership_quota_drop(raft, leadership, position);
+    return drop.quota == NULL || is_forced(leadership, position, change) ||
+           (!drop.below_data && raft->last_applied >= leadership->first_index);
+}
+
 /* The first server that the change still waits for; SERVER_NONE: none. */
 static server_id waits_for(const struct raft *raft, struct leadership *leadership,
                            const struct configuration *configuration, u64 change, u64 now_ns)
@@ -192,7 +226,8 @@ static server_id waits_for(const struct raft *raft, struct leadership *leadershi
             continue;
         const struct progress *progress = leadership_peer(leadership, member->id);
         if (member->directory_id == 0 || progress == NULL ||
-            !catch_up_is_ready(raft, progress, now_ns))
+            !catch_up_is_ready(raft, progress, now_ns) ||
+            !quota_permits(raft, leadership, (u32)(progress - leadership->peers), change))
             return member->id;
     }
     return SERVER_NONE;
@@ -407,6 +442,76 @@ static enum transfer_result make(struct making *making)
     return MEMBER_UNKNOWN;
 }
 
+/* A learner that the new change would hold; SERVER_NONE: none, or it has not reported yet. */
+static server_id first_too_small(const struct raft *raft, const struct leadership *leadership,
+                                 const struct making *making)
+{
+    const struct configuration *changed = &making->changed;
+    if (changed->count != raft->configuration.count) /* the server joins only now */
+        return SERVER_NONE;
+    member_set after = voters_after(changed, making->number);
+    for (u32 p = 0; p < changed->count; p++) {
+        if (joins(changed, p, making->number) &&
+            voter_quota_drop(raft, leadership, p, changed->voters, after).below_data)
+            return changed->members[p].id;
+    }
+    return SERVER_NONE;
+}
+
+static void force_votes(const struct raft *raft, struct leadership *leadership, u64 change)
+{
+    for (u32 p = 0; p < raft->configuration.count; p++) {
+        if (joins(&raft->configuration, p, change))
+            leadership->peers[p].forced_change = change;
+    }
+}
+
+/* The position of the learner, if the order asks for a vote that a change is already going to
+ * give it; else -1. */
+static int awaits_vote(const struct configuration *configuration,
+                       const struct membership_order *order)
+{
+    int position = configuration_position(configuration, order->server);
+    if (position < 0)
+        return -1;
+    u64 change = configuration->members[position].plan.change;
+    const struct member *replaced = configuration_member(configuration, order->replaced);
+    bool repeats =
+        order->kind == MEMBERSHIP_PROMOTE ||
+        (order->kind == MEMBERSHIP_ADD && !order->learner &&
+         strcmp(order->peer_address, configuration->members[position].peer_address) == 0) ||
+        (order->kind == MEMBERSHIP_REPLACE && replaced != NULL && replaced->plan.change == change);
+    return repeats && joins(configuration, (u32)position, change) ? position : -1;
+}
+
+/* Why the change cannot begin; TRANSFER_BEGUN if it can. */
+static enum transfer_result check(const struct raft *raft, struct leadership *leadership,
+                                  struct making *making, u64 now_ns)
+{
+    const struct membership_order *order = making->order;
+    if (voters_after(&making->changed, making->number) == 0)
+        return MEMBER_LAST;
+    bool only_adds = order->kind == MEMBERSHIP_ADD || order->kind == MEMBERSHIP_PROMOTE;
+    if (order->force && !only_adds)
+        return TRANSFER_BEGUN;
+    enum presence quorum = could_go_on(raft, leadership, &making->changed, making->number, now_ns);
+    if (quorum == DISK_FULL)
+        return MEMBER_NO_SPACE;
+    if (quorum != PRESENT)
+        return quorum == ABSENT ? MEMBER_NO_QUORUM : MEMBER_WAIT;
+    server_id diverged =
+        leaves_only_diverged(raft, leadership, &making->changed, making->number, now_ns);
+    if (diverged != SERVER_NONE) {
+        making->who = diverged;
+        return TRANSFER_DIVERGED;
+    }
+    server_id small = order->force ? SERVER_NONE : first_too_small(raft, leadership, making);
+    if (small == SERVER_NONE)
+        return TRANSFER_BEGUN;
+    making->who = small;
+    return MEMBER_TOO_SMALL;
+}
+
 enum transfer_result membership_begin(struct raft *raft, struct leadership *leadership,
                                       const struct membership_order *order, u64 now_ns, u64 *index,
                                       server_id *who)
@@ -418,32 +523,31 @@ enum transfer_result membership_begin(struct raft *raft, struct leadership *lead
         return MEMBER_NO_SPACE;
     if (!reconfigure_may(raft, leadership) || raft->configuration.joint != 0)
         return MEMBER_WAIT;
+    int waiting = awaits_vote(&raft->configuration, order);
+    if (waiting >= 0 && order->force) {
+        force_votes(raft, leadership, raft->configuration.members[waiting].plan.change);
+        return TRANSFER_DONE;
+    }
+    if (waiting >= 0 && order->directory_id == 0 &&
+        membership_is_held(raft, leadership, (u32)waiting))
+        return MEMBER_TOO_SMALL;
     u64 patience_ns = order->patience_ns != 0 ? order->patience_ns : MEMBERSHIP_PATIENCE_NS;
     struct making making = {.order = order,
                             .changed = raft->configuration,
                             .number = raft->log.last_index + 1,
                             .until_ns = leadership_time_ns(leadership) + patience_ns};
     enum transfer_result result = make(&making);
+    if (result == TRANSFER_BEGUN)
+        result = check(raft, leadership, &making, now_ns);
     *who = making.who;
     if (result != TRANSFER_BEGUN)
         return result;
-    if (voters_after(&making.changed, making.number) == 0)
-        return MEMBER_LAST;
-    enum presence quorum = could_go_on(raft, leadership, &making.changed, making.number, now_ns);
-    if (!order->force && quorum == DISK_FULL)
-        return MEMBER_NO_SPACE;
-    if (!order->force && quorum != PRESENT)
-        return quorum == ABSENT ? MEMBER_NO_QUORUM : MEMBER_WAIT;
-    server_id diverged =
-        leaves_only_diverged(raft, leadership, &making.changed, making.number, now_ns);
-    if (!order->force && diverged != SERVER_NONE) {
-        *who = diverged;
-        return TRANSFER_DIVERGED;
-    }
     if (order->kind != MEMBERSHIP_MOVE &&
         waits_for(raft, leadership, &making.changed, making.number, now_ns) == SERVER_NONE)
         carry_on(&making.changed, making.number);
     *index = reconfigure(raft, leadership, &making.changed);
+    if (order->force)
+        force_votes(raft, leadership, making.number);
     return TRANSFER_BEGUN;
 }
 

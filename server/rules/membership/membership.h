@@ -20,6 +20,10 @@
  * majority, as the old one has. An operator who removes servers that answer asks for less, and is
  * refused where what is left could not go on.
  *
+ * A learner whose vote would lower a quota below the stored data is *held*: its change waits until
+ * that is no longer so, or until an operator forces it. Only the leader that received the order
+ * knows that it was forced, so its successor holds the learner again.
+ *
  * A leader that is not in the new set leads until that is committed, and counts itself nowhere;
  * then it hands over (transfer.h), and steps down if nobody takes over.
  *
@@ -30,6 +34,7 @@
 #ifndef MAILRAFT_RULES_MEMBERSHIP_H
 #define MAILRAFT_RULES_MEMBERSHIP_H
 
+#include "server/rules/safeguards/voter_quota.h"
 #include "server/rules/transfer.h"
 
 enum membership_kind {
@@ -48,7 +53,7 @@ struct membership_order {
     server_id server; /* ADD, REPLACE: SERVER_NONE is one that joins, and gets the next id */
     server_id replaced;
     bool learner; /* ADD: it is to stay one */
-    bool force;   /* also if too few of the voters that would be left answer now */
+    bool force;   /* also if a new voter would be held, or too few remaining voters reply */
     /* ADD, REPLACE of one that joins: the directory that it runs on; 0: not known. Whoever asks
      * again for the same directory gets the same id. */
     u64 directory_id;
@@ -71,6 +76,14 @@ enum transfer_result membership_begin(struct raft *raft, struct leadership *lead
 /* Goes on with the changes that are under way, whoever has begun them. Returns the index of what
  * was appended; 0: nothing was. To be called by a leader that appends, with every pile. */
 u64 membership_settle(struct raft *raft, struct leadership *leadership, u64 now_ns);
+
+/* How far the member at `position` lowers a quota as a voter, or would if it had a vote.
+ * `leadership` is NULL on a follower. */
+struct quota_drop membership_quota_drop(const struct raft *raft,
+                                        const struct leadership *leadership, u32 position);
+
+/* Whether that member is held. */
+bool membership_is_held(const struct raft *raft, const struct leadership *leadership, u32 position);
 
 /* Whether membership_settle has something to append even if nothing happens. */
 bool membership_is_due(const struct raft *raft, const struct leadership *leadership);

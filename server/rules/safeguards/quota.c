@@ -9,9 +9,6 @@
 /* Memory that a server needs apart from its state: stacks, the log cache, queues and clients. */
 #define MEMORY_RESERVE (256 * MIB)
 
-/* A measured quota is logged again once it has moved by more than 1/DRIFT_DIVISOR. */
-enum { DRIFT_DIVISOR = 16 };
-
 /* A voter's disk counts until it has been silent for this many election timeouts. */
 enum { ABSENT_TIMEOUTS = 10 };
 
@@ -36,24 +33,35 @@ static struct quota quota_of(const struct capacity *capacity)
                           .disk_bytes = capacity->disk_bytes};
 }
 
-static u64 disk_quota(const struct raft *raft, const struct leadership *leadership)
+void quota_tighten(struct quota *quota, const struct raft *raft, const struct capacity *capacity)
 {
+    const struct quota limit = capacity != NULL ? quota_of(capacity) : raft->usage.quota;
+    tighten(&quota->derived_bytes, limit.derived_bytes);
+    tighten(&quota->configured_bytes, limit.configured_bytes);
+}
+
+u64 quota_disk_of(const struct raft *raft, const struct leadership *leadership, u32 position)
+{
+    const struct progress *peer = &leadership->peers[position];
     u64 logged = raft->usage.quota.disk_bytes;
     u64 assumed = logged != 0 ? logged : raft->capacity.disk_bytes; /* until a peer reports */
     u64 absence_ns = ABSENT_TIMEOUTS * raft->election_timeout_ns_max;
+    u64 bytes = peer->capacity_known ? peer->capacity.disk_bytes : assumed;
+    if (peer->id == raft->self)
+        bytes = raft->capacity.disk_bytes;
+    else if (leadership->awake_ns > peer->contact_ns + absence_ns)
+        return 0;
+    return bytes != 0 ? bytes : UINT64_MAX;
+}
+
+static u64 disk_quota(const struct raft *raft, const struct leadership *leadership)
+{
     u64 carried[SERVERS_MAX];
-    for (u32 p = 0; p < raft->configuration.count; p++) {
-        const struct progress *peer = &leadership->peers[p];
-        u64 bytes = peer->capacity_known ? peer->capacity.disk_bytes : assumed;
-        if (peer->id == raft->self)
-            bytes = raft->capacity.disk_bytes;
-        carried[p] = bytes != 0 ? bytes : UINT64_MAX;
-        if (peer->id != raft->self && leadership->awake_ns > peer->contact_ns + absence_ns)
-            carried[p] = 0;
-    }
+    for (u32 p = 0; p < raft->configuration.count; p++)
+        carried[p] = quota_disk_of(raft, leadership, p);
     u64 bytes = trust_quorum_value(raft, carried);
     if (bytes == 0) /* no quorum answers */
-        return logged;
+        return raft->usage.quota.disk_bytes;
     return bytes != UINT64_MAX ? bytes : 0;
 }
 
@@ -65,21 +73,17 @@ static struct quota wanted_quota(const struct raft *raft, const struct leadershi
     member_set voters = members->voters | members->voters_old;
     for (u32 p = 0; p < members->count; p++) {
         const struct progress *peer = &leadership->peers[p];
-        if (peer->id == raft->self || (voters >> p & 1) == 0)
-            continue;
-        const struct quota limit =
-            peer->capacity_known ? quota_of(&peer->capacity) : raft->usage.quota;
-        tighten(&wanted.derived_bytes, limit.derived_bytes);
-        tighten(&wanted.configured_bytes, limit.configured_bytes);
+        if (peer->id != raft->self && (voters >> p & 1) != 0)
+            quota_tighten(&wanted, raft, peer->capacity_known ? &peer->capacity : NULL);
     }
     wanted.disk_bytes = disk_quota(raft, leadership);
     wanted.lua = lua_agreement_wanted(raft, leadership);
     return wanted;
 }
 
-static bool has_drifted(u64 logged, u64 wanted)
+bool quota_has_drifted(u64 logged, u64 wanted)
 {
-    return u64_max(logged, wanted) - u64_min(logged, wanted) > logged / DRIFT_DIVISOR;
+    return u64_max(logged, wanted) - u64_min(logged, wanted) > logged / QUOTA_DRIFT_DIVISOR;
 }
 
 bool quota_is_due(const struct raft *raft, const struct leadership *leadership)
@@ -95,8 +99,8 @@ bool quota_is_due(const struct raft *raft, const struct leadership *leadership)
     return logged->configured_bytes != wanted.configured_bytes ||
            logged->lua.cluster != wanted.lua.cluster ||
            logged->lua.fingerprint != wanted.lua.fingerprint ||
-           has_drifted(logged->derived_bytes, wanted.derived_bytes) ||
-           has_drifted(logged->disk_bytes, wanted.disk_bytes);
+           quota_has_drifted(logged->derived_bytes, wanted.derived_bytes) ||
+           quota_has_drifted(logged->disk_bytes, wanted.disk_bytes);
 }
 
 u64 quota_settle(struct raft *raft, struct leadership *leadership)

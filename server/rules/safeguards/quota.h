@@ -10,6 +10,17 @@
 
 #include "server/rules/replication.h"
 
+/* A measured quota is logged again once it has moved by more than 1/QUOTA_DRIFT_DIVISOR. */
+enum { QUOTA_DRIFT_DIVISOR = 16 };
+bool quota_has_drifted(u64 logged, u64 wanted);
+
+/* Lowers the memory limits in `quota` to those of a voter. `capacity` is NULL if the voter has not
+ * reported: the logged quota then stands in for it. */
+void quota_tighten(struct quota *quota, const struct raft *raft, const struct capacity *capacity);
+
+/* The largest state that a member's disk counts for. UINT64_MAX: any; 0: the member is absent. */
+u64 quota_disk_of(const struct raft *raft, const struct leadership *leadership, u32 position);
+
 /* Whether quota_settle would append an entry. */
 bool quota_is_due(const struct raft *raft, const struct leadership *leadership);
 

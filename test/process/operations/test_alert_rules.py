@@ -42,6 +42,9 @@ class AlertRules(Case):
                  "eval_time": "15m",
                  "exp_samples": [{"labels": f'{{alertname="Mailraft{name}",{labels}}}', "value": 1}
                                  for name, labels in expected]}
+        self.assert_passes(series, check)
+
+    def assert_passes(self, series: Series, check: dict[str, object]) -> None:
         path = Path(self.directory, "test.yml")
         path.write_text(json.dumps({"rule_files": [RULES], "tests": [
             {"interval": "1m", "input_series": series, "promql_expr_test": [check]}]}))
@@ -66,6 +69,15 @@ class AlertRules(Case):
 
     def test_servers_that_were_never_reached(self) -> None:
         self.assert_firing(never_seen(PROD) + scraped(STAGING, "b"), ("ClusterDown", PROD))
+
+    def test_two_clusters_that_meet(self) -> None:
+        series = [{"series": f'mailraft_check{{{JOB},instance="{name}",check="clusters"}}', "values": values}
+                  for name, values in (("old", "0x4 1x15"), ("new", "0x4 1x15"), ("fenced", "1x4 0x15"))]
+        check = {"expr": 'count by (instance, severity) (ALERTS{alertstate="firing",alertname="MailraftTwoClusters"})',
+                 "eval_time": "15m",
+                 "exp_samples": [{"labels": f'{{instance="{name}",severity="critical"}}', "value": 1}
+                                 for name in ("old", "new")]}
+        self.assert_passes(series, check)
 
     def test_no_target_at_all(self) -> None:
         self.assert_firing([], ("NotScraped", JOB))

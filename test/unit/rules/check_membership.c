@@ -107,6 +107,85 @@ START_TEST(add__a_learner_first_and_a_voter_when_it_has_caught_up)
 }
 END_TEST
 
+/* Every voter can hold 1 GiB, of which the data takes 100 MiB. */
+static void lead_with_quotas(u32 servers)
+{
+    lead_changing(servers);
+    raft.capacity = (struct capacity){.memory_bytes = 2304 * MIB, .disk_bytes = 1024 * MIB};
+    raft.usage =
+        (struct quota_usage){.supported = true,
+                             .quota = {.derived_bytes = 1024 * MIB, .disk_bytes = 1024 * MIB},
+                             .used_bytes = 100 * MIB,
+                             .memory_source = "derived"};
+}
+
+static void joins_with(server_id id, struct capacity capacity)
+{
+    ck_assert_int_eq(order(joining(MEMBERSHIP_ADD, 0)), TRANSFER_BEGUN);
+    commit_all();
+    peer(id)->capacity = capacity;
+    peer(id)->capacity_known = true;
+}
+
+START_TEST(add__holds_only_a_server_that_lowers_a_quota_below_the_data)
+{
+    static const struct {
+        u32 voters;
+        u64 used_mib;
+        struct capacity capacity;
+        const char *source;
+        const char *members;
+    } cases[] = {
+        {2, 100, {.memory_bytes = 384 * MIB}, "derived", "1 2 ~3"},
+        {2, 64, {.memory_bytes = 384 * MIB}, "derived", "1 2 +3"},
+        {2, 100, {.memory_bytes = 384 * MIB}, "command", "1 2 +3"},
+        {2, 100, {.maxmemory = 99 * MIB}, "derived", "1 2 ~3"},
+        {2, 2000, {.memory_bytes = 2300 * MIB}, "derived", "1 2 +3"}, /* full, and about equal */
+        {1, 100, {.disk_bytes = 50 * MIB}, "derived", "1 ~2"},
+        {2, 100, {.disk_bytes = 50 * MIB}, "derived", "1 2 +3"}, /* a majority has the space */
+    };
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
+        lead_with_quotas(cases[i].voters);
+        raft.usage.used_bytes = cases[i].used_mib * MIB;
+        raft.usage.memory_source = cases[i].source;
+        joins_with(cases[i].voters + 1, cases[i].capacity);
+        catches_up(cases[i].voters + 1);
+        ck_assert_msg(strcmp(members(), cases[i].members) == 0, "case %zu: %s", i, members());
+        release();
+    }
+}
+END_TEST
+
+START_TEST(add__a_small_server_waits_until_the_leader_has_applied_its_log)
+{
+    lead_with_quotas(2);
+    joins_with(3, (struct capacity){.memory_bytes = 384 * MIB});
+    raft.usage.used_bytes = 0;
+    raft.last_applied = leadership.first_index - 1;
+    catches_up(3);
+    ck_assert_str_eq(members(), "1 2 ~3");
+    commit_all();
+    settle();
+    ck_assert_str_eq(members(), "1 2 +3");
+    release();
+}
+END_TEST
+
+START_TEST(promote__a_held_server_needs_force)
+{
+    lead_with_quotas(2);
+    joins_with(3, (struct capacity){.memory_bytes = 384 * MIB});
+    catches_up(3);
+    struct membership_order promotion = {.kind = MEMBERSHIP_PROMOTE, .server = 3};
+    ck_assert_int_eq(order(promotion), MEMBER_TOO_SMALL);
+    promotion.force = true;
+    ck_assert_int_eq(order(promotion), TRANSFER_DONE);
+    settle();
+    ck_assert_str_eq(members(), "1 2 +3");
+    release();
+}
+END_TEST
+
 START_TEST(add__asked_again_gets_the_same_id)
 {
     lead_changing(3);

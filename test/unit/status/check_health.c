@@ -62,7 +62,8 @@ START_TEST(health_judge__all_is_well)
                      "room:ok\r\nclock:ok\r\nvote:ok\r\nrecognised:ok\r\nmembers:ok\r\n"
                      "certificate:ok\r\nmemory:ok\r\ndigest:ok\r\nhistory:ok\r\nclients:ok\r\n"
                      "password:ok\r\ndirectory:ok\r\nlinks:ok\r\nexpiry:ok\r\n"
-                     "restart:ok\r\n");
+                     "restart:ok\r\n"
+                     "clusters:ok\r\naddress:ok\r\npromotion:ok\r\n");
     buffer_deinit(&text);
 }
 END_TEST

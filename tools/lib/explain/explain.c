@@ -9,11 +9,13 @@
 #include "common/quantity.h"
 #include "server/status/health.h"
 #include "tools/lib/explain/absent.h"
+#include "tools/lib/explain/host_names.h"
 #include "tools/lib/explain/links.h"
 #include "tools/lib/explain/lost_data.h"
 #include "tools/lib/explain/priorities.h"
 #include "tools/lib/explain/refusals.h"
 #include "tools/lib/explain/slowness.h"
+#include "tools/lib/explain/voter_quotas.h"
 
 enum { HEARD_MS = 2000 }; /* a candidate asks more often than that */
 
@@ -137,7 +139,8 @@ static void explain_check(const char *line, size_t size, server_id id, struct re
         enum reason_kind said;
     } twice[] = {{"thread", REASON_BUSY},     {"disk", REASON_STALLED},
                  {"room", REASON_FULL},       {"directory", REASON_DELETED},
-                 {"digest", REASON_DIVERGED}, {"vote", REASON_UNRECOGNISED}};
+                 {"digest", REASON_DIVERGED}, {"vote", REASON_UNRECOGNISED},
+                 {"promotion", REASON_HELD}};
     const char *colon = memchr(line, ':', size);
     if (colon == NULL || (strncmp(colon, ":warn ", 6) != 0 && strncmp(colon, ":fail ", 6) != 0))
         return;
@@ -176,6 +179,9 @@ static void explain_wholly(const struct raftctl *raftctl, const struct verdict *
     explain_server(raftctl, verdict, target, reasons);
     if (absent_is_non_member(raftctl, verdict, target))
         return;
+    host_names_explain(raftctl, target, reasons);
+    if (verdict->leader != NULL)
+        voter_quotas_explain_held(verdict->leader, id, reasons);
     explain_checks(target, reasons);
     explain_faults(target, reasons);
     char row[WORD_SIZE] = "";
@@ -522,14 +528,15 @@ static void explain_quotas(const struct target *leader, struct reasons *reasons)
         (void)reasons_add(reasons, REASON_MEMORY_QUOTA, SERVER_NONE, "%s", HEALTH_MEMORY_QUOTA);
     else if (disk != 0 && used > disk)
         (void)reasons_add(reasons, REASON_DISK_QUOTA, SERVER_NONE, "%s", HEALTH_DISK_QUOTA);
+    voter_quotas_explain_smallest(leader, false, reasons);
 }
 
 /* Whether a warning means that commands are refused, or soon will be. Such a warning leaves exit
  * statuses alone, or it would block the rolling restart that adds the missing resource. */
 static bool needs_attention(const struct reason *reason)
 {
-    static const char *const checks[] = {"memory",    "room",  "clients",
-                                         "directory", "links", "expiry"};
+    static const char *const checks[] = {"memory", "room",     "clients", "directory", "links",
+                                         "expiry", "clusters", "address", "promotion"};
     for (size_t i = 0; i < ARRAY_LENGTH(checks); i++) {
         if (strcmp(reason->check, checks[i]) == 0)
             return true;
@@ -581,6 +588,8 @@ void explain(const struct raftctl *raftctl, const struct verdict *verdict,
     case WHY_REFUSED:
         if (refusal_explain(question->error, reasons))
             explain_all(raftctl, verdict, reasons);
+        if (verdict->leader != NULL && refusal_is_for_memory(question->error))
+            voter_quotas_explain_smallest(verdict->leader, true, reasons);
         explain_whole(verdict, reasons);
         return;
     }

@@ -34,6 +34,9 @@
     X(REASON_MEMORY_QUOTA, "memory-quota", false, "")                                             \
     X(REASON_DISK_QUOTA, "disk-quota", false, "")                                                 \
     X(REASON_PRIORITY, "priority", false, "")                                                     \
+    X(REASON_QUOTA_SERVER, "quota-server", false, "")                                             \
+    X(REASON_HELD, "held", false, "")                                                             \
+    X(REASON_HOST_NAME, "host-name", false, "")                                                   \
     X(REASON_LINK, "link", true, "")                                                              \
     X(REASON_OLD_LOGS, "old-logs", true, "§5.4.1: a voter refuses a candidate with an older log") \
     X(REASON_STUCK, "stuck", true, "§5.3: the leader sends the missing entries")                  \

@@ -83,6 +83,11 @@ bool refusal_is_error(const char *text)
     return find(text) < ARRAY_LENGTH(refusals);
 }
 
+bool refusal_is_for_memory(const char *error)
+{
+    return error != NULL && find(error) == find("OOM");
+}
+
 bool refusal_explain(const char *error, struct reasons *reasons)
 {
     size_t i = error != NULL ? find(error) : ARRAY_LENGTH(refusals);

@@ -12,4 +12,7 @@ bool refusal_is_error(const char *text);
  * state of the servers has to do with it. */
 bool refusal_explain(const char *error, struct reasons *reasons);
 
+/* Whether it is -OOM. `error` may be NULL. */
+bool refusal_is_for_memory(const char *error);
+
 #endif

@@ -115,6 +115,15 @@ groups:
           summary: "Files are missing from the data directory of {{ $labels.instance }}"
           description: "Do not restart: memory may hold the only copy. Run raftctl status."
 
+      - alert: MailraftTwoClusters
+        expr: mailraft_check{check="clusters"} > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          runbook: "runbooks.md#two-clusters-share-a-name"
+          summary: "{{ $labels.instance }} is in contact with a server of another cluster"
+          description: "Both clusters may accept writes and grant the same lock. Delete nothing, and stop one of them."
+
       - alert: MailraftLinkDown
         expr: mailraft_check{check="links"} > 0
         for: 2m
@@ -127,7 +136,7 @@ groups:
       # Warnings that no other rule covers, such as a maxmemory that does not fit.
       - alert: MailraftCheckWarns
         expr: |
-          mailraft_check{check="clients"} == 1
+          mailraft_check{check=~"clients|address|promotion"} == 1
           or (mailraft_check{check="memory"} == 1
             unless ignoring (check) mailraft_state_bytes / (mailraft_maxmemory_bytes > 0) >= 0.8)
           or (mailraft_check{check="room"} == 1
