@@ -87,6 +87,27 @@ class AnyVersion:
         self.assert_result(self.run_import(url=f"redis://hosted:pw@127.0.0.1:{self.redis_port}"), 0, "121 keys are")
         self.assertEqual(self.source.info()["evicted_keys"], 0)
 
+    def test_a_source_that_relies_on_eviction_is_named(self):
+        for limit, policy, warns in ((0, "allkeys-lru", False), ("1gb", "volatile-lru", False),
+                                     ("1gb", "allkeys-lfu", True)):
+            self.source.config_set("maxmemory", limit, "maxmemory-policy", policy)
+            code, text = self.run_import("--dry-run")
+            self.assertEqual((code, "relies on eviction" in text), (0, warns), text)
+        self.leave_headroom(1 << 20)
+        self.source.config_set("maxmemory-policy", "volatile-lru")
+        for number in range(50):
+            self.source.set(number, LARGE, ex=3600)
+        self.source.config_set("maxmemory", "1gb")
+        self.assert_result(self.run_import(), 0, r"relies on eviction: it has evicted [1-9].* volatile-lru\.")
+
+    def test_a_file_that_needs_a_module(self):
+        module = b"\x81" + bytes.fromhex("75e9a8f9abb1d000")  # a 64-bit length that encodes the name and version
+        for name, data in (("aux.rdb", b"REDIS0009\xf7" + module + b"\x02\x01\x00\xff" + bytes(8)),
+                           ("key.rdb", b"REDIS0009\xfe\x00\x07\x01k" + module + b"\x00\xff" + bytes(8)),
+                           ("command.aof", b"*2\r\n$8\r\nDEMO.SET\r\n$1\r\nk\r\n")):
+            (self.home / name).write_bytes(data)
+            self.assert_result(self.import_file(self.home / name), 65, "data of a Redis module.*Import from the URL")
+
     def test_functions_differ(self):
         self.source.function_load("#!lua name=lib\nredis.register_function('f', function() return 1 end)")
         self.source.config_resetstat()

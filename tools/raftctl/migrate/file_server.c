@@ -239,7 +239,18 @@ static bool has_loaded(const struct source *source)
     return loaded;
 }
 
-static void print_log(const struct file_server *server, const char *program)
+/* A module's commands have a dot, as in JSON.SET. */
+static bool names_missing_module(const char *line)
+{
+    static const char unknown[] = "Unknown command '";
+    const char *command = strstr(line, unknown);
+    if (command == NULL)
+        return strstr(line, "no matching module") != NULL;
+    command += strlen(unknown);
+    return command[strcspn(command, ".'")] == '.';
+}
+
+static void print_log(struct file_server *server, const char *program)
 {
     char line[JOINED_SIZE];
     FILE *log = fopen(join(line, server->directory, "server.log"), "re");
@@ -248,6 +259,7 @@ static void print_log(const struct file_server *server, const char *program)
     for (u32 count = 0; count < LINES_SHOWN && fgets(line, sizeof(line), log) != NULL;) {
         line[strcspn(line, "\n")] = '\0';
         text_mask_controls(line);
+        server->lacks_module |= names_missing_module(line);
         const char *message = strstr(line, " # ");
         bool is_notice = message == NULL && strstr(line, " * ") != NULL;
         if (is_notice || strstr(line, "WARNING") != NULL) /* advice on kernel settings */
@@ -338,6 +350,12 @@ enum error_code file_server_start(struct file_server *server, const char *path, 
             error, ERROR_UNAVAILABLE,
             "cannot run %s to load %s: install it, or give its path with --redis-server",
             program != NULL ? program : "redis-server or valkey-server", path);
+    if (server->lacks_module)
+        return error_set(error, ERROR_FORMAT,
+                         "%s could not be loaded, because it has data of a Redis module, which may "
+                         "belong to no key. Import from the URL of the original server, or of one "
+                         "that has this module and has loaded a copy of the file",
+                         path);
     return error_set(error, ERROR_FORMAT,
                      "%s could not be loaded, see above. If a newer server wrote it, give that "
                      "program with --redis-server",

@@ -20,6 +20,7 @@ struct file_server {
     char directory[FILE_SERVER_DIRECTORY_SIZE];
     char socket_path[FILE_SERVER_DIRECTORY_SIZE + 8];
     char aof_name[NAME_MAX + 1]; /* "": it loads an RDB file */
+    bool lacks_module;           /* according to the log of a server that failed */
     pid_t server;
     pid_t cleaner;
     int lifeline; /* the cleaner acts when raftctl and the server have closed this pipe */

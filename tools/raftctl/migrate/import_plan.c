@@ -40,6 +40,21 @@ static void print_omitted(u64 count, const char *what)
         printf("%" PRIu64 " %s; ", count, what);
 }
 
+/* volatile-lru is the default of hosted services, and matters only once it has evicted. */
+static void warn_of_eviction(const struct answer *info)
+{
+    const char *policy = survey_field(info, "maxmemory_policy");
+    u64 evicted = survey_number(info, "evicted_keys");
+    bool has_limit = survey_number(info, "maxmemory") > 0;
+    if (evicted == 0 && !(has_limit && strncmp(policy, "allkeys-", 8) == 0))
+        return;
+    printf(
+        "warning: the source relies on eviction: it has evicted %" PRIu64
+        " keys, and its maxmemory-policy is %.*s. mailraft never evicts, and refuses writes with "
+        "-OOM when it is full: give cached keys a TTL, or leave the cache on Redis\n",
+        evicted, (int)strspn(policy, "abcdefghijklmnopqrstuvwxyz-"), policy);
+}
+
 void import_plan_print_source(const struct import *import, const struct answer *info)
 {
     bool is_file = import->url.socket_path != NULL;
@@ -62,6 +77,7 @@ void import_plan_print_source(const struct import *import, const struct answer *
                                          : "keys in other databases than the URL's");
     print_omitted(survey_number(info, "number_of_functions"), "functions");
     printf("users, scripts and settings; any key listed below as not fitting\n");
+    warn_of_eviction(info);
 }
 
 /* ---- the cluster ---- */
