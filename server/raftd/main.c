@@ -10,6 +10,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/packaged.h"
 #include "common/process.h"
 #include "common/progress_bar.h"
 #include "common/report.h"
@@ -81,12 +82,34 @@ static int exit_code(enum mailraft_result result)
     return EX_SOFTWARE;
 }
 
+static bool is_packaged(const struct raftd *raftd)
+{
+    return raftd->arguments.config != NULL && strcmp(raftd->arguments.config, PACKAGED_CONFIG) == 0;
+}
+
+/* The library's advice names only raftd's option. Alone, that would use other files and a wrong
+ * owner on a packaged host. */
+static void complete_advice(const struct raftd *raftd)
+{
+    const char *advice = raftd->error.text;
+    char text[PATH_MAX + 256];
+    if (!is_packaged(raftd) || raftd->options.data == NULL ||
+        (strstr(advice, "raftd --") == NULL && strstr(advice, "--init") == NULL))
+        return;
+    int size = snprintf(text, sizeof(text),
+                        "raftd: on this host, see runbooks.md, and run raftd as: " PACKAGED_RAFTD
+                        " --id %u --data %.*s OPTION...\n",
+                        raftd->options.id, PATH_MAX, raftd->options.data);
+    check_last_words(text, (size_t)size);
+}
+
 static int fail(const struct raftd *raftd)
 {
     if (exit_code(raftd->error.result) != EX_OK) {
         char text[sizeof(raftd->error.text) + 16];
         int size = snprintf(text, sizeof(text), "raftd: %s\n", raftd->error.text);
         check_last_words(text, (size_t)size);
+        complete_advice(raftd);
     }
     /* systemd does not restart after EX_CONFIG, but the name may be registered later in the boot.
      */
@@ -219,11 +242,14 @@ static int join(struct raftd *raftd)
     else
         printf("%s",
                arguments->learner ? "remains a learner" : "becomes a voter, after catching up,");
-    printf(" when it runs: raftd%s%s --id %u", arguments->config != NULL ? " --config " : "",
-           arguments->config != NULL ? arguments->config : "", options->id);
     keep_join_warning(raftd, &told);
     choose_data(raftd);
-    printf(" --data %s\n", options->data);
+    if (is_packaged(raftd) && strncmp(options->data, PACKAGED_DATA, strlen(PACKAGED_DATA)) == 0)
+        printf(" when it runs: systemctl enable --now mailraft@%u\n", options->id);
+    else
+        printf(" when it runs: raftd%s%s --id %u --data %s\n",
+               arguments->config != NULL ? " --config " : "",
+               arguments->config != NULL ? arguments->config : "", options->id, options->data);
     if (raftd->join_warning[0] != '\0')
         printf("warning: %s\n", raftd->join_warning);
     if (!has_config)

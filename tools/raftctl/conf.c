@@ -12,6 +12,7 @@
 #include "common/text.h"
 #include "server/settings/overrides.h"
 #include "server/settings/rewrite.h"
+#include "tools/lib/explain/installation.h"
 #include "tools/raftctl/locate.h"
 #include "tools/raftctl/subcommand.h"
 
@@ -72,6 +73,7 @@ static enum error_code load_as_written(struct raftctl *raftctl, struct error *er
 enum error_code conf_load(struct raftctl *raftctl, struct error *error)
 {
     enum error_code code = load_as_written(raftctl, error);
+    installation_detect(conf_path(raftctl));
     if (code == ERROR_NONE)
         locate_named_files(&raftctl->settings.values, conf_path(raftctl));
     return code;

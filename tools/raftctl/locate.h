@@ -4,9 +4,8 @@
 #ifndef MAILRAFT_RAFTCTL_LOCATE_H
 #define MAILRAFT_RAFTCTL_LOCATE_H
 
+#include "common/packaged.h"
 #include "server/settings/settings.h"
-
-#define PACKAGED_CONFIG "/etc/mailraft/cluster.conf"
 
 /* Whether PACKAGED_CONFIG applies when nothing else is configured. It does if it is readable,
  * unless another cluster answers at the address of a raftd without arguments. Blocks. */

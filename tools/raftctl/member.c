@@ -1,5 +1,6 @@
 /* member.c - see member.h. */
 #include "tools/raftctl/member.h"
+#include "tools/lib/explain/installation.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -113,11 +114,16 @@ static void progress_words(const struct target *leader, server_id id, bool may_b
                        offset / KIB, bytes / KIB);
     else if (match == 0 && may_be_starting)
         return;
+    else if (match == 0 && installation_kind() == INSTALLATION_DEPLOYED)
+        (void)snprintf(words, SENTENCE_SIZE,
+                       "server %u has not replied yet: start it. If it has never run, see "
+                       "membership.md#add-a-server",
+                       id);
     else if (match == 0)
         (void)snprintf(words, SENTENCE_SIZE,
                        "server %u has not replied yet: start it. If it has never run, first create "
-                       "its directory with raftd --init --id %u",
-                       id, id);
+                       "its directory with %s --init --id %u",
+                       id, installation_is_packaged() ? PACKAGED_RAFTD " --data DIR" : "raftd", id);
     else if (contact_ms > 1000)
         (void)snprintf(words, SENTENCE_SIZE, "server %u has not replied for %" PRIu64 " s", id,
                        contact_ms / 1000);

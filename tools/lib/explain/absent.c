@@ -6,8 +6,12 @@
 #include <string.h>
 
 #include "server/status/health.h"
+#include "tools/lib/explain/installation.h"
 
-#define START_IT "start the unreachable server %u"
+#define START_IT      "start the unreachable server %u"
+#define IF_LOST       START_IT ", or if its host is lost, "
+#define JOIN          "raftd --id NEW --auto-init --join %s --replace %u"
+#define DEPLOY_REMOVE IN_DEPLOYMENT("run raftctl deploy remove . %u")
 
 struct listed_member {
     server_id id;
@@ -87,6 +91,43 @@ bool absent_is_non_member(const struct raftctl *raftctl, const struct verdict *v
     return id <= info_number(witness, "raft_highest_id") && info_number(target, "raft_blank") == 0;
 }
 
+static void advise_promotion(server_id id, server_id learner, struct reason *reason)
+{
+    if (installation_kind() == INSTALLATION_DEPLOYED)
+        reason_set_step(reason,
+                        IF_LOST "run raftctl member replace %u %u; afterwards, " DEPLOY_REMOVE, id,
+                        id, learner, id);
+    else
+        reason_set_step(reason, IF_LOST "run raftctl member replace %u %u", id, id, learner);
+}
+
+/* On a new host, raftd alone has neither the certificates nor the password. */
+static void advise_replacement(server_id id, const char *leader, struct reason *reason)
+{
+    switch (installation_kind()) {
+    case INSTALLATION_DEPLOYED:
+        reason_set_step(reason,
+                        IF_LOST IN_DEPLOYMENT("run raftctl deploy add . NEW-HOST --replace %u"), id,
+                        id);
+        break;
+    case INSTALLATION_PACKAGED:
+        reason_set_step(reason,
+                        IF_LOST "follow deployment-reference.md#join-by-hand on a new host, with "
+                                "--join %s --replace %u",
+                        id, leader, id);
+        break;
+    case INSTALLATION_PLAIN:
+        reason_set_step(reason, IF_LOST "start a new server with " JOIN, id, leader, id);
+        break;
+    case INSTALLATION_UNKNOWN:
+        reason_set_step(reason,
+                        IF_LOST "use raftctl deploy add for a deployment; otherwise give a new "
+                                "server the cluster's files, and start it with " JOIN,
+                        id, leader, id);
+        break;
+    }
+}
+
 static void advise_on_voter(const struct verdict *verdict, const struct member_list *list,
                             const struct listed_member *voter, struct reason *reason)
 {
@@ -110,16 +151,14 @@ static void advise_on_voter(const struct verdict *verdict, const struct member_l
         reason_set_step(reason, "wait for server %u to catch up; it then replaces server %u",
                         successor, id);
     else if (learner != SERVER_NONE && verdict->voters % 2 != 0)
-        reason_set_step(reason,
-                        START_IT ", or if its host is lost, run raftctl member replace %u %u", id,
-                        id, learner);
-    else if (health_removal_helps(verdict->voters + joining - leaving, dead))
-        reason_set_step(reason, START_IT ", or " HEALTH_REMOVE_DEAD, id, id);
+        advise_promotion(id, learner, reason);
+    else if (!health_removal_helps(verdict->voters + joining - leaving, dead))
+        advise_replacement(id, read_member(verdict->leader, verdict->leader->answered_id).client,
+                           reason);
+    else if (installation_kind() == INSTALLATION_DEPLOYED)
+        reason_set_step(reason, IF_LOST DEPLOY_REMOVE, id, id);
     else
-        reason_set_step(reason,
-                        START_IT ", or if its host is lost, start a new server with raftd --id NEW "
-                                 "--auto-init --join %s --replace %u",
-                        id, read_member(verdict->leader, verdict->leader->answered_id).client, id);
+        reason_set_step(reason, START_IT ", or " HEALTH_REMOVE_DEAD, id, id);
 }
 
 void absent_advise(const struct verdict *verdict, const struct target *target,
@@ -145,10 +184,10 @@ void absent_advise(const struct verdict *verdict, const struct target *target,
                 "server %u has just answered the leader: check that raftctl uses and can reach "
                 "its client address %s",
                 member->id, member->client);
+        else if (member->voter == 0 && installation_kind() == INSTALLATION_DEPLOYED)
+            reason_set_step(reason, IF_LOST DEPLOY_REMOVE, member->id, member->id);
         else if (member->voter == 0)
-            reason_set_step(reason,
-                            START_IT ", or if its host is lost, run raftctl member remove %u",
-                            member->id, member->id);
+            reason_set_step(reason, IF_LOST "run raftctl member remove %u", member->id, member->id);
         else
             advise_on_voter(verdict, &list, member, reason);
     }

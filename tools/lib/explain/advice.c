@@ -7,6 +7,7 @@
 #include "common/caller.h"
 #include "server/settings/next_start.h"
 #include "server/status/health.h"
+#include "tools/lib/explain/installation.h"
 
 /* A row covers the health checks and the kinds of reason that it lists, each between blanks.
  * Steps are printed in this order: those that protect data come first, and symptoms last. */
@@ -79,6 +80,20 @@ static const struct {
      {"if a server stays without a leader, run raftctl why leader", "monitoring.md#diagnosis"}},
 };
 
+/* A deployment's files are changed in its directory: an install refuses edits on a host. */
+static const struct {
+    const char *topic;
+    const char *step;
+} deployed_steps[] = {
+    {"members", IN_DEPLOYMENT("make the server lines match raftctl member list")},
+    {"certificate", IN_DEPLOYMENT("run raftctl deploy renew .")},
+    {"password", IN_DEPLOYMENT("write the cluster's password to the file \"password\"")},
+    {"clients", "close idle clients; or " IN_DEPLOYMENT("raise max-clients")},
+    {"start-would-fail", "do not restart it; " IN_DEPLOYMENT("correct cluster.conf")},
+    {"restart", "run raftctl deploy apply . in the deployment's directory, which restarts one "
+                "server at a time"},
+};
+
 static const struct advice *advice_for_topic(const char *topic)
 {
     char word[32];
@@ -117,7 +132,14 @@ const struct advice *advice_for_reason(const struct reason *reason)
 const char *advice_step(const struct reason *reason)
 {
     const struct advice *advice = advice_for_reason(reason);
-    return reason->step[0] != '\0' || advice == NULL ? reason->step : advice->step;
+    if (reason->step[0] != '\0' || advice == NULL)
+        return reason->step;
+    for (size_t i = 0; i < ARRAY_LENGTH(deployed_steps); i++) {
+        if (installation_kind() == INSTALLATION_DEPLOYED &&
+            advice == advice_for_topic(deployed_steps[i].topic))
+            return deployed_steps[i].step;
+    }
+    return advice->step;
 }
 
 static bool repeats_step(const struct reasons *reasons, u32 position)

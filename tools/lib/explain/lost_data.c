@@ -1,6 +1,8 @@
 /* lost_data.c - see lost_data.h. */
 #include "tools/lib/explain/lost_data.h"
 
+#include "tools/lib/explain/installation.h"
+
 static bool is_repairing(const struct target *target)
 {
     return info_number(target, "raft_repairing") != 0;
@@ -44,10 +46,11 @@ bool lost_data_explain_election(const struct verdict *verdict, struct reasons *r
     reason_set_step(reasons_add(reasons, REASON_NO_INTACT_LOG, SERVER_NONE,
                                 "no voter is known to have an intact copy of the log, so none can "
                                 "be elected: waiting will not help"),
-                    "stop each server, move its data directory DIR to DIR.old, and run raftd --id "
+                    "stop each server, move its data directory DIR to DIR.old, and run %s --id "
                     "N --data DIR --force-new-cluster DIR.old --incomplete. Repeat that with --yes "
                     "where it recovers the most, and start that server as the only one in "
-                    "cluster.conf; or restore a backup");
+                    "cluster.conf; or restore a backup",
+                    installation_is_packaged() ? PACKAGED_RAFTD : "raftd");
     return true;
 }
 
@@ -57,14 +60,24 @@ void lost_data_advise(const struct verdict *verdict, const struct target *target
     u32 affected = 0;
     for (u32 i = 0; i < verdict->counted; i++)
         affected += info_number(verdict->counted_voters[i], "raft_log_deleted") != 0;
-    if (verdict->meshed * 2 > verdict->voters)
+    server_id id = target->answered_id;
+    if (verdict->meshed * 2 > verdict->voters && installation_is_packaged())
+        reason_set_step(reason,
+                        "on its host, stop mailraft@%u, move " PACKAGED_DATA
+                        "%u away, run " PACKAGED_RAFTD " --id %u --data " PACKAGED_DATA
+                        "%u --init, start the unit, and run raftctl member readmit %u",
+                        id, id, id, id, id);
+    else if (verdict->meshed * 2 > verdict->voters)
         reason_set_step(reason,
                         "stop server %u, move its data directory away, create a new one with raftd "
                         "--init, start the server, and run raftctl member readmit %u",
-                        target->answered_id, target->answered_id);
+                        id, id);
     else if (verdict->leader != NULL && affected * 2 >= verdict->voters)
         reason_set_step(reason,
                         "restart nothing: stop the writers, start a new cluster, and copy the keys "
-                        "into it with raftctl import redis://%s",
+                        "into it with raftctl import %s%s",
+                        installation_kind() == INSTALLATION_DEPLOYED
+                            ? "--source-cacert OLD/ca.crt rediss://:$(cat OLD/password)@"
+                            : "redis://",
                         verdict->leader->address);
 }

@@ -97,7 +97,7 @@ struct reason {
     const char *rule;       /* a constant; "": none */
     char check[16];         /* the health check that reported it, or "" */
     char text[REASON_SIZE]; /* a clause; who it is about is not named in it */
-    char step[288];         /* replaces the general step of advice.h; "": none */
+    char step[352];         /* replaces the general step of advice.h; "": none */
 };
 
 struct reasons {
