@@ -36,9 +36,9 @@ def never_seen(target: str) -> Series:
 
 @pytest.mark.extended
 class AlertRules(Case):
-    def assert_firing(self, series: Series, *expected: tuple[str, str]) -> None:
-        """`expected`: the name and labels of every firing alert that is not about a single server."""
-        check = {"expr": 'count without (alertstate, severity) (ALERTS{alertstate="firing",instance=""})',
+    def assert_firing(self, series: Series, *expected: tuple[str, str], among: str = 'instance=""') -> None:
+        """`expected`: the name and labels of every firing alert; by default, of those not about a single server."""
+        check = {"expr": f'count without (alertstate, severity) (ALERTS{{alertstate="firing",{among}}})',
                  "eval_time": "15m",
                  "exp_samples": [{"labels": f'{{alertname="Mailraft{name}",{labels}}}', "value": 1}
                                  for name, labels in expected]}
@@ -78,6 +78,21 @@ class AlertRules(Case):
                  "exp_samples": [{"labels": f'{{instance="{name}",severity="critical"}}', "value": 1}
                                  for name in ("old", "new")]}
         self.assert_passes(series, check)
+
+    def test_balancers(self) -> None:
+        job = 'job="mailraft-balancer"'
+        a, b = (f'{job},instance="{name}:8379"' for name in "ab")
+
+        def expect(first: str, second: str, servers: str, *alerts: tuple[str, str]) -> None:
+            series = {f"up{{{a}}}": first, f"up{{{b}}}": second,
+                      f'haproxy_backend_active_servers{{{a},proxy="mailraft"}}': servers,
+                      f'haproxy_backend_active_servers{{{a},proxy="another"}}': "0x20"}
+            self.assert_firing([{"series": key, "values": value} for key, value in series.items()], *alerts, among=job)
+        expect("1x20", "1x20", "3x20")
+        expect("1x20", "1x14 0", "3x14 0")
+        expect("1x20", "1x4 0x15", "3x20", ("BalancerDown", b))
+        expect("0x20", "0x20", "_", ("BalancerDown", a), ("BalancerDown", b), ("AllBalancersDown", job))
+        expect("1x20", "1x20", "0x20", ("BalancerHasNoServer", a + ',proxy="mailraft"'))
 
     def test_no_target_at_all(self) -> None:
         self.assert_firing([], ("NotScraped", JOB))

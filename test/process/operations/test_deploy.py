@@ -96,3 +96,17 @@ class Deploy(Case):
             config.write("stop-grace 2s")
         self.deploy("update prod")
         self.assertIn("inter 500ms fall 8 ", self.files()[name])
+
+    def test_each_balancer_listens_on_its_own_address_and_is_scraped(self):
+        self.deploy("update prod --balancer 10.0.0.10 --balancer fd00::11 --balancer a.test,lb.test "
+                    "--balancer b.test,lb.test")
+        files = self.files()
+        for bundle, address in ("balancer", "10.0.0.10"), ("balancer-2", "[fd00::11]"), ("balancer-3", "[::]"):
+            binds = [line.split()[1] for line in files[f"{bundle}/etc/haproxy/mailraft.cfg"].splitlines()
+                     if line.startswith("    bind")]
+            self.assertEqual(binds, [f"{address}:6379", f"{address}:8379"])
+            self.assertEqual(run("/usr/sbin/haproxy", "-c", "-f", f"{bundle}/etc/haproxy/mailraft.cfg",
+                                 cwd=self.top)[0], 0)
+        self.assertEqual(files["prometheus/etc/prometheus/mailraft/balancers.yml"].split('"')[1::2],
+                         ["10.0.0.10:8379", "[fd00::11]:8379", "a.test:8379", "b.test:8379"])
+        self.assertEqual(run("openssl", "x509", "-text", "-in", PEM % 1, cwd=self.top)[1].count("DNS:lb.test"), 1)

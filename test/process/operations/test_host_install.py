@@ -104,4 +104,4 @@ class Install(packaged_hosts.Hosts):
                 wait_for(self.workstation, "cd prod; REDISCLI_AUTH=$(cat password) redis-cli --tls --cacert ca.crt "
                          f"-h {name.strip('[]')} info raft | grep raft_id:{number}")
             self.admin(f"REDISCLI_AUTH=$(cat password) raftctl --cacert ca.crt -s '{name}:6379' member list")
-        self.wait_for_metric('sum(up{job=~"mailraft.*"})', 4)
+        self.wait_for_metric('sum(up{job=~"mailraft.*"})', 5)

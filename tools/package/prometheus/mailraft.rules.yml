@@ -213,3 +213,31 @@ groups:
           runbook: "runbooks.md#a-data-directory-is-lost-or-stale"
           summary: "{{ $labels.instance }} cannot vote because of an identity mismatch"
           description: "Put back the server's latest data directory, or run raftctl member readmit."
+
+      # The job mailraft-balancer scrapes HAProxy's own exporter, as raftctl deploy sets it up.
+      - alert: MailraftBalancerDown
+        expr: up{job="mailraft-balancer"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          runbook: "load-balancer.md#a-balancer-is-down"
+          summary: "The balancer {{ $labels.instance }} is unreachable"
+          description: "Clients that know no other balancer cannot connect. Check systemctl status haproxy there."
+
+      - alert: MailraftAllBalancersDown
+        expr: max by (job, namespace, cluster) (up{job="mailraft-balancer"}) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          runbook: "load-balancer.md#a-balancer-is-down"
+          summary: "No balancer is reachable"
+          description: "Clients cannot connect, even if raftctl health passes. Check systemctl status haproxy on each."
+
+      - alert: MailraftBalancerHasNoServer
+        expr: haproxy_backend_active_servers{job="mailraft-balancer", proxy="mailraft"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook: "load-balancer.md#a-balancer-is-down"
+          summary: "The balancer {{ $labels.instance }} finds no ready server"
+          description: "If raftctl health passes, check the balancer's DNS, and its access to the servers' HTTP port."

@@ -1,7 +1,6 @@
 /* bundles.c - see bundles.h. */
 #include "tools/raftctl/deploy/bundles.h"
 
-#include <inttypes.h>
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,11 +8,13 @@
 #include "common/config_edit.h"
 #include "server/settings/endpoints.h"
 #include "server/settings/overrides.h"
+#include "tools/raftctl/deploy/haproxy.h"
 #include "tools/raftctl/deploy/remote.h"
 
-#define ETC        "etc/mailraft/"
-#define SERVER_PEM ETC "tls/server.pem"
-#define PROMETHEUS "etc/prometheus/mailraft/"
+#define ETC             "etc/mailraft/"
+#define SERVER_PEM      ETC "tls/server.pem"
+#define PROMETHEUS      "etc/prometheus/mailraft/"
+#define HAPROXY_DROP_IN "etc/systemd/system/haproxy.service.d/mailraft.conf"
 
 EMBEDDED(installer, "raftctl_deploy_install");
 EMBEDDED(scrape_config, "raftctl_deploy_prometheus_yml");
@@ -58,7 +59,11 @@ static struct buffer *add_client_files(const struct deployment *deployment, cons
 
 static void append_name(struct buffer *names, const struct host *host)
 {
-    buffer_append_format(names, ",%s:%s", host->kind == HOST_NAME ? "DNS" : "IP", host->text);
+    char name[HOST_SIZE + sizeof(",DNS:,")];
+    int size =
+        snprintf(name, sizeof(name), ",%s:%s,", host->kind == HOST_NAME ? "DNS" : "IP", host->text);
+    if (strstr(overrides_text(names), name) == NULL) /* balancers can share a name */
+        buffer_append(names, name, (size_t)size - 1);
 }
 
 struct server_bundle {
@@ -135,52 +140,24 @@ static void add_server(const struct deployment *deployment, const struct server_
     buffer_append_string(parameters, "'\n");
 }
 
-/* HAProxy must not cut a server's connections during an election or a graceful stop. */
-static u64 tolerated_check_failures(const struct settings_values *values)
-{
-    const u64 interval_ns = 500 * NS_PER_MS;
-    u64 ns = u64_max(2 * values->stop_grace, 4 * values->server.election_timeout_ns_max);
-    return u64_max(4, (ns + interval_ns - 1) / interval_ns);
-}
-
 static void add_balancer(const struct deployment *deployment, u32 index, struct files *files)
 {
-    const struct settings_values *values = &deployment->settings.values;
     const struct hosts *names = &deployment->roles.balancers[index];
     const struct host *own = &names->items[0];
+    bool has_one_address = names->count == 1 && own->kind != HOST_NAME;
+    const struct haproxy haproxy = {.values = &deployment->settings.values,
+                                    .address = has_one_address ? own : NULL,
+                                    .check_port = http_port(deployment),
+                                    .token = deployment->token};
     char bundle[BUNDLE_NAME_SIZE];
     balancer_bundle(index, bundle);
-    struct buffer *text = files_add(files, bundle, "etc/haproxy/mailraft.cfg");
-    buffer_append_string(text, "listen mailraft\n");
-    bool has_one_address = names->count == 1 && own->kind != HOST_NAME;
-    if (has_one_address)
-        buffer_append_format(text, "    bind %s:6379\n", own->bracketed);
-    else
-        buffer_append_string(text, "    bind [::]:6379 v4v6\n");
-    buffer_append_format(text,
-                         "    mode tcp\n"
-                         "    option tcplog\n"
-                         "    balance roundrobin\n"
-                         "    option redispatch 1\n"
-                         "    timeout connect 1s\n"
-                         "    # Subscribers and blocked clients can be silent for days.\n"
-                         "    timeout client 24d\n"
-                         "    timeout server 24d\n"
-                         "    option tcpka\n"
-                         "    option httpchk GET /readyz\n"
-                         "    # Start even if the name of a lost server no longer resolves.\n"
-                         "    default-server init-addr libc,none\n"
-                         "    # A frozen or unreachable server cannot close its own connections.\n"
-                         "    default-server check inter 500ms fall %" PRIu64
-                         " rise 2 on-marked-down shutdown-sessions\n",
-                         tolerated_check_failures(values));
-    for (u32 i = 0; i < values->configuration.count; i++) {
-        const struct member *member = &values->configuration.members[i];
-        buffer_append_format(text, "    server s%u %s port %s\n", member->id,
-                             member->client_address, http_port(deployment));
-    }
-    buffer_append_format(add_installer(deployment, bundle, files), "address=%s\n",
+    haproxy_write_config(&haproxy, files_add(files, bundle, "etc/haproxy/mailraft.cfg"));
+    haproxy_write_drop_in(&haproxy, files_add(files, bundle, HAPROXY_DROP_IN));
+    struct buffer *parameters = add_installer(deployment, bundle, files);
+    buffer_append_format(parameters, "address=%s\nserver_names='",
                          has_one_address ? own->text : "");
+    (void)haproxy_write_names(&haproxy, parameters);
+    buffer_append_string(parameters, "'\n");
 }
 
 static void add_prometheus(const struct deployment *deployment, const struct server_bundle *servers,
@@ -197,6 +174,12 @@ static void add_prometheus(const struct deployment *deployment, const struct ser
     for (u32 i = 0; i < deployment->settings.values.configuration.count; i++)
         buffer_append_format(targets, "- targets: [\"%s:%s\"]\n", servers[i].client.bracketed,
                              http_port(deployment));
+    targets = files_add(files, bundle, PROMETHEUS "balancers.yml");
+    if (deployment->roles.balancer_count == 0)
+        buffer_append_string(targets, "[]\n");
+    for (u32 i = 0; i < deployment->roles.balancer_count; i++)
+        buffer_append_format(targets, "- targets: [\"%s:" HAPROXY_METRICS_PORT "\"]\n",
+                             deployment->roles.balancers[i].items[0].bracketed);
     (void)add_installer(deployment, bundle, files);
 }
 

@@ -379,7 +379,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
 static const struct argp_option option_table[] = {
     {"name", OPTION_NAME, "NAME", 0, "create: the cluster's name (default: the name of DIR)", 0},
     {"balancer", OPTION_BALANCER, "HOST,...", 0,
-     "all names and addresses by which clients reach the load balancer, for the certificates", 0},
+     "all names and addresses by which clients reach one load balancer; repeat it for each "
+     "balancer",
+     0},
     {"prometheus", OPTION_PROMETHEUS, "HOST", 0, "the host of Prometheus", 0},
     {"ssh", OPTION_SSH, "OPTIONS", 0, "options for ssh, such as \"-l root -p 2222\"", 0},
     {"archiver", OPTION_ARCHIVER, "HOST", 0,

@@ -1,4 +1,4 @@
-# Written by raftctl deploy. To use your own prometheus.yml instead, copy the rule files and the two mailraft jobs to it.
+# Written by raftctl deploy. To use your own prometheus.yml instead, copy the rule files and the mailraft jobs to it.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -15,6 +15,11 @@ scrape_configs:
       credentials_file: /etc/prometheus/mailraft/token
     file_sd_configs:
       - files: [/etc/prometheus/mailraft/servers.yml]
+  - job_name: mailraft-balancer
+    authorization:
+      credentials_file: /etc/prometheus/mailraft/token
+    file_sd_configs:
+      - files: [/etc/prometheus/mailraft/balancers.yml]
   - job_name: mailraft-archiver
     file_sd_configs:
       - files: [/etc/prometheus/mailraft/archiver.yml]
