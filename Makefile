@@ -249,7 +249,7 @@ $(B)/machine: $(B)/tools/mailraft/bench/machine.o
 # What raftlab links a student's code with: the simulator, the real seams for unit tests, and a crash handler.
 LAB_KIT := $(addprefix $(B)/lab/,libraftsim.a world.o guard.o symbols libraries)
 LAB_OBJECTS := $(call object,$(wildcard tools/raftsim/*.c tools/raftsim/live/*.c tools/lib/*/*.c)) $(ROOMS) $(SIM) \
-	$(PAGE) $(B)/tools/raftsim/live/page.o $(B)/tools/page/$(if $(MICROHTTPD),site,site_absent).o
+	$(LIVE_PRIMER) $(PAGE) $(B)/tools/raftsim/live/page.o $(B)/tools/page/$(if $(MICROHTTPD),site,site_absent).o
 .PHONY: lab-kit
 lab-kit: $(LAB_KIT)
 $(LAB_KIT) &: $(LAB_OBJECTS) $(WORLD) $(B)/tools/lab/guard.o

@@ -125,9 +125,9 @@ class Compare(Case):
         self.assertIn("per-state: the thread server sends its replies before it syncs", text)
 
     def test_stale_slide_is_noticed(self):
-        code, text = self.copy_with("server/per_state/per_state.c", "run_loop", "run_state")
+        code, text = self.copy_with("server/step/candidate.c", "void candidate_step", "void  candidate_step")
         self.assertEqual(code, 1, text)
-        self.assertIn("lecture.md: server/per_state/per_state.c has no line with", text)
+        self.assertIn("lecture.md: server/step/candidate.c has no line with", text)
 
     def test_slides_are_the_real_files(self):
         code, text = run(sys.executable, RAFTCOMPARE, "--slides")

@@ -268,7 +268,7 @@ class Page(Case):
         self.assertEqual((len(told["links"]), told["pictures"]), (14, 4))
         self.assertGreater(told["wrong"][0], 2 * max(told["wrong"][1:]))  # red
         for link in told["links"]:
-            self.assertRegex(link, r"playground/index.html#(tour|mistake)=|^./write.html")
+            self.assertRegex(link, r"playground/index.html#(tour|mistake|strike)=|^./write.html")
 
     def test_differences_are_marked(self):
         told = self.look(self.play("12-fail-over.scn", "--design", "all"), HANDS + """

@@ -34,6 +34,8 @@ class Playground(Visit, Session):
         self.start()
         scenarios = [scenario for folder in ("tours", "mistakes") for _, _, scenario in lessons(folder)]
         scenarios += [self.random_session(seed, design) for seed, design in enumerate(DESIGNS)]
+        scenarios += self.value("[...CATALOG.primerTour, ...STAGED.map(each => experimentOf(each.name))]"
+                                ".map(each => `design ${each.design ?? 'per-state'}\\n` + each.scenario)")
         digests = set()
         for scenario in scenarios:
             digests.add(self.ask_both("seek", "%dns" % self.ask_both("open", scenario)["end"])["digest"])
@@ -75,6 +77,6 @@ class Playground(Visit, Session):
             self.assertEqual(self.value(term) - before, result["terms"])
 
     def test_size_and_licences(self):
-        self.assertLess(PAGE.stat().st_size, 3 * 10 ** 6)
+        self.assertLess(PAGE.stat().st_size, 2 * 10 ** 6)
         for author in ("Petteri Aimonen", "Petri Lehtinen", "Yann Collet", "Rich Felker"):
             self.assertTrue(author in PAGE.read_text(), author)

@@ -2,10 +2,12 @@
 import base64
 import json
 import os
+import re
 from pathlib import Path
 
 from cluster import TOP, wait_until
 from mailraft.harness import browser
+from primer_page import WRAPPED, PrimerVisit
 
 LIVE = Path(TOP, "tools/raftsim/live")
 DESIGNS = ("per-state", "dispatch-mailbox")
@@ -47,7 +49,7 @@ class Chromium(browser.Page):
         return self.driver.get_screenshot_as_base64()
 
 
-class Visit:
+class Visit(PrimerVisit):
     """A mixin for test cases that set `page`."""
 
     def load(self, url):
@@ -82,7 +84,9 @@ class Visit:
     def picture(self, name):
         self.assertEqual(self.value("[document.documentElement.scrollWidth, document.documentElement.scrollHeight]"),
                          [1366, 768])
-        self.assertEqual(self.value(CUT_OFF), [], name)
+        scrolls = self.value("!by('source').hidden && !by('files').hidden")  # a whole file
+        self.assertEqual([part for part in self.value(CUT_OFF) if part != "code" or not scrolls], [], name)
+        self.assertEqual(self.value(f"state.primer ? {WRAPPED} : []"), [], name)
         if "PICTURES" in os.environ:
             path = Path(os.environ["PICTURES"], f"{type(self.page).__name__}-{name}.png")
             path.write_bytes(base64.b64decode(self.page.screenshot()))
@@ -94,6 +98,7 @@ class Visit:
         self.disturb_messages()
         self.plant_a_mistake()
         self.follow_released_links(url)
+        self.meet_the_primer(url)
         self.open_every_cell()
         self.open_every_step()
         self.start_a_cluster()
@@ -197,7 +202,7 @@ class Visit:
                 self.picture("-".join([*link.values(), str(step)]))
                 if self.value("currentStep().view in DECISIONS"):
                     self.assertTrue(self.text("#verdict"), (link, step))
-            self.assertEqual("is broken" in self.text("#failure"), "mistake" in link, link)
+            self.assertEqual(bool(re.search("is broken|ends here", self.text("#failure"))), "tour" not in link, link)
 
     def start_a_cluster(self):
         self.click("#toggle-free")
@@ -208,3 +213,8 @@ class Visit:
             self.click("#new")
             self.assertEqual(self.value("[state.design, state.paper, state.mistake]"), [design, False, ""])
             self.assertEqual(self.value("by('no-code').checkVisibility()"), design == "step")
+        for is_primer in (True, False):
+            self.click("[popovertarget=setup]")
+            self.value(f"by('design').value = 'dispatch', by('primer').checked = {json.dumps(is_primer)}")
+            self.click("#new")
+            self.assertEqual(self.value("[state.design, state.primer]"), ["dispatch", is_primer])

@@ -334,6 +334,8 @@ struct scenario {
     struct duration_range disk_sync;
     u64 client_latency_ns; /* 0: not given */
     const char *mistake;   /* to plant in the design; NULL: none */
+    bool is_primer;        /* the servers run tools/primer */
+    const char *struck;    /* FILE:LINE of the primer that does not run; NULL: none */
     struct scenario_option *options;
     struct scenario_start starts[SERVERS_MAX]; /* by id - 1 */
     u32 design_line;                           /* 0: not given */

@@ -15,7 +15,7 @@
  *               | "founded" , ( "now" | "before" | "auto" | "standalone" ) | "feature" , number
  *               | "latency" , times | "disk-sync" , times | "paper" , [ "strict" ]
  *               | "option" , text , text | "mistake" , name | "port"
- *               | "client-latency" , time
+ *               | "client-latency" , time | "primer" , [ "without" , text ]
  *               | "log" , server , terms | "term" , server , number ;
  *
  *   statement   = "run" , time , [ "changes" , number ]
@@ -320,12 +320,19 @@ static bool head_heartbeat(struct line_reader *reader, u64 *ns)
             line_fail(reader, "the heartbeat is out of range, expected 1ms to 30s"));
 }
 
+static bool head_primer(struct line_reader *reader, struct scenario *scenario)
+{
+    scenario->is_primer = true;
+    return !line_accept(reader, "without") || take_text(reader, "FILE:LINE", &scenario->struck);
+}
+
 static enum head_result parse_head(struct parser *parser)
 {
-    static const char *const words[] = {
-        "cluster",   "spares",  "design",    "seed",    "seeds", "election-timeout",
-        "heartbeat", "latency", "disk-sync", "option",  "log",   "term",
-        "founded",   "feature", "paper",     "mistake", "port",  "client-latency"};
+    static const char *const words[] = {"cluster",   "spares",           "design",    "seed",
+                                        "seeds",     "election-timeout", "heartbeat", "latency",
+                                        "disk-sync", "option",           "log",       "term",
+                                        "founded",   "feature",          "paper",     "mistake",
+                                        "port",      "client-latency",   "primer"};
     struct line_reader *reader = &parser->reader;
     struct scenario *scenario = reader->scenario;
     size_t which = 0;
@@ -386,8 +393,11 @@ static enum head_result parse_head(struct parser *parser)
     case 16:
         done = scenario->has_port = true;
         break;
-    default:
+    case 17:
         done = take_time(reader, &scenario->client_latency_ns);
+        break;
+    default:
+        done = head_primer(reader, scenario);
     }
     return done && take_end(reader) ? HEAD_DONE : HEAD_FAILED;
 }

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from mailraft.compare import conclusions, mistakes, page, prose, sketch
+from mailraft.harness import TOP
 
 PLAYGROUND = "build/playground/index.html"
 # A slide is 48 x 27 rem, so at 1366 x 768 its text is 32 px and its code 23 px.
@@ -50,7 +51,12 @@ class Stale(Exception):
 
 def excerpt(source: Any, path: str, ranges: list[str]) -> str:
     """Each range is "TEXT" or "FIRST .. LAST", and is searched for after the previous one."""
-    lines = source.files[path].lines if path in source.files else []
+    if path.startswith("primer/"):
+        path = "tools/" + path
+        lines = Path(TOP, path).read_text("utf-8").split("\n") if Path(TOP, path).exists() else []
+    else:
+        path = "server/" + path
+        lines = source.files[path].lines if path in source.files else []
 
     def find(text: str, start: int) -> int:
         for number in range(start, len(lines)):
@@ -86,14 +92,15 @@ def diff(mistake: str, design: str) -> str:
 
 
 def figure(caption: str, code: str) -> str:
-    return f'<figure class="{caption.partition("/")[0]}"><figcaption>{caption}</figcaption><pre>{code}</pre></figure>'
+    design = caption.removeprefix("primer/").removesuffix(".c").partition("/")[0]
+    return f'<figure class="{design}"><figcaption>{caption}</figcaption><pre>{code}</pre></figure>'
 
 
 def element(source: Any, text: str) -> str:
     word, _, rest = text.partition(" ")
     if word == "@code":
         path, *ranges = rest.split(" | ")
-        return figure(path, excerpt(source, "server/" + path, ranges))
+        return figure(path, excerpt(source, path, ranges))
     if word == "@mutant":
         mistake, design = rest.split()
         return figure(design, diff(mistake, design))

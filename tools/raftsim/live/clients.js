@@ -141,4 +141,4 @@ function differentValues() {
 }
 
 // Free play has writers that the page does not see, so there it only illustrates a check that has failed.
-const noticed = () => isGuided() || state.failed ? lostWrite() || differentValues() : "";
+const noticed = () => isGuided() || state.failed || state.struck ? lostWrite() || differentValues() : "";

@@ -1,14 +1,17 @@
 // ---- the code that handles the chosen server's mail in each design, or the rule that both call ----
-/* global CATALOG, DECISIONS, STATES, TABLE, addPrimerLink, brokenProperty, by, cellsOf, changed, changesOf, chosen,
-   drawDecision, drawListing, drawPile, drawTable, filesOf, handlerOf, isGuided, keyOf, loopOf, play, ruleOf, state, update */
+/* global CATALOG, DECISIONS, PRIMER_LISTINGS, STATES, TABLE, addPrimerLink, brokenProperty, by, cellsOf, changed, changesOf, chosen,
+   drawDecision, drawListing, drawPile, drawPrimerSource, drawTable, filesOf, fitTableToProgram, handlerOf, isGuided, keyOf,
+   lesson, loopOf, play, primerFiles, primerRuleOf, ruleOf, state, update */
 /* exported drawCode, pick, showView, stepThroughMail */
 const TOGETHER_NS = 3e6;
 const LISTINGS = {"per-state": loopOf, "dispatch-mailbox": handlerOf};
 let code = null; // the latest reply to /code. Its first side is the run on screen.
-// A "turn" or a "cell" lasts until new mail arrives. A "view" is a decision, an input or "change", and stays.
+// A "turn" or a "cell" lasts until new mail arrives. A "view" is a decision, an input, "change" or "source", and stays.
 let picked = {};
 
 const isCell = (one, other) => one.state === other.state && one.input === other.input;
+const articleOf = side => by(side.design === "per-state" ? side.design : "dispatch-mailbox");
+const hasChange = () => Boolean(state.mistake || state.struck || lesson?.place);
 const hasChangedRule = () => Boolean(state.mistake && CATALOG.code.rules[state.mistake]);
 
 function fitsChoice(turn) {
@@ -50,11 +53,11 @@ function stepThroughMail(offset) {
 }
 
 function drawDesign(side, shown, cell) {
-  const article = by(side.design), files = filesOf(side.design, side.mistake);
+  const article = articleOf(side), files = side.primer ? primerFiles() : filesOf(side.design, side.mistake);
   const turn = shown && side.turns.findLast(each => keyOf(each) === keyOf(shown));
-  const hasWon = cell.input === "VOTE_REPLY" && turn?.state === "candidate" && Boolean(turn.commit);
+  const hasWon = cell.input === "VOTE_REPLY" && turn?.state === "candidate" && (side.primer ? turn.after === "leader" : Boolean(turn.commit));
   if (picked.view === "change") drawListing(article.lastElementChild, changesOf(files));
-  else drawListing(article.lastElementChild, LISTINGS[side.design](files, cell, hasWon), turn?.lines);
+  else drawListing(article.lastElementChild, (side.primer ? PRIMER_LISTINGS : LISTINGS)[side.design](files, cell, hasWon), turn?.lines);
   const place = side.design === "per-state" ? `one column: the ${cell.state}'s loop` :
     cell.input ? `one row: “${TABLE[cell.input][0]}” in every state` : "one row at a time";
   update(article.querySelector("h3 small"), {}, picked.view === "change" ? "the mistake" :
@@ -62,17 +65,26 @@ function drawDesign(side, shown, cell) {
 }
 
 function drawSharedRule(turn) {
-  const files = filesOf("rules", state.mistake), listing = by("decision").querySelector(".listing");
-  const isChanged = name => ruleOf(files, name).some(excerpt => excerpt.rows.some(row => row.mark));
+  const listing = by("decision").querySelector(".listing");
+  const excerptsOf = name => state.primer ? primerRuleOf(primerFiles(), name) : ruleOf(filesOf("rules", state.mistake), name);
+  const isChanged = name => excerptsOf(name).some(excerpt => excerpt.rows.some(row => row.mark));
   const isChange = picked.view === "change", name = isChange ? Object.keys(DECISIONS).find(isChanged) : picked.view;
   by("reasons").hidden = isChange;
   drawDecision(name, turn, chosen, isChanged(name));
-  drawListing(listing, ruleOf(files, name), isChange ? [] : turn?.[name]?.lines);
-  by("origin").replaceChildren("shared by both designs. See also");
-  addPrimerLink(by("origin"), "the primer", CATALOG.primer.rule[name]);
+  drawListing(listing, excerptsOf(name), isChange ? [] : (state.primer ? turn : turn?.[name])?.lines);
+  by("origin").replaceChildren(state.primer ? "shared by both flows" : "shared by both designs. See also");
+  if (!state.primer) addPrimerLink(by("origin"), "the primer", CATALOG.primer.rule[name]);
+}
+
+function primerComparison() {
+  const [own, twin] = code.sides;
+  if (own.struck) return /^(rules|server)/.test(own.struck) ? "Both flows use this line." : `Only ${own.design === "dispatch" ? "the handler has" : "the loops have"} this line.`;
+  if (!own.sent) return "Both flows run here, with the same seed.";
+  return code.agree && !twin.failed ? `Both flows have sent the same ${own.sent} messages.` : "The two flows' runs now differ.";
 }
 
 function comparison() {
+  if (state.primer) return primerComparison();
   const [own, twin] = code.sides, names = {"per-state": "The loops", "dispatch-mailbox": "The handler"};
   if (own.failed && twin.failed) return "Both designs fail" + (own.property === twin.property ? " in the same way." : ", in different ways.");
   if (own.failed || twin.failed) {
@@ -89,22 +101,28 @@ function drawCode(reply) {
   document.body.classList.toggle("no-code", Boolean(code.error));
   if (code.error) return;
   const [own] = code.sides;
-  by("ran-key").hidden = picked.view === "change";
-  update(by("agreement"), {class: code.agree && !code.sides.some(side => side.failed) ? "" : "wrong"}, comparison());
+  by("ran-key").hidden = picked.view === "source" || picked.view === "change" && !state.primer;
+  update(by("agreement"), {class: state.struck || code.agree && !code.sides.some(side => side.failed) ? "" : "wrong"}, comparison());
   if (changed("newest mail", chosen, state.runs, keyOf(own.turns.at(-1)))) picked = {view: picked.view};
-  if (!state.mistake && picked.view === "change") picked = {};
-  if (!changed("code", chosen, picked, code.sides.map(side => [side.design, side.mistake, side.turns, side.waiting]))) return;
+  if (!hasChange() && picked.view === "change" || !state.primer && picked.view === "source") picked = {};
+  if (!changed("code", chosen, picked, lesson?.place, code.sides.map(side => [side.design, side.mistake, side.primer, side.struck, side.turns, side.waiting]))) return;
   const turn = shownTurn(), cell = shownCell(turn);
   const isShared = Boolean(DECISIONS[picked.view]) || picked.view === "change" && hasChangedRule();
+  const isSource = state.primer && ["change", "source"].includes(picked.view);
+  fitTableToProgram();
   by("owner").textContent = `S${chosen}'s mail`;
   drawPile(own, turn);
   drawTable(cell, turn);
   by("decision").hidden = !isShared;
-  by("show-designs").hidden = !isShared && picked.view !== "change";
+  by("show-designs").hidden = !isShared && !isSource && picked.view !== "change";
   by("show-designs").onclick = () => pick({turn: keyOf(turn), cell: picked.cell});
-  by("show-change").hidden = !state.mistake || picked.view === "change";
+  by("show-source").hidden = !state.primer || picked.view === "source";
+  by("show-source").onclick = () => pick({view: "source"});
+  update(by("show-change"), {}, state.primer ? "The line" : "The mistake").hidden = !hasChange() || picked.view === "change";
   by("show-change").onclick = () => pick({view: "change"});
-  for (const side of code.sides) by(side.design).hidden = isShared;
-  if (isShared) drawSharedRule(turn);
+  for (const side of code.sides) articleOf(side).hidden = isShared || isSource;
+  by("source").hidden = !isSource;
+  if (isSource) drawPrimerSource(picked.view === "source", own.turns);
+  else if (isShared) drawSharedRule(turn);
   else code.sides.forEach(side => drawDesign(side, turn, cell));
 }

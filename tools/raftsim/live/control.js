@@ -98,12 +98,14 @@ const allLinks = (server, fault) => state.servers.length > 1 &&
   state.servers.every(other => other === server || faultsOf(server.id, other.id).some(link => link[fault]));
 const latency = factor => `${factor * state.latencyMin / 1e6}ms..${factor * state.latencyMax / 1e6}ms`;
 
+const COLORS = ["green", "blue", "gold", "red", "violet"];
+
 // For each key: [label, whether it is possible now, statements of the scenario language...].
 const ACTIONS = {
-  w: s => ["Write", isUp(s), `incr x via ${s.id}`],
-  g: s => ["Read", isUp(s), `get x via ${s.id}`],
+  w: s => ["Write", isUp(s), state.primer ? `set color ${COLORS[state.orders % COLORS.length]} via ${s.id}` : `incr x via ${s.id}`],
+  g: s => ["Read", isUp(s), `get ${state.primer ? "color" : "x"} via ${s.id}`],
   t: s => ["Fire timer", isUp(s) && s.state !== "leader", `timeout ${s.id}`],
-  l: s => ["Make leader", isUp(s) && state.leader && state.leader !== s.id, `transfer ${s.id}`],
+  l: s => ["Make leader", !state.primer && isUp(s) && state.leader && state.leader !== s.id, `transfer ${s.id}`],
   k: s => ["Kill", isUp(s), `kill ${s.id}`],
   o: s => ["Power off", isUp(s), `crash ${s.id}`],
   r: s => ["Restart", true, `restart ${s.id}`],
@@ -134,6 +136,7 @@ function draw() {
   if (!scrubbing) update(by("scrub"), {max: state.end}).value = state.now;
   if (!changed("head", state.head)) return;
   by("paper").checked = state.paper;
+  by("primer").checked = state.primer;
   for (const word in HEAD_DEFAULTS) by(word).value = state.head.match(new RegExp(`^${word} +(\\S+)`, "m"))?.[1] ?? HEAD_DEFAULTS[word];
 }
 
@@ -178,7 +181,8 @@ function wireOrders() {
   submit("ordering", async () => { if (await order(by("order").value)) by("order").value = ""; });
   submit("asking", () => ask(by("question").value));
   submit("setup", () => send("open", Object.keys(HEAD_DEFAULTS).map(word => `${word} ${by(word).value}\n`).join("") +
-    (by("paper").checked ? "paper strict\n" : "") + (state.head === lessonHead ? firstHead : state.head).replace(/^\s*(design|cluster|seeds?|paper|mistake)\b.*\n/gm, ""),
+    (by("primer").checked ? "primer\nlatency 10ms..15ms\n" : (by("paper").checked ? "paper strict\n" : "") +
+      (state.head === lessonHead || state.primer ? firstHead : state.head).replace(/^\s*(design|cluster|seeds?|paper|mistake|primer)\b.*\n/gm, "")),
   () => by("setup").hidePopover()));
 }
 

@@ -1,4 +1,5 @@
 // ---- tours, planted mistakes, free play and links ----
+/* global STAGED, drawGuess, drawStruckLine, experimentOf, primerFailure */
 /* global CATALOG, TOKEN, add, by, changed, choose, draw, drawLayout, enqueue, fetchCode, inspect, move, needsCode, noticed,
    order, play, post, seek, showView, state, update */
 /* global chosen:writable */
@@ -7,10 +8,13 @@ const STEP_MS_MAX = 5000; // of real time; a long step plays faster than the cho
 // The first tour introduces these one at a time, and the page hides each until then.
 const CONCEPTS = ["servers", "log", "majority", "leader", "timer", "term"];
 const inOrder = lessons => [...lessons].sort((one, other) => one.position - other.position);
-const LESSONS = [...inOrder(CATALOG.tour).map(each => ({...each, link: {tour: each.name}})),
+const toursIn = (group, tours) => tours.map(each => ({...each, group, link: {tour: each.name}}));
+const [FIRST_TOUR, ...SERVER_TOURS] = inOrder(CATALOG.tour);
+const LESSONS = [...toursIn("beginning", [FIRST_TOUR, ...inOrder(CATALOG.primerTour)]),
+  ...inOrder(STAGED).map(each => ({...each, group: "strikes", link: {strike: each.name}})), ...toursIn("tours", SERVER_TOURS),
   ...inOrder(CATALOG.mistake).map(each => {
     const [mistake, design = "per-state"] = each.name.split(".");
-    return {...each, link: {mistake, design}};
+    return {...each, group: "mistakes", link: {mistake, design}};
   })];
 let lesson = null; // one of LESSONS, or null in free play
 let bookmark = LESSONS[0].link; // where the user left the lessons
@@ -20,12 +24,13 @@ const isGuided = () => lesson !== null;
 const hasStopped = () => state.stopped ?? state.failed; // a mistake plays on after the check that it fails
 const nextStep = () => isGuided() && !hasStopped() && lesson.steps.find(step => step.at > state.now);
 const currentStep = () => !hasStopped() && lesson.steps.find(step => step.at >= state.now) || lesson.steps.at(-1);
-const followingLesson = () => LESSONS[LESSONS.findIndex(each => each.name === lesson.name) + 1];
+const followingLesson = () => LESSONS[LESSONS.findIndex(each => each.name === lesson.name) + 1 || LESSONS.findIndex(each => each.link.strike)];
 const prefersStill = () => matchMedia("(prefers-reduced-motion: reduce)").matches;
 
 // What has failed, in words. Asterisks enclose the name of the property.
 function brokenProperty() {
   if (!state.failed) return "";
+  if (state.primer) return lesson?.broken || primerFailure();
   const planted = lesson || state.property === "expectation" && LESSONS.find(each => each.link.mistake === state.mistake);
   return planted?.broken || `The check *${state.property}* has failed: ${state.failure.replace(/^\w+:\d+: (after 0ms )?/, "")}`;
 }
@@ -64,7 +69,7 @@ function setEmphasized(element, text) {
 function drawLesson() {
   const step = isGuided() && currentStep(), number = step ? lesson.steps.indexOf(step) + 1 : 0;
   const unknown = step ? lesson.steps.slice(number).map(later => later.view).filter(view => CONCEPTS.includes(view)) : [];
-  update(document.body, {"data-mode": step ? "lesson" : "free", "data-code": showsCode, "data-unknown": unknown.join(" "),
+  update(document.body, {"data-mode": step ? "lesson" : "free", "data-code": showsCode, "data-primer": state.primer, "data-unknown": unknown.join(" "),
     "data-basics": Boolean(step && CONCEPTS.includes(lesson.steps[0].view))});
   by("ring").classList.toggle("passive", isGuided() && !showsCode);
   for (const server of by("servers").children) update(server, isGuided() && !showsCode ? {role: "img", tabindex: -1} : {role: "button", tabindex: 0});
@@ -75,11 +80,13 @@ function drawLesson() {
   by("noticed").hidden = !noticed();
   setEmphasized(by("noticed"), noticed());
   drawLayout(step, showsCode);
+  drawStruckLine();
+  drawGuess();
   if (!step) return;
-  update(by("lesson"), {class: state.mistake ? "broken" : ""});
+  update(by("lesson"), {class: state.mistake || state.struck ? "broken" : ""});
   update(by("topic"), {}, lesson.title);
   update(by("progress"), {}, `${number} of ${lesson.steps.length}`);
-  setEmphasized(by("caption"), step.text);
+  setEmphasized(by("caption"), state.failed && lesson.place && !lesson.outcome ? "Without this line, the run goes wrong. Go back a step to see how." : step.text);
   by("previous").hidden = number < 2;
   update(by("continue"), {}, number < lesson.steps.length ? "Continue" : followingLesson() ? "Next lesson" : "Free play");
 }
@@ -109,16 +116,16 @@ async function advance() {
   play(true);
 }
 
-async function openLesson({tour, mistake, design = "per-state", step}) {
-  const kind = tour ? "tour" : "mistake", named = name => LESSONS.find(each => each.link[kind] && each.name === name);
-  const found = named(`${mistake}.${design}`) || named(tour || mistake);
+async function openLesson({tour, mistake, strike, restored, design = "per-state", step}) {
+  const kind = tour ? "tour" : strike ? "line" : "mistake", named = name => LESSONS.find(each => each.link[kind] && each.name === name);
+  const found = strike ? experimentOf(strike, restored) : named(`${mistake}.${design}`) || named(tour || mistake);
   if (!found) {
     await openLesson(LESSONS[0].link);
-    by("note").textContent = `There is no ${kind} named “${tour || mistake}”. Choose one under Lessons.`;
+    by("note").textContent = `There is no ${kind} named “${tour || strike || mistake}”. Choose one under Lessons.`;
     return;
   }
-  if (!await move("open", `design ${design}\n` + found.scenario, () => {
-    lesson = {...found, link: tour ? {tour} : {mistake, design}};
+  if (!await move("open", `design ${found.design ?? design}\n` + found.scenario, () => {
+    lesson = {...found, link: mistake ? {mistake, design} : found.link};
     hasChosenCode = false;
     turnTo(found.steps[step - 1] || found.steps[0]);
   })) return;
@@ -131,6 +138,7 @@ async function openLesson({tour, mistake, design = "per-state", step}) {
 // The user takes over the run. Any order drops the rest of the script.
 async function playFreely() {
   showView("");
+  if (state.primer && state.property === "expectation") await move("undo");
   if (state.failed) noteChange("order");
   else await order("timers on");
   draw();
@@ -138,7 +146,7 @@ async function playFreely() {
 
 // Opens what the fields of the address name. Otherwise a new visitor gets the first lesson.
 async function openPage(fields) {
-  if (fields.tour || fields.mistake) return openLesson(fields);
+  if (fields.tour || fields.mistake || fields.strike) return openLesson(fields);
   if (fields.run && await move("open", fields.run)) {
     chosen = +fields.server || chosen;
     showsCode = fields.code !== "no";
@@ -158,9 +166,9 @@ async function copyLink() {
 }
 
 function wireLessons() {
-  for (const {name, title, link} of LESSONS) {
+  for (const {name, title, group, link} of LESSONS) {
     if (link.mistake && !CATALOG.code[link.design][link.mistake] && !CATALOG.code.rules[link.mistake]) continue;
-    add(by(link.tour ? "tours" : "mistakes"), "button", {id: "lesson-" + name}, title).onclick = () => {
+    add(by(group), "button", {id: "lesson-" + name}, title).onclick = () => {
       by("lessons").hidePopover();
       document.activeElement.blur();
       openLesson(link);

@@ -1,7 +1,7 @@
 // ---- folded listings: which statements of a file to show, and how to draw them ----
-/* global CATALOG, STATES, add */
-/* exported changesOf, drawListing, filesOf, handlerOf, loopOf, ruleOf */
-const TOKENS = /("[^"]*"|RAFT_(?:FOLLOWER|CANDIDATE|LEADER)|\b(?:if|else|for|do|while|switch|case|break|return)\b)/;
+/* global CATALOG, STATES, add, offerStrike */
+/* exported Excerpt, changesOf, drawListing, filesOf, handlerOf, loopOf, ruleOf */
+const TOKENS = /("[^"]*"|\b(?:RAFT_)?(?:FOLLOWER|CANDIDATE|LEADER)\b|\b(?:if|else|for|do|while|switch|case|break|return)\b)/;
 
 // `part` is a design, or "rules".
 function filesOf(part, mistake) {
@@ -114,10 +114,11 @@ function drawStatement(listing, excerpt, row, ran) {
   if (row.parent === undefined) add(body, "small", {class: "file"}, excerpt.name);
   if (excerpt.labels.has(row)) add(body, "b", {class: "label"}, excerpt.labels.get(row));
   for (const [index, token] of shownText(excerpt, row).split(TOKENS).entries()) {
-    const state = STATES.find(name => token === "RAFT_" + name.toUpperCase());
+    const state = STATES.find(name => token.replace("RAFT_", "") === name.toUpperCase());
     add(body, "span", {class: index % 2 === 0 ? "" : state ? "state " + state : token[0] === '"' ? "string" : "keyword"}, token);
   }
   if (row.comment && excerpt.lit.has(row)) add(body, "span", {class: "comment"}, " " + row.comment);
+  offerStrike(line, excerpt, row.line);
 }
 
 // Adjacent folded cases share one row, and so do adjacent closing braces.

@@ -9,12 +9,18 @@ LIVE_WRAP := $(foreach rule,election_answer_pre_vote election_answer_vote append
 
 LIVE_GENERATE := PYTHONPATH=tools:$(LIVE) python3 -B -m generate
 LIVE_GENERATOR := tools/mailraft/harness/edits.py $(addprefix $(LIVE)/generate/,__main__.py probes.py variants.py)
+# The primer's copy, and the driver that runs it.
+LIVE_DRIVER := $(wildcard $(LIVE)/primer/*.c)
+LIVE_PRIMER := $(call object,$(LIVE_DRIVER)) $(B)/proto/primer_switched.o
 LIVE_DESIGN_INPUTS := $(wildcard server/per_state/*.c server/dispatch/*.c test/planted/designs/flow-*.edit)
 LIVE_RULE_INPUTS := $(addprefix server/rules/,append.c commit.c election.c entry.c) $(wildcard test/planted/rules/*.edit)
 $(LIVE_DESIGNS) &: $(LIVE_GENERATOR) $(LIVE_DESIGN_INPUTS)
 	$(Q)$(LIVE_GENERATE) designs $(B)/variants
 $(LIVE_RULES) &: $(LIVE_GENERATOR) $(LIVE_RULE_INPUTS)
 	$(Q)$(LIVE_GENERATE) rules $(B)/variants
+$(B)/proto/primer_switched.c $(B)/proto/primer_renamed.h &: $(wildcard $(LIVE)/generate/*.py tools/primer/*.[ch])
+	$(Q)$(LIVE_GENERATE) primer $(@D)
+$(LIVE_PRIMER) lint analyze: | $(B)/proto/primer_renamed.h $(B)/proto/primer.pb.h $(B)/proto/raft.pb.h
 $(B)/variants/catalog.js: $(LIVE_GENERATOR) $(LIVE_DESIGN_INPUTS) $(LIVE_RULE_INPUTS) \
 		$(wildcard $(LIVE)/generate/*.py $(LIVE)/*/*.scn tools/primer/*.c)
 	$(Q)$(LIVE_GENERATE) catalog $(B)/variants
@@ -22,10 +28,11 @@ $(B)/variants/catalog.js: $(LIVE_GENERATOR) $(LIVE_DESIGN_INPUTS) $(LIVE_RULE_IN
 $(LIVE_VARIANTS:.c=.o): %.o: %.c $(B)/flags | $(B)/proto/raft.pb.h
 	$(Q)$(CC) $(COMPILE_GENERATED) -w -O0 -MMD -MP -c $< -o $@
 $(B)/$(LIVE)/page.html: tools/page/assemble tools/page/colours.css $(B)/variants/catalog.js $(addprefix $(LIVE)/, \
-		page.html page.css ring.js clients.js panels.js layout.js rules.js listing.js decisions.js table.js code.js lessons.js control.js)
+		page.html page.css code.css ring.js clients.js panels.js layout.js rules.js listing.js decisions.js table.js \
+		primer_code.js code.js strikes.js lessons.js control.js)
 	@mkdir -p $(@D)
 	$(Q)$< $(filter %.html,$^) $(filter %.css %.js,$^) >$@
-$(B)/raftsim: $(LIVE_VARIANTS:.c=.o) $(call object,$(wildcard $(LIVE)/*.c)) $(B)/$(LIVE)/page.o
+$(B)/raftsim: $(LIVE_VARIANTS:.c=.o) $(LIVE_PRIMER) $(call object,$(wildcard $(LIVE)/*.c)) $(B)/$(LIVE)/page.o
 $(B)/raftsim: private LINK += $(LIVE_WRAP)
 
 include $(LIVE)/wasm/playground.mk

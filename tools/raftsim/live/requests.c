@@ -16,12 +16,14 @@ static void append_line(void *context, const char *line, size_t size)
 
 static void write_outcome(const struct live_session *session, struct trace_line *to)
 {
-    const struct cluster_failure *failure = cluster_failure(session->cluster);
+    const struct cluster_failure *failure = session_failure(session);
     const char *mistake = session->scenario->mistake;
     char digest[17];
     (void)snprintf(digest, sizeof(digest), "%016" PRIx64, session->trace_digest);
     trace_string(to, "design", play_design_word(session->options.design));
     trace_string(to, "mistake", mistake != NULL ? mistake : "");
+    trace_bool(to, "primer", session->driver != NULL);
+    trace_string(to, "struck", session->scenario->struck != NULL ? session->scenario->struck : "");
     trace_string(to, "digest", digest);
     trace_u64(to, "sent", session->sent);
     trace_bool(to, "failed", failure != NULL);
@@ -35,14 +37,17 @@ static void write_side(const struct live_session *session, server_id id, struct 
 {
     trace_object_begin(to, NULL);
     write_outcome(session, to);
-    probe_write(session->cluster, id, to);
+    if (session->driver != NULL)
+        driver_write_turns(session->driver, id, to);
+    else
+        probe_write(session->cluster, id, to);
     trace_object_end(to);
 }
 
 static enum error_code write_code(struct live *live, const char *text, struct buffer *to,
                                   struct error *error)
 {
-    u32 count = cluster_server_count(live->session.cluster);
+    u32 count = session_server_count(&live->session);
     u64 id;
     if (!quantity_parse_u64(text, &id) || id < 1 || id > count)
         return error_set(error, ERROR_USAGE, "expected a server ID from 1 to %u", count);
@@ -71,22 +76,26 @@ static void write_state(const struct live *live, struct buffer *to)
     struct trace_line line;
     trace_line_init(&line);
     trace_begin(&line);
-    trace_u64(&line, "now", cluster_now_ns(session->cluster));
+    trace_u64(&line, "now", session_now_ns(session));
     trace_u64(&line, "end", session->script.end_ns);
     trace_u64(&line, "runs", session->runs);
     trace_bool(&line, "chosen", live->is_chosen);
     trace_u64(&line, "told", session->told);
     trace_u64(&line, "orders", session->done);
-    trace_bool(&line, "stopped", cluster_has_stopped(session->cluster));
+    trace_bool(&line, "stopped", session_has_stopped(session));
     trace_bool(&line, "full", session_is_full(session));
     write_outcome(session, &line);
     trace_string(&line, "head", session->script.head);
     trace_bool(&line, "paper", scenario->paper);
-    trace_u64(&line, "timeout", scenario->election_timeout.max_ns);
     trace_u64(&line, "latencyMin", scenario->latency.min_ns);
     trace_u64(&line, "latencyMax", scenario->latency.max_ns);
-    trace_u64(&line, "leader", cluster_leader(session->cluster));
-    scene_write(session->cluster, &line);
+    if (session->driver != NULL) {
+        driver_write_scene(session->driver, &line);
+    } else {
+        trace_u64(&line, "timeout", scenario->election_timeout.max_ns);
+        trace_u64(&line, "leader", cluster_leader(session->cluster));
+        scene_write(session->cluster, &line);
+    }
     trace_end(&line, &sink);
     trace_line_deinit(&line);
 }
@@ -107,6 +116,10 @@ static enum error_code write_why(struct live_session *session, const char *text,
     static struct reasons reasons; /* large */
     struct question question;
     const char *strange;
+    if (session->driver != NULL)
+        return error_set(error, ERROR_USAGE,
+                         "Why explains only the full server. For the primer, click a mail to see "
+                         "the code that handled it.");
     if (!question_parse(&text, 1, &question, &strange))
         return error_set(error, ERROR_USAGE,
                          "expected a question such as: leader, vote 2 3, index 7, lag 3, leader in "
@@ -142,7 +155,7 @@ static enum error_code change(struct live_session *session, const char *path, co
             continue;
         if (!quantity_parse_duration(text, &time_ns) || time_ns > INT64_MAX)
             return error_set(error, ERROR_USAGE, "expected a time, such as 20ms");
-        session_go(session, time_ns + (moves[i].from_now ? cluster_now_ns(session->cluster) : 0),
+        session_go(session, time_ns + (moves[i].from_now ? session_now_ns(session) : 0),
                    moves[i].stop);
         return ERROR_NONE;
     }

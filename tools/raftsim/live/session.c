@@ -17,6 +17,58 @@ enum { LOAD_PER_SECOND_MAX = 1000, WORD_SIZE_MAX = 100, SPARES = 2 };
 
 #define SEE_PLAY " (live opens saved sessions; raftsim play --html shows any scenario)"
 
+/* ---- the program that runs: the server or the primer ---- */
+
+u64 session_now_ns(const struct live_session *session)
+{
+    return session->driver != NULL ? driver_status(session->driver)->now_ns
+                                   : cluster_now_ns(session->cluster);
+}
+
+u32 session_server_count(const struct live_session *session)
+{
+    return session->driver != NULL ? session->scenario->servers
+                                   : cluster_server_count(session->cluster);
+}
+
+const struct cluster_failure *session_failure(const struct live_session *session)
+{
+    if (session->driver == NULL)
+        return cluster_failure(session->cluster);
+    const struct cluster_failure *failure = &driver_status(session->driver)->failure;
+    return failure->property != NULL ? failure : NULL;
+}
+
+bool session_has_stopped(const struct live_session *session)
+{
+    return session->driver != NULL ? session_failure(session) != NULL
+                                   : cluster_has_stopped(session->cluster);
+}
+
+bool session_is_full(const struct live_session *session)
+{
+    return (session->driver != NULL ? driver_status(session->driver)->steps
+                                    : cluster_event_count(session->cluster)) >= SESSION_STEPS_MAX;
+}
+
+static void finish_instant(struct live_session *session)
+{
+    if (session->driver == NULL) {
+        cluster_run(session->cluster, 0);
+        return;
+    }
+    while (!session_is_full(session) && driver_step(session->driver, session_now_ns(session)))
+        continue;
+    session->sent = driver_status(session->driver)->sent;
+    session->sent_digest = driver_status(session->driver)->sent_digest;
+}
+
+static void play_on(struct live_session *session, u64 end_ns)
+{
+    if (session->driver == NULL)
+        cluster_play_on(session->cluster, end_ns);
+}
+
 /* ---- the story: simulated servers call this, so it must not use common/memory.h ---- */
 
 static char *next_story_line(struct live_session *session)
@@ -51,6 +103,17 @@ static void take_line(void *context, const char *line, size_t size)
         if (past_line_is(line, size, told[i]))
             (void)snprintf(next_story_line(session), SESSION_LINE_SIZE, "%.*s", (int)size, line);
     }
+}
+
+static void take_primer_line(void *context, const char *line, size_t size)
+{
+    struct live_session *session = context;
+    session->traced++;
+    if (session->trace != NULL)
+        (void)fwrite(line, 1, size, session->trace);
+    session->trace_digest = XXH64(line, size, session->trace_digest);
+    if (size < SESSION_LINE_SIZE)
+        (void)snprintf(next_story_line(session), SESSION_LINE_SIZE, "%.*s", (int)size, line);
 }
 
 static void take_answer(void *context, struct client *client)
@@ -124,8 +187,7 @@ static enum error_code parse_order(const struct live_session *session, const cha
     static const char place[] = "order:2: ";
     char whole[SESSION_ORDER_SIZE + 64];
     struct error inner;
-    (void)snprintf(whole, sizeof(whole), "cluster %u\n%s\n", cluster_server_count(session->cluster),
-                   text);
+    (void)snprintf(whole, sizeof(whole), "cluster %u\n%s\n", session_server_count(session), text);
     if (scenario_parse(whole, strlen(whole), "order", parsed, &inner) == ERROR_NONE)
         return ERROR_NONE;
     bool placed = strncmp(inner.text, place, strlen(place)) == 0;
@@ -138,19 +200,25 @@ static void carry_out(struct live_session *session, const struct live_order *ord
     struct error error;
     ASSERT(parse_order(session, order->text, &parsed, &error) == ERROR_NONE);
     const struct statement *statement = parsed->first;
-    if (statement->client != NULL)
-        watch_client(session, statement->client);
-    player_play(session->player, statement);
+    if (session->driver != NULL) {
+        driver_play(session->driver, statement);
+    } else {
+        if (statement->client != NULL)
+            watch_client(session, statement->client);
+        player_play(session->player, statement);
+    }
     if (statement->kind == STATEMENT_AFTER)
-        cluster_run(session->cluster, 0); /* while the statement exists */
+        finish_instant(session); /* while the statement exists */
     scenario_destroy(parsed);
 }
 
 /* ---- time ---- */
 
-static enum cluster_design other_design(enum cluster_design design)
+static enum cluster_design other_design(const struct live_session *session)
 {
-    return design == CLUSTER_PER_STATE ? CLUSTER_DISPATCH_MAILBOX : CLUSTER_PER_STATE;
+    if (session->options.design != CLUSTER_PER_STATE)
+        return CLUSTER_PER_STATE;
+    return session->scenario->is_primer ? CLUSTER_DISPATCH : CLUSTER_DISPATCH_MAILBOX;
 }
 
 static enum error_code start_over(struct live_session *session, struct error *error)
@@ -164,13 +232,18 @@ static enum error_code start_over(struct live_session *session, struct error *er
                                                   [SCENARIO_ALL] = CLUSTER_PER_STATE};
     if (session->player != NULL)
         player_destroy(session->player);
+    if (session->driver != NULL)
+        driver_destroy(session->driver);
+    session->player = NULL;
+    session->cluster = NULL;
+    session->driver = NULL;
     session->options = (struct play_options){.design = designs[session->scenario->design],
                                              .seed = session->scenario->seed_first,
                                              .trace = take_line,
                                              .trace_context = session,
                                              .recording = &session->recording};
     if (session->is_twin)
-        session->options.design = other_design(session->options.design);
+        session->options.design = other_design(session);
     memset(&session->recording, 0, sizeof(session->recording));
     session->trace_digest = session->sent = session->sent_digest = 0;
     session->runs++;
@@ -182,6 +255,11 @@ static enum error_code start_over(struct live_session *session, struct error *er
             perror("raftsim live: empty the trace");
         play_trace_begin(session->trace, "live", session->options.design, session->options.seed);
     }
+    if (session->scenario->is_primer) {
+        session->options.trace = take_primer_line;
+        session->driver = driver_create(session->scenario, &session->options);
+        return ERROR_NONE;
+    }
     if (player_create(session->scenario, &session->options, &session->player,
                       &session->play_error) != ERROR_NONE) {
         *error = session->play_error;
@@ -191,11 +269,6 @@ static enum error_code start_over(struct live_session *session, struct error *er
     scene_notes_attach(session->cluster, &session->notes);
     watch_client(session, "main");
     return ERROR_NONE;
-}
-
-bool session_is_full(const struct live_session *session)
-{
-    return cluster_event_count(session->cluster) >= SESSION_STEPS_MAX;
 }
 
 struct goal {
@@ -216,26 +289,28 @@ static bool is_reached(void *context)
  * one long one. */
 static void run_to(struct live_session *session, u64 time_ns, struct goal *goal)
 {
-    (void)cluster_run_until(session->cluster, is_reached, goal, time_ns);
-    cluster_run(session->cluster, 0);
+    if (session->driver == NULL)
+        (void)cluster_run_until(session->cluster, is_reached, goal, time_ns);
+    while (session->driver != NULL && !is_reached(goal) && driver_step(session->driver, time_ns))
+        session->traced++;
+    finish_instant(session);
 }
 
 static void go_forward(struct live_session *session, u64 time_ns, enum session_stop stop)
 {
     struct script *script = &session->script;
     struct goal goal = {session, stop, session->traced, session->told};
-    cluster_play_on(session->cluster, session->scenario->mistake != NULL ? script->end_ns : 0);
+    play_on(session, session->scenario->mistake != NULL ? script->end_ns : 0);
     for (; session->done < script->count; session->done++) {
         const struct live_order *order = &script->orders[session->done];
         if (order->after_run)
             run_to(session, u64_min(order->time_ns, time_ns), &goal);
-        if (cluster_now_ns(session->cluster) < order->time_ns ||
-            cluster_has_stopped(session->cluster))
+        if (session_now_ns(session) < order->time_ns || session_has_stopped(session))
             break;
         carry_out(session, order);
     }
     run_to(session, time_ns, &goal);
-    script->end_ns = u64_max(script->end_ns, cluster_now_ns(session->cluster));
+    script->end_ns = u64_max(script->end_ns, session_now_ns(session));
 }
 
 static void replay_to(struct live_session *session, u64 time_ns)
@@ -247,7 +322,7 @@ static void replay_to(struct live_session *session, u64 time_ns)
 
 void session_go(struct live_session *session, u64 time_ns, enum session_stop stop)
 {
-    if (time_ns < cluster_now_ns(session->cluster))
+    if (time_ns < session_now_ns(session))
         replay_to(session, time_ns);
     else
         go_forward(session, time_ns, stop);
@@ -256,23 +331,24 @@ void session_go(struct live_session *session, u64 time_ns, enum session_stop sto
 bool session_mirror(struct live_session *twin, const struct live_session *session)
 {
     const char *mistake = session->scenario->mistake != NULL ? session->scenario->mistake : "";
-    if (variant_find(session->options.design, mistake) == NULL ||
-        variant_find(other_design(session->options.design), mistake) == NULL)
+    if (session->driver == NULL && (variant_find(session->options.design, mistake) == NULL ||
+                                    variant_find(other_design(session), mistake) == NULL))
         return false;
-    u64 now_ns = cluster_now_ns(session->cluster);
+    u64 now_ns = session_now_ns(session);
     twin->is_twin = true;
     twin->scenario = session->scenario;
     twin->script.count = session->done;
     twin->script.end_ns = session->script.end_ns;
     memcpy(twin->script.orders, session->script.orders, session->done * sizeof(struct live_order));
     if (twin->runs == session->runs) {
-        cluster_run(twin->cluster, 0); /* makes its world the current one */
+        finish_instant(twin); /* makes its world the current one */
         go_forward(twin, now_ns, STOP_AT_TIME);
     } else {
         replay_to(twin, now_ns);
         twin->runs = session->runs;
     }
-    cluster_run(session->cluster, 0);
+    if (session->driver == NULL)
+        cluster_run(session->cluster, 0);
     return true;
 }
 
@@ -305,17 +381,17 @@ static enum error_code word_order(const struct live_session *session, const char
 
 enum error_code session_order(struct live_session *session, const char *text, struct error *error)
 {
-    struct live_order order = {.time_ns = cluster_now_ns(session->cluster), .after_run = true};
-    if (cluster_failure(session->cluster) != NULL || session_is_full(session) ||
+    struct live_order order = {.time_ns = session_now_ns(session), .after_run = true};
+    if (session_failure(session) != NULL || session_is_full(session) ||
         session->done == SESSION_ORDERS_MAX)
         return error_set(error, ERROR_FORMAT,
                          "this session has reached its end: go back, or start a new one");
     if (word_order(session, text, &order, error) != ERROR_NONE)
         return error->code;
-    cluster_play_on(session->cluster, 0);
+    play_on(session, 0);
     carry_out(session, &order);
-    cluster_run(session->cluster, 0);
-    const struct cluster_failure *failure = cluster_failure(session->cluster);
+    finish_instant(session);
+    const struct cluster_failure *failure = session_failure(session);
     if (failure != NULL &&
         strcmp(failure->property, "action") == 0) { /* "kill leader" without one */
         const char *why = strstr(failure->text, order.text);
@@ -417,17 +493,18 @@ enum error_code session_open(struct live_session *session, const char *text, con
     static struct script script; /* large */
     struct scenario *before = session->scenario;
     struct scenario *scenario;
-    u64 now_ns = before != NULL ? cluster_now_ns(session->cluster) : 0;
+    u64 now_ns = before != NULL ? session_now_ns(session) : 0;
     memset(&script, 0, sizeof(script));
     if (scenario_parse(text, strlen(text), file, &scenario, error) != ERROR_NONE)
         return error->code;
     session->scenario = scenario;
     if (read_head(scenario, text, &script, error) != ERROR_NONE ||
         read_orders(scenario, &script, error) != ERROR_NONE ||
+        (scenario->is_primer && driver_check_header(scenario, script.head, error) != ERROR_NONE) ||
         start_over(session, error) != ERROR_NONE) {
         session->scenario = before;
         scenario_destroy(scenario);
-        if (before != NULL && session->player == NULL)
+        if (before != NULL && session->player == NULL && session->driver == NULL)
             replay_to(session, now_ns);
         return error->code;
     }
@@ -452,9 +529,8 @@ void session_save(const struct live_session *session, struct buffer *to)
 {
     const struct cluster *cluster = session->cluster;
     u64 time_ns = 0;
-    buffer_append_format(to,
-                         "# A saved session: raftsim play FILE repeats it, and raftsim live FILE "
-                         "shows it again.\n%s\n",
+    buffer_append_format(to, "# A saved session: %sraftsim live FILE shows it again.\n%s\n",
+                         cluster != NULL ? "raftsim play FILE repeats it, and " : "",
                          session->script.head);
     for (u32 i = 0; i < session->done; i++) {
         const struct live_order *order = &session->script.orders[i];
@@ -463,8 +539,8 @@ void session_save(const struct live_session *session, struct buffer *to)
         buffer_append_format(to, "%s\n", order->text);
         time_ns = order->time_ns;
     }
-    save_run(cluster_now_ns(cluster) - time_ns, to);
-    for (server_id id = 1; id <= cluster_server_count(cluster); id++) {
+    save_run(session_now_ns(session) - time_ns, to);
+    for (server_id id = 1; cluster != NULL && id <= cluster_server_count(cluster); id++) {
         if (cluster_is_live(cluster, id) && cluster_state(cluster, id) != RAFT_STOPPED)
             buffer_append_format(to, "expect state %u %s\nexpect commit on %u = %" PRIu64 "\n", id,
                                  raft_state_word(cluster_state(cluster, id)), id,

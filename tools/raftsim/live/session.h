@@ -10,6 +10,7 @@
 #define MAILRAFT_TOOLS_RAFTSIM_LIVE_SESSION_H
 
 #include "tools/lib/explain/past.h"
+#include "tools/raftsim/live/primer/driver.h"
 #include "tools/raftsim/live/probe.h"
 #include "tools/raftsim/play/scenario_play.h"
 #include "tools/raftsim/play/scene_notes.h"
@@ -46,6 +47,7 @@ struct live_session {
     struct play_options options;
     struct player *player;
     struct cluster *cluster;
+    struct driver *driver; /* runs the primer, in place of the player and its cluster */
     struct error play_error;
     struct past past;
     u64 runs;                                           /* how often the run was begun */
@@ -82,6 +84,12 @@ enum session_stop { STOP_AT_TIME, STOP_AT_EVENT, STOP_AT_STORY };
 /* Goes to that time, forward or back, or only to the next event or line of the story before it.
  * A failed check stops time, but an opened scenario with a planted mistake plays to its end. */
 void session_go(struct live_session *session, u64 time_ns, enum session_stop stop);
+u64 session_now_ns(const struct live_session *session);
+u32 session_server_count(const struct live_session *session);
+/* NULL if the run has not failed. */
+const struct cluster_failure *session_failure(const struct live_session *session);
+/* Whether a failure keeps time from passing. */
+bool session_has_stopped(const struct live_session *session);
 /* Whether it has taken all the steps that it may: time then stands still. */
 bool session_is_full(const struct live_session *session);
 
@@ -93,7 +101,8 @@ WARN_UNUSED enum error_code session_order(struct live_session *session, const ch
 void session_undo(struct live_session *session);
 
 /* Brings `twin` to the session's time, with the same seed, orders and planted mistake. The
- * twin of per-state is dispatch-mailbox, and vice versa; for other designs this returns false.
+ * twin of per-state is dispatch-mailbox, or the primer's dispatch, and vice versa; for other
+ * designs this returns false.
  * Nothing else may change the twin, which borrows the session's scenario. */
 bool session_mirror(struct live_session *twin, const struct live_session *session);
 

@@ -21,6 +21,7 @@ function outcomeIn(turn, cell) {
   if (!reached) return undefined;
   const hasStayed = turn.after && (action === "step down" ? turn.after === cell.state : action === "campaign" && turn.after === "follower");
   if (reached.skipped || hasStayed) return skipped;
+  if (turn.struck) return {mark: "wrong", note: "This ran without the struck line. The rule is: "};
   if (!turn[rule]) return {mark: "ran"};
   if (turn[rule].yes && isMisjudged(rule, turn)) return {mark: "wrong", note: `“${action}” should not have happened. The rule is: `};
   return {mark: "ran", instead: turn[rule].yes ? "" : DECISIONS[rule].declined};

@@ -325,6 +325,9 @@ enum error_code player_create(const struct scenario *scenario, const struct play
     struct cluster_config config;
     *made = NULL;
     error_clear(error);
+    if (scenario->is_primer)
+        return error_set(error, ERROR_FORMAT, "%s: it runs the primer; open it with raftsim live",
+                         scenario->file);
     if (set_up(scenario, options, &config, error) != ERROR_NONE)
         return error->code;
     struct player *player = sim_alloc_zero(1, sizeof(*player));

@@ -1,17 +1,18 @@
-"""Writes copies of the code, or the page's catalog.js: generate designs|rules|catalog DIRECTORY
+"""Writes copies of the code, or the page's catalog.js: generate designs|rules|primer|catalog DIRECTORY
 
 Run it from the top of the tree."""
 import json
 import sys
 from pathlib import Path
 
-from . import primer
-from .lessons import lesson
+from . import primer, switches
+from .lessons import experiment, lesson
 from .listings import listing
 from .variants import DESIGNS, RULES, SHOWN_RULES, Part, c_source
 
 LIVE = Path("tools/raftsim/live")
-TOURS, MISTAKES = (sorted(LIVE.glob(folder + "/*.scn")) for folder in ("tours", "mistakes"))
+TOURS, MISTAKES, PRIMER_TOURS, STRIKES = (sorted(LIVE.glob(folder + "/*.scn"))
+                                          for folder in ("tours", "mistakes", "primer", "strikes"))
 VERSIONS = ("", *(path.stem for path in MISTAKES if "." not in path.stem))
 
 
@@ -25,9 +26,15 @@ def listings(part: Part) -> dict[str, object]:
 
 def main(what: str, out: Path) -> None:
     out.mkdir(parents=True, exist_ok=True)
+    if what == "primer":
+        (out / "primer_renamed.h").write_text(switches.header(), "utf-8")
+        (out / "primer_switched.c").write_text(switches.c_source(), "utf-8")
+        return
     if what == "catalog":
         catalog = {"code": {part.name: listings(part) for part in (*DESIGNS, RULES)}, "primer": primer.places(),
-                   "tour": list(map(lesson, TOURS)), "mistake": list(map(lesson, MISTAKES))}
+                   "tour": list(map(lesson, TOURS)), "mistake": list(map(lesson, MISTAKES)),
+                   "primerCode": switches.listings(), "primerTour": list(map(lesson, PRIMER_TOURS)),
+                   "strike": list(filter(None, map(experiment, STRIKES)))}
         (out / "catalog.js").write_text("const CATALOG = " + json.dumps(catalog).replace("<", "\\u003c") + ";\n")
         return
     for part in {"designs": DESIGNS, "rules": (RULES,)}[what]:

@@ -3,8 +3,12 @@ import re
 import sys
 from pathlib import Path
 
+from . import switches
+
 VIEWS = ("servers", "log", "majority", "leader", "timer", "term",
-         "vote", "check", "commit", "change", "progress", "NEWER_TERM", "REQUEST_VOTE", "APPEND_REPLY")
+         "vote", "check", "commit", "change", "progress", "NEWER_TERM", "REQUEST_VOTE", "APPEND_REPLY",
+         "VOTE_REPLY", "APPEND_ENTRIES", "COMMANDS", "TIMEOUT", "source")
+OUTCOMES = ("data", "stall", "stop")
 PANELS = ("ring", "logs", "table", "code")
 
 
@@ -33,3 +37,16 @@ def lesson(path: Path) -> dict[str, object]:
         elif line.startswith("run "):
             sys.exit(f'{path}: "{line}": expected whole milliseconds, such as "run 20ms"')
     return {**found, "steps": steps, "scenario": re.sub(r"(?m)^(#.*)?\n", "", text)}
+
+
+def experiment(path: Path) -> dict[str, object] | None:
+    """Returns None if the primer no longer has the line."""
+    notes = dict(re.findall(r"(?m)^# (Line|Outcome|Restored): (.+)", path.read_text("utf-8").replace("\n#  ", "")))
+    if not notes:
+        return lesson(path)  # the run for every line that has none of its own
+    if len(notes) < 3 or notes["Outcome"] not in OUTCOMES:
+        sys.exit(f"{path}: expected the comments Line, Restored and Outcome, which is one of {', '.join(OUTCOMES)}")
+    place = switches.find(notes["Line"])
+    if not place:
+        return None
+    return {**lesson(path), "place": place, "outcome": notes["Outcome"], "restored": notes["Restored"]}

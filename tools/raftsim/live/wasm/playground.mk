@@ -14,7 +14,7 @@ WASM_OMITTED := $(addprefix common/,tls% sha256.c process.c tcp.c vfs_posix.c li
 	$(addprefix tools/raftsim/,explore/% differ/% partitions/% port/% world/fiber.c play/sweep.c play/shrink.c \
 		live/live.c)
 WASM_SOURCES := $(filter-out $(WASM_OMITTED),$(COMMON_SOURCES) $(SERVER_SOURCES) $(SIM_SOURCES) $(PROTO_SOURCES) \
-	$(wildcard tools/lib/*/*.c $(LIVE)/*.c) tools/raftsim/why.c tools/raftsim/audit.c) \
+	$(wildcard tools/lib/*/*.c $(LIVE)/*.c) $(LIVE_DRIVER) $(B)/proto/primer_switched.c tools/raftsim/why.c tools/raftsim/audit.c) \
 	$(addprefix server/peers/,codec.c faults.c frame.c message_fields.c secret.c) \
 	$(addprefix server/library/,last_copy.c salvage.c) \
 	$(addprefix server/clients/,access/access.c access/rule_names.c access/written_users.c commands/status_text.c) \
@@ -50,6 +50,7 @@ $(W)/%.o: %.c $(W)/sources/fetched | $(B)/proto/raft.pb.h
 	@echo "  EMCC  $@"
 	$(Q)$(WASM_CC) $(WASM_COMPILE) -MMD -MP -c $< -o $@
 
+$(call wasm_object,$(LIVE_DRIVER) $(B)/proto/primer_switched.c): | $(B)/proto/primer_renamed.h $(B)/proto/primer.pb.h
 $(W)/server/kv/kv_script_keys.o: private WASM_COMPILE += -include $(LIVE)/wasm/omitted.h
 
 # The store needs memory aligned to 16 bytes. Emscripten's prebuilt malloc aligns to 8.
