@@ -2,8 +2,11 @@
 #include "common/backup_date.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/bytes.h"
@@ -56,4 +59,33 @@ bool backup_date_read(const char *path, struct backup_date *date)
         date->date_ms = (u64)status.st_mtim.tv_sec * 1000 + (u64)status.st_mtim.tv_nsec / NS_PER_MS;
     (void)close(file);
     return true;
+}
+
+const char *backup_date_describe(const struct backup_date *date, u64 now_ms,
+                                 char text[BACKUP_DATE_TEXT_SIZE])
+{
+    const u64 minute = 60, hour = 60 * minute, day = 24 * hour;
+    const time_t seconds = (time_t)(date->date_ms / 1000);
+    struct tm parts;
+    char when[32];
+    char age[48];
+    if (date->date_ms == 0 || gmtime_r(&seconds, &parts) == NULL ||
+        strftime(when, sizeof(when), "%Y-%m-%dT%H:%M:%SZ", &parts) == 0) {
+        (void)snprintf(text, BACKUP_DATE_TEXT_SIZE, "of unknown date");
+        return text;
+    }
+    u64 past = (now_ms - u64_min(now_ms, date->date_ms)) / 1000;
+    if (date->date_ms > now_ms + minute * 1000)
+        (void)snprintf(age, sizeof(age), "in the future: check the clocks");
+    else if (past >= day)
+        (void)snprintf(age, sizeof(age), "%" PRIu64 " d %u h ago", past / day,
+                       (unsigned)(past % day / hour));
+    else if (past >= minute)
+        (void)snprintf(age, sizeof(age), "%u h %u min ago", (unsigned)(past / hour),
+                       (unsigned)(past % hour / minute));
+    else
+        (void)snprintf(age, sizeof(age), "%u s ago", (unsigned)past);
+    (void)snprintf(text, BACKUP_DATE_TEXT_SIZE, "%s %s (%s)",
+                   date->is_stored ? "as of" : "undated, in a file last modified", when, age);
+    return text;
 }

@@ -30,4 +30,10 @@ struct backup_date {
 /* Returns false and sets errno if the file cannot be opened. Blocks. */
 bool backup_date_read(const char *path, struct backup_date *date);
 
+enum { BACKUP_DATE_TEXT_SIZE = 128 };
+
+/* Such as "as of 2026-01-31T12:00:00Z (3 h 5 min ago)". Returns `text`. */
+const char *backup_date_describe(const struct backup_date *date, u64 now_ms,
+                                 char text[BACKUP_DATE_TEXT_SIZE]);
+
 #endif

@@ -10,6 +10,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/backup_date.h"
+#include "common/clock.h"
 #include "common/packaged.h"
 #include "common/process.h"
 #include "common/progress_bar.h"
@@ -202,15 +204,26 @@ static void choose_data(struct raftd *raftd)
 
 /* ---- making ---- */
 
+static void print_backup_date(const char *path)
+{
+    struct backup_date date;
+    char text[BACKUP_DATE_TEXT_SIZE];
+    if (backup_date_read(path, &date))
+        printf("The restored state is %s. It has no later writes.\n",
+               backup_date_describe(&date, clock_wall_ns() / NS_PER_MS, text));
+}
+
 static int make(struct raftd *raftd)
 {
     struct mailraft_answer told = MAILRAFT_ANSWER;
     choose_data(raftd);
-    (void)mailraft_make(&raftd->options, &told, &raftd->error);
+    bool made = mailraft_make(&raftd->options, &told, &raftd->error) == MAILRAFT_OK;
     progress_bar_end(&raftd->progress);
     if (told.data_size > 0)
         (void)fwrite(told.data, told.data_size, 1, stdout);
     mailraft_answer_free(&told);
+    if (made && raftd->arguments.restore != NULL)
+        print_backup_date(raftd->arguments.restore);
     return fail(raftd);
 }
 

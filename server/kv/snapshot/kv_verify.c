@@ -306,6 +306,11 @@ static u64 verified_digest(const struct machine *machine)
     return store->ops->digest(store);
 }
 
+u64 kv_verifier_key_count(const struct machine *machine)
+{
+    return ((const struct verifier *)machine)->kv->count;
+}
+
 static void destroy(struct machine *machine)
 {
     struct verifier *self = verifier_of(machine);

@@ -13,4 +13,7 @@
 /* See machine_ops.create_verifier. The caller destroys it. */
 struct machine *kv_create_verifier(void);
 
+/* The number of keys that a verifier has seen. */
+u64 kv_verifier_key_count(const struct machine *machine);
+
 #endif

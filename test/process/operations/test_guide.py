@@ -1,6 +1,5 @@
 """Runs the guide from its deployment on, as one script with no command of the test's own: make package-test."""
 import re
-import shlex
 from pathlib import Path
 
 import pytest
@@ -8,25 +7,14 @@ import pytest
 import packaged_hosts
 from cluster import TOP
 from debs import RESTART_FAILED, later_package
-from packaged_hosts import ARCHIVE, BALANCER, MONITOR, shell, wait_for
+from packaged_hosts import ARCHIVE, BALANCER, MONITOR, shell, steps_script, wait_for
 
 pytestmark = pytest.mark.separate
-STEP = re.compile(r"^```(?:ba)?sh\n(?:# As root on ([^\n]*)\n)?(.*?)^```$|As root on (\S+), run `(.*?)`", re.M | re.S)
 
 
 def guide_script():
-    """A step that names hosts runs on each through SSH, with that host's ID."""
     pages = re.findall(r"^\d+\. \[.*?\]\((.*?)\)", Path(TOP, "docs/guide.md").read_text(), re.M)
-    script = ""
-    for page in pages[pages.index("deployment.md"):]:
-        for step in STEP.finditer(Path(TOP, "docs", page).read_text()):
-            hosts, commands = step[1] or step[3], step[2] or step[4]
-            if not hosts:
-                script += commands
-            for number in re.findall(r"10\.0\.0\.(\d+)", hosts or ""):
-                remote = re.sub(r"^id=\d+", f"id={number}", commands)
-                script += shlex.join(["ssh", f"root@10.0.0.{number}", "set -e\n" + remote]) + "\n"
-    return script
+    return "".join(steps_script(Path(TOP, "docs", page).read_text()) for page in pages[pages.index("deployment.md"):])
 
 
 class Guide(packaged_hosts.Hosts):

@@ -1,15 +1,17 @@
 """The guide's workstation and hosts, as containers with systemd, SSH and the Debian packages."""
 import re
+import shlex
 import unittest
 from pathlib import Path
 
 import machine
-from cluster import PATIENCE, wait_until
+from cluster import PATIENCE, TOP, wait_until
 from debs import PACKAGES, package
 from doc_shell import PRELUDE, documented, output_check
 
 BALANCER, MONITOR = 10, 11
 ARCHIVE = "/var/lib/mailraft-archiver/archive"
+STEP = re.compile(r"^```(?:ba)?sh\n(?:# As root on ([^\n]*)\n)?(.*?)^```$|As root on (\S+), run `(.*?)`", re.M | re.S)
 
 
 def attempt(host, script):
@@ -22,6 +24,23 @@ def shell(host, script):
     status, output = attempt(host, script)
     assert status == 0, output
     return output
+
+
+def steps_script(text):
+    """The commands of a part of the manual. A step that names hosts runs on each through SSH, with that host's ID."""
+    script = ""
+    for step in STEP.finditer(text):
+        hosts, commands = step[1] or step[3], step[2] or step[4]
+        if not hosts:
+            script += re.sub(r"(?m)^raftctl deploy restore .*", r"\g<0> <<<yes", commands)
+        for number in re.findall(r"10\.0\.0\.(\d+)", hosts or ""):
+            remote = re.sub(r"^id=\d+", f"id={number}", commands)
+            script += shlex.join(["ssh", f"root@10.0.0.{number}", "set -e\n" + remote]) + "\n"
+    return script
+
+
+def page_script(page, heading):
+    return steps_script(Path(TOP, "docs", page + ".md").read_text().partition(f"## {heading}\n")[2].partition("\n## ")[0])
 
 
 def wait_for(host, command):

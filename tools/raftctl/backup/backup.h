@@ -50,7 +50,12 @@ struct loaded_backup {
     u64 time_ns; /* log time of its last entry */
     bool custom; /* of a custom state machine: `machine` is empty */
     bool started;
+    struct snapshot_head *head; /* is filled in, unless it is NULL */
 };
+
+/* series.c: reads the file into loaded->machine, which may be a verifier. Blocks. */
+WARN_UNUSED enum error_code backup_read(const char *path, struct loaded_backup *loaded,
+                                        struct error *error);
 
 /* series.c: restores the file in memory, as a new cluster would. The caller destroys
  * loaded->machine, also after an error. Blocks. */

@@ -89,6 +89,8 @@ static bool take_head(void *context, const struct snapshot_head *head)
     struct loaded_backup *loaded = context;
     memcpy(loaded->cluster_id, head->cluster_id, sizeof(loaded->cluster_id));
     loaded->time_ns = head->time_ns;
+    if (loaded->head != NULL)
+        *loaded->head = *head;
     return true;
 }
 
@@ -101,9 +103,7 @@ static bool take_piece(void *context, const u8 *data, size_t size)
     return loaded->custom || loaded->machine->ops->restore(loaded->machine, data, size);
 }
 
-/* `loaded->machine` may be a verifier, which needs no memory for the data. */
-static enum error_code read_backup(const char *path, struct loaded_backup *loaded,
-                                   struct error *error)
+enum error_code backup_read(const char *path, struct loaded_backup *loaded, struct error *error)
 {
     const struct snapshot_taker taker = {take_head, take_piece, loaded};
     const struct snapshot_info *info = &loaded->info;
@@ -133,13 +133,13 @@ static enum error_code read_backup(const char *path, struct loaded_backup *loade
 enum error_code backup_load(const char *path, struct loaded_backup *loaded, struct error *error)
 {
     *loaded = (struct loaded_backup){.machine = kv_create()};
-    return read_backup(path, loaded, error);
+    return backup_read(path, loaded, error);
 }
 
 enum error_code backup_check(const char *path, struct error *error)
 {
     struct loaded_backup loaded = {.machine = kv_create_verifier()};
-    enum error_code code = read_backup(path, &loaded, error);
+    enum error_code code = backup_read(path, &loaded, error);
     loaded.machine->ops->destroy(loaded.machine);
     return code;
 }
@@ -219,7 +219,7 @@ static void find_newest(const char *directory, struct snapshot_info *newest)
     *newest = (struct snapshot_info){0};
     if (count > 0) {
         (void)snprintf(path, sizeof(path), "%s/%s", directory, entries[0]->d_name);
-        if (read_backup(path, &loaded, &error) == ERROR_NONE) {
+        if (backup_read(path, &loaded, &error) == ERROR_NONE) {
             *newest = loaded.info;
         } else {
             (void)error_add(&error, "the newest backup is unusable and is kept for inspection");

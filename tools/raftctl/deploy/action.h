@@ -2,10 +2,20 @@
 #ifndef MAILRAFT_TOOLS_RAFTCTL_DEPLOY_ACTION_H
 #define MAILRAFT_TOOLS_RAFTCTL_DEPLOY_ACTION_H
 
+#include <limits.h>
+
 #include "tools/raftctl/deploy/directory.h"
 #include "tools/raftctl/subcommand.h"
 
-enum deploy_verb { CREATE, ADD, REMOVE, RENEW, UPDATE, APPLY };
+enum deploy_verb { CREATE, ADD, REMOVE, RENEW, UPDATE, APPLY, RESTORE, ADOPT };
+
+struct restore_options {
+    char file[PATH_MAX];      /* absolute; empty: the archive */
+    const char *point;        /* NULL: the newest state */
+    const char *point_option; /* "--before" or "--through" */
+    const char *age;          /* NULL: none is subtracted */
+    struct hosts fenced;
+};
 
 struct deploy_options {
     enum deploy_verb action;
@@ -22,6 +32,7 @@ struct deploy_options {
     bool dry_run;
     bool force;
     bool retires_password;
+    struct restore_options restore;
     bool yes; /* ask no question */
 };
 

@@ -14,6 +14,7 @@
 #include "common/text_file.h"
 #include "tools/lib/explain/judge.h"
 #include "tools/raftctl/deploy/remote.h"
+#include "tools/raftctl/deploy/restore.h"
 #include "tools/raftctl/deploy/rollout.h"
 
 /* Writes the bundles. A dry run writes them to `scratch`, a copy of the directory. */
@@ -249,7 +250,7 @@ enum error_code apply_run(const struct deploy_options *options, struct deploymen
     char scratch[] = "/tmp/raftctl-deploy-XXXXXX";
     struct error ignored;
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
-    if (directory_load(deployment, error) != ERROR_NONE)
+    if (restore_check_finished(options, error) != ERROR_NONE || directory_load(deployment, error) != ERROR_NONE)
         return error->code;
     if (options->dry_run && mkdtemp(scratch) == NULL)
         return error_set_errno(error, ERROR_IO, errno, "create %s", scratch);

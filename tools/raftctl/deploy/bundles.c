@@ -15,6 +15,7 @@
 #define SERVER_PEM      ETC "tls/server.pem"
 #define PROMETHEUS      "etc/prometheus/mailraft/"
 #define HAPROXY_DROP_IN "etc/systemd/system/haproxy.service.d/mailraft.conf"
+#define ADOPTED_NAMES   "adopted-names"
 
 EMBEDDED(installer, "raftctl_deploy_install");
 EMBEDDED(scrape_config, "raftctl_deploy_prometheus_yml");
@@ -73,6 +74,20 @@ struct server_bundle {
     struct host client;
 };
 
+/* An adopted certificate stays until the server needs other names than it did then. `names` may be
+ * NULL, for any. */
+static bool was_adopted_for(const char *bundle, const char *names)
+{
+    char path[BUNDLE_NAME_SIZE + sizeof(ADOPTED_NAMES)];
+    struct buffer stored = {0};
+    struct error ignored;
+    (void)snprintf(path, sizeof(path), "%.*s/" ADOPTED_NAMES, BUNDLE_NAME_SIZE - 1, bundle);
+    bool same = config_read(path, &stored, &ignored) == ERROR_NONE &&
+                (names == NULL || strcmp(overrides_text(&stored), names) == 0);
+    buffer_deinit(&stored);
+    return same;
+}
+
 static enum error_code add_certificate(struct deployment *deployment,
                                        const struct server_bundle *server, bool renew,
                                        struct files *files, struct error *error)
@@ -90,9 +105,16 @@ static enum error_code add_certificate(struct deployment *deployment,
     }
     const char *text = overrides_text(&names);
     (void)snprintf(path, sizeof(path), "%.*s/" SERVER_PEM, BUNDLE_NAME_SIZE - 1, server->name);
-    if (renew || !ca_file_has_names(path, text)) {
-        if (deployment->ca.key.size == 0)
-            code = config_read("ca.key", &deployment->ca.key, error);
+    bool fits = ca_file_has_names(path, text);
+    if (!fits && deployment->adopts_certificates) {
+        buffer_append_string(files_add(files, server->name, ADOPTED_NAMES), text);
+    } else if (renew || !(fits || was_adopted_for(server->name, text))) {
+        if (was_adopted_for(server->name, NULL))
+            (void)files_add(files, server->name, ADOPTED_NAMES);
+        if (deployment->ca.key.size == 0 &&
+            config_read("ca.key", &deployment->ca.key, error) != ERROR_NONE)
+            code = error_add(error, "that needs the CA's key (if it is lost, see "
+                                    "runbooks.md#the-cas-key-is-lost)");
         if (code == ERROR_NONE)
             code = ca_issue(&deployment->ca, server->name, text,
                             files_add(files, server->name, SERVER_PEM), error);

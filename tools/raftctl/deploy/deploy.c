@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <limits.h>
-#include <openssl/rand.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +13,8 @@
 #include "common/config_edit.h"
 #include "server/storage/metadata.h"
 #include "tools/raftctl/deploy/action.h"
+#include "tools/raftctl/deploy/adopt.h"
+#include "tools/raftctl/deploy/restore.h"
 #include "tools/raftctl/subcommand.h"
 
 enum {
@@ -45,17 +46,6 @@ static const char advised_settings[] = "redis-mode standalone\n"
                                        "tls-ca-cert-file ca.crt\n"
                                        "tls-cert-file server-{id}/etc/mailraft/tls/server.pem\n"
                                        "tls-key-file server-{id}/etc/mailraft/tls/server.pem\n\n";
-
-static bool random_hex(char *text, size_t byte_count)
-{
-    for (size_t i = 0; i < byte_count; i++) {
-        u8 byte;
-        if (RAND_bytes(&byte, 1) != 1)
-            return false;
-        (void)snprintf(text + 2 * i, 3, "%02x", byte);
-    }
-    return true;
-}
 
 static void add_copy(struct files *files, const char *name, const struct buffer *content)
 {
@@ -96,8 +86,8 @@ static enum error_code create(struct deployment *deployment, struct files *files
                          "\"%.70s\" cannot name a cluster: give --name with up to %d letters, "
                          "digits and inner hyphens or dots",
                          name, CLUSTER_ID_SIZE - 1);
-    if (!random_hex(deployment->id, 8) || !random_hex(deployment->password, 24) ||
-        !random_hex(deployment->token, 24))
+    if (!ca_random_hex(deployment->id, 8) || !ca_random_hex(deployment->password, 24) ||
+        !ca_random_hex(deployment->token, 24))
         return error_set(error, ERROR_SYSTEM, "OpenSSL has no source of random numbers");
     (void)snprintf(subject, sizeof(subject), "mailraft CA %s", deployment->id);
     if (ca_generate(&deployment->ca, subject, error) != ERROR_NONE)
@@ -216,11 +206,13 @@ static const struct {
     [CREATE] = {"create", edit, true},  [ADD] = {"add", edit, false},
     [REMOVE] = {"remove", edit, false}, [RENEW] = {"renew", edit, false},
     [UPDATE] = {"update", edit, false}, [APPLY] = {"apply", apply_run, false},
+[RESTORE] = {"restore", restore_run, false}, [ADOPT] = {"adopt", adopt_run, true},
 };
 
 static enum error_code run_in_directory(struct error *error)
 {
-    if (actions[options.action].creates && !is_empty())
+    bool resumes = options.action == ADOPT && access(ADOPT_MARKER, F_OK) == 0;
+    if (actions[options.action].creates && !resumes && !is_empty())
         return error_set(error, ERROR_EXISTS,
                          "the directory is not empty. Choose another, or change an existing "
                          "deployment with raftctl deploy add, renew or update");
@@ -264,6 +256,8 @@ static void parse_argument(const char *value, struct argp_state *state)
         options.action = (enum deploy_verb)i;
     } else if (state->arg_num == 1) {
         options.directory = value;
+    } else if (options.action == RESTORE && state->arg_num == 2) {
+        restore_set_file(&options.restore, value, state);
     } else if (options.action == REMOVE) {
         argument_add_id(&options.leaving, "remove", value, state);
     } else if (options.action == APPLY && options.package == NULL) {
@@ -271,7 +265,7 @@ static void parse_argument(const char *value, struct argp_state *state)
         options.package = realpath(value, path);
         if (options.package == NULL)
             argp_failure(state, error_exit_code(ERROR_MISSING), errno, "%s", value);
-    } else if (options.action != CREATE && options.action != ADD) {
+    } else if (!actions[options.action].creates && options.action != ADD) {
         argp_error(state,
                    options.action == APPLY ? "apply takes one package" : "too many arguments");
     } else if (hosts_add(&options.servers, value, &error) != ERROR_NONE) {
@@ -286,11 +280,13 @@ static void check_arguments(const struct argp_state *state)
     enum deploy_verb action = options.action;
     if (options.directory == NULL)
         argp_error(state, "expected an action and a directory, such as: create prod HOST...");
-    else if (action == CREATE && host_parse(options.directory, &host, &ignored) == ERROR_NONE &&
-             host.kind != HOST_NAME)
+    else if (actions[action].creates &&
+             host_parse(options.directory, &host, &ignored) == ERROR_NONE && host.kind != HOST_NAME)
         argp_error(state, "expected a directory before the hosts");
     else if (action == CREATE && options.servers.count == 0)
         argp_error(state, "create needs the servers' hosts");
+    else if (action == ADOPT && options.servers.count == 0)
+        argp_error(state, "adopt needs the host of a server, such as: adopt prod 10.0.0.1");
     else if (action == ADD && options.servers.count != 1)
         argp_error(state, "add takes one host");
     else if (action != CREATE && options.name != NULL)
@@ -365,6 +361,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     case OPTION_LEARNER:
         options.learner = true;
         return 0;
+    case ARGP_KEY_INIT:
+        state->child_inputs[0] = &options;
+        return 0;
     case ARGP_KEY_ARG:
         parse_argument(value, state);
         return 0;
@@ -405,8 +404,9 @@ const struct subcommand deploy_command = {
     .argp = {
         .options = option_table,
         .parser = parse_option,
+        .children = restore_option_group,
         .args_doc = "create DIR HOST...\napply DIR [PACKAGE]\nadd DIR HOST\nremove DIR N\nrenew "
-                    "DIR\nupdate DIR",
+                    "DIR\nupdate DIR\nrestore DIR [FILE]\nadopt DIR HOST...",
         .doc =
             "Deploy a cluster with TLS, a password, a balancer, metrics and backups.\v"
             "create starts a deployment in an empty directory. add prepares a new server, remove "
@@ -416,13 +416,17 @@ const struct subcommand deploy_command = {
             "restarts servers only if a change needs that, one at a time. With the file of a "
             "Debian PACKAGE, it also installs, upgrades or rolls back. If it fails or is "
             "interrupted, repeat it.\n\n"
+            "restore stops the cluster, moves its data aside, and creates it again from the archive "
+            "or a backup FILE. It first shows what will be lost, and asks. If it is interrupted, "
+            "repeat it. adopt rebuilds a lost DIR from the servers, or takes over a cluster that "
+            "was set up by hand. It needs one server's HOST, and changes no host.\n\n"
             "update only rewrites each host's subdirectory after you have edited DIR. Its script "
             "\"install\" takes an SSH destination, or --local on the host itself.\n\n"
             "Examples:\n"
             "  $ raftctl deploy create prod 10.0.0.1 10.0.0.2 10.0.0.3\n"
             "  $ raftctl deploy apply prod mailraft_*.deb --ssh \"-l root\"\n"
             "  $ raftctl deploy add prod 10.0.0.4 --replace 3\n\n"
-            "Exit status: 0 success; 64 usage error, or not confirmed; 66 missing file or data; 69 "
+            "Exit status: 0 success; 64 usage error, or not confirmed; 65 corrupt backup; 66 missing file or data; 69 "
             "a host or the cluster is unavailable; 73 DIR is not empty or is an older copy, or a "
-            "host is in other use; 74 cannot write; 75 DIR is in use, or a server is still "
+            "host is in other use; 74 cannot write; 75 DIR is in use, a restore is unfinished, or a server is still "
             "catching up; 78 invalid configuration or CA."}};

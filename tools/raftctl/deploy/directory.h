@@ -14,7 +14,8 @@ struct deployment {
     char id[64]; /* random; keeps the bundles off the hosts of other deployments */
     char password[CONFIG_LINE_SIZE];
     char token[CONFIG_LINE_SIZE];
-    struct ca ca; /* its key is read only when a certificate is needed */
+    struct ca ca;             /* its key is read only when a certificate is needed */
+    bool adopts_certificates; /* the servers keep theirs, whatever names those have */
     struct roles roles;
     struct buffer config;         /* the text of the shared cluster.conf */
     struct settings settings;     /* what that text says */

@@ -29,6 +29,14 @@ static int open_input(const struct run_io *io)
     return -1;
 }
 
+static int open_output(const struct run_io *io)
+{
+    if (io->output_path == NULL)
+        return memfd_create("output", MFD_CLOEXEC);
+    (void)unlink(io->output_path);
+    return open(io->output_path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+}
+
 static void append_file(struct buffer *to, int file)
 {
     ssize_t size;
@@ -93,8 +101,7 @@ enum error_code local_run(const char *const *words, struct run_io *io, struct er
 {
     struct run_io none = {0};
     io = io != NULL ? io : &none;
-    int files[3] = {open_input(io), memfd_create("output", MFD_CLOEXEC),
-                    memfd_create("errors", MFD_CLOEXEC)};
+    int files[3] = {open_input(io), open_output(io), memfd_create("errors", MFD_CLOEXEC)};
     int status = 0;
     (void)fflush(stdout);
     bool is_open = files[0] >= 0 && files[1] >= 0 && files[2] >= 0;
@@ -105,6 +112,10 @@ enum error_code local_run(const char *const *words, struct run_io *io, struct er
         code = error_set_errno(error, ERROR_SYSTEM, failure, "run %s", words[0]);
     else if (io->status != 0)
         code = explain_failure(words[0], io->status, files[2], error);
+    else if (io->output_path != NULL && fsync(files[1]) != 0)
+        code = error_set_errno(error, ERROR_IO, errno, "write %s", io->output_path);
+    if (code == ERROR_NONE)
+        io->output_size = (u64)lseek(files[1], 0, SEEK_END);
     if (io->output != NULL)
         append_file(io->output, files[1]);
     if (io->errors != NULL)

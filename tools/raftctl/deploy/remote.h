@@ -19,10 +19,12 @@ enum { SSH_FAILED = 255 };
 /* All zeros: no input, and the output is discarded. */
 struct run_io {
     const struct buffer *input;
-    const char *input_path; /* instead of `input` */
-    struct buffer *output;  /* standard output is appended */
-    struct buffer *errors;  /* standard error is appended */
-    int status;             /* set to the exit status; SSH_FAILED: the host is unreachable */
+    const char *input_path;  /* instead of `input` */
+    struct buffer *output;   /* standard output is appended */
+    const char *output_path; /* instead of `output`: a new file, which is synced */
+    u64 output_size;         /* set to that file's size */
+    struct buffer *errors;   /* standard error is appended */
+    int status;              /* set to the exit status; SSH_FAILED: the host is unreachable */
 };
 
 /* `words` ends with NULL. The program "raftctl" is this one. `io` may be NULL. */

@@ -60,10 +60,11 @@ struct buffer *revisions_begin(struct files *files)
     return files_add(files, "state", "revisions");
 }
 
+static const char *const roles[] = {"state/balancer", "state/archiver", "state/prometheus"};
+
 static void describe_sources(const struct deployment *deployment, const struct files *files,
                              struct buffer *to)
 {
-    static const char *const roles[] = {"state/balancer", "state/archiver", "state/prometheus"};
     append_hash(to, &deployment->config, SHA256_DIGEST_LENGTH);
     append_hash(to, &deployment->ca.certificates, SHA256_DIGEST_LENGTH);
     buffer_append_format(to, "%s\n%s\n%s\n", deployment->id, deployment->password,
@@ -102,6 +103,18 @@ static void add_history(const char *bundle, const struct buffer *history, struct
     buffer_append(files_add(files, bundle, "revisions"), history->data, history->size);
 }
 
+/* A server's host keeps these beside the history, so that a lost directory can be rebuilt. */
+static void add_roles(const char *bundle, struct files *files)
+{
+    for (size_t i = 0; i < ARRAY_LENGTH(roles); i++) {
+        char name[32];
+        const struct buffer *text = files_find(files, roles[i]);
+        (void)snprintf(name, sizeof(name), "revisions.%s", roles[i] + strlen("state/"));
+        if (text != NULL)
+            buffer_append(files_add(files, bundle, name), text->data, text->size);
+    }
+}
+
 enum error_code revisions_finish(const struct deployment *deployment, struct buffer *history,
                                  struct files *files, struct error *error)
 {
@@ -112,8 +125,10 @@ enum error_code revisions_finish(const struct deployment *deployment, struct buf
     extend(history, &sources);
     buffer_deinit(&sources);
 
-    for (u32 i = 0; i < deployment->settings.values.configuration.count; i++)
+    for (u32 i = 0; i < deployment->settings.values.configuration.count; i++) {
+        add_roles(deployment->nodes[i].bundle, files);
         add_history(deployment->nodes[i].bundle, history, files);
+    }
     for (u32 i = 0; i == 0 || i < deployment->roles.balancer_count; i++) {
         char bundle[BUNDLE_NAME_SIZE];
         balancer_bundle(i, bundle);
