@@ -56,7 +56,8 @@ class Hosts(machine.Case):
         self.hosts = {}
         self.workstation = self.boot(9, [package("mailraft")])
         self.public_key = shell(self.workstation, "ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519; cat .ssh/*.pub")
-        self.workstation.put("/root/.ssh/config", "StrictHostKeyChecking accept-new\nLogLevel error\n")
+        self.workstation.put("/root/.ssh/config",
+                             "StrictHostKeyChecking accept-new\nLogLevel error\nKexAlgorithms curve25519-sha256\n")
 
     def boot(self, number, packages):
         host = machine.Machine(self.directory, number, self.network)
@@ -74,6 +75,8 @@ class Hosts(machine.Case):
             packages += [package("hosts/prometheus-node-exporter")] if number == MONITOR else []
             host = self.hosts[number] = self.boot(number, packages)
             host.put("/root/.ssh/authorized_keys", self.public_key)
+            # A test logs in hundreds of times, and these modules would cost most of its CPU time.
+            shell(host, "sed -i '/pam_systemd\\|pam_motd/d' /etc/pam.d/common-session /etc/pam.d/sshd")
             # Debian starts these when they are installed.
             units = {BALANCER: "haproxy", MONITOR: "prometheus prometheus-node-exporter"}.get(number, "")
             shell(host, f"systemctl start ssh {units}")

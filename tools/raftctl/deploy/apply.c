@@ -250,7 +250,8 @@ enum error_code apply_run(const struct deploy_options *options, struct deploymen
     char scratch[] = "/tmp/raftctl-deploy-XXXXXX";
     struct error ignored;
     (void)setvbuf(stdout, NULL, _IOLBF, 0);
-    if (restore_check_finished(options, error) != ERROR_NONE || directory_load(deployment, error) != ERROR_NONE)
+    if (restore_check_finished(options, error) != ERROR_NONE ||
+        directory_load(deployment, error) != ERROR_NONE)
         return error->code;
     if (options->dry_run && mkdtemp(scratch) == NULL)
         return error_set_errno(error, ERROR_IO, errno, "create %s", scratch);

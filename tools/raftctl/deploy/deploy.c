@@ -203,10 +203,10 @@ static const struct {
     deploy_action *run;
     bool creates; /* it needs an empty directory, and makes a missing one */
 } actions[] = {
-    [CREATE] = {"create", edit, true},  [ADD] = {"add", edit, false},
-    [REMOVE] = {"remove", edit, false}, [RENEW] = {"renew", edit, false},
-    [UPDATE] = {"update", edit, false}, [APPLY] = {"apply", apply_run, false},
-[RESTORE] = {"restore", restore_run, false}, [ADOPT] = {"adopt", adopt_run, true},
+    [CREATE] = {"create", edit, true},           [ADD] = {"add", edit, false},
+    [REMOVE] = {"remove", edit, false},          [RENEW] = {"renew", edit, false},
+    [UPDATE] = {"update", edit, false},          [APPLY] = {"apply", apply_run, false},
+    [RESTORE] = {"restore", restore_run, false}, [ADOPT] = {"adopt", adopt_run, true},
 };
 
 static enum error_code run_in_directory(struct error *error)
@@ -416,7 +416,8 @@ const struct subcommand deploy_command = {
             "restarts servers only if a change needs that, one at a time. With the file of a "
             "Debian PACKAGE, it also installs, upgrades or rolls back. If it fails or is "
             "interrupted, repeat it.\n\n"
-            "restore stops the cluster, moves its data aside, and creates it again from the archive "
+            "restore stops the cluster, moves its data aside, and creates it again from the "
+            "archive "
             "or a backup FILE. It first shows what will be lost, and asks. If it is interrupted, "
             "repeat it. adopt rebuilds a lost DIR from the servers, or takes over a cluster that "
             "was set up by hand. It needs one server's HOST, and changes no host.\n\n"
@@ -426,7 +427,9 @@ const struct subcommand deploy_command = {
             "  $ raftctl deploy create prod 10.0.0.1 10.0.0.2 10.0.0.3\n"
             "  $ raftctl deploy apply prod mailraft_*.deb --ssh \"-l root\"\n"
             "  $ raftctl deploy add prod 10.0.0.4 --replace 3\n\n"
-            "Exit status: 0 success; 64 usage error, or not confirmed; 65 corrupt backup; 66 missing file or data; 69 "
+            "Exit status: 0 success; 64 usage error, or not confirmed; 65 corrupt backup; 66 "
+            "missing file or data; 69 "
             "a host or the cluster is unavailable; 73 DIR is not empty or is an older copy, or a "
-            "host is in other use; 74 cannot write; 75 DIR is in use, a restore is unfinished, or a server is still "
+            "host is in other use; 74 cannot write; 75 DIR is in use, a restore is unfinished, or "
+            "a server is still "
             "catching up; 78 invalid configuration or CA."}};
