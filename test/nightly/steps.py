@@ -225,6 +225,10 @@ def installations() -> Iterator[Step]:
     """The longest first, so that the others run concurrently with them."""
     yield Step("package/trial", "make -s -o deb trial", Load.ONE_CORE, PACKAGES, lock="containers")
     yield Step("package/test", "make -s -o deb package-test", Load.ONE_CORE, PACKAGES, lock="containers")
+    for number in range(2):
+        yield Step(f"package/operations-{number + 1}",
+                   f"OPERATIONS_SEED=$((SEED + {number})) make -s -o deb package-test PROCESS=test_deploy_random",
+                   Load.ONE_CORE, PACKAGES, lock="containers")
     yield Step("kubernetes", "make -s kubernetes-test", Load.ONE_CORE, (*RELEASE, *setup("kubernetes")))
     yield Step("rolling", "make -s rolling", Load.ONE_CORE, RELEASE)
     yield Step("playground", "make -s playground-test", Load.ONE_CORE, (*RELEASE, *setup("browsers", "playground")))

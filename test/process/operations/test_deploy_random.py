@@ -16,7 +16,7 @@ from debs import later_package, package
 from operated_hosts import APPLY, RESTORE
 from packaged_hosts import ARCHIVE, BALANCER, MONITOR, shell, wait_for
 
-pytestmark = pytest.mark.separate
+pytestmark = [pytest.mark.separate, pytest.mark.timeout(120 * PATIENCE)]
 ADVICE = r"(?i)repeat th(is|e) command|--skip|--fenced|name a reachable host|run raftctl|see raftctl|\.md#"
 CALLS = "/root/ssh-calls"
 
