@@ -227,7 +227,8 @@ def installations() -> Iterator[Step]:
     yield Step("package/test", "make -s -o deb package-test", Load.ONE_CORE, PACKAGES, lock="containers")
     for number in range(2):
         yield Step(f"package/operations-{number + 1}",
-                   f"OPERATIONS_SEED=$((SEED + {number})) make -s -o deb package-test PROCESS=test_deploy_random",
+                   "make -s build/package/hosts && PACKAGES=$PWD/build/package "
+                   f"OPERATIONS_SEED=$((SEED + {number})) test/run-process -j 1 build/release test_deploy_random",
                    Load.ONE_CORE, PACKAGES, lock="containers")
     yield Step("kubernetes", "make -s kubernetes-test", Load.ONE_CORE, (*RELEASE, *setup("kubernetes")))
     yield Step("rolling", "make -s rolling", Load.ONE_CORE, RELEASE)

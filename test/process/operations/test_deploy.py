@@ -89,6 +89,17 @@ class Deploy(Case):
             self.deploy(arguments)
         self.assertEqual(sorted(path.name for path in self.top.glob("server-*")), ["server-1", "server-2", "server-5"])
 
+    def test_restore_and_adopt_check_their_arguments_first(self):
+        for arguments, status, reason in (
+                ("restore prod missing.snap", 66, "missing.snap"), ("restore prod prod", 64, "backup --from"),
+                ("restore prod --before 14:30", 64, "with a zone"), ("restore prod --subtract-age 5", 64, "duration"),
+                ("restore prod prod/token --through 7", 64, "not to a file"), ("restore prod --dry-run", 64, "apply"),
+                ("apply prod --fenced 10.0.0.1", 64, "only for restore"), ("adopt new", 64, "host of a server"),
+                ("adopt 10.0.0.1 10.0.0.2", 64, "a directory"), ("adopt prod 10.0.0.1", 73, "not empty")):
+            before = self.files()
+            self.assertIn(reason, self.deploy(arguments, status))
+            self.assertEqual(self.files(), before)
+
     def test_haproxy_has_the_tested_settings_and_follows_the_timers(self):
         name = "balancer/etc/haproxy/mailraft.cfg"
         self.assertLessEqual(set(blocks(PAGE, "haproxy").splitlines()[:-2]), set(self.files()[name].splitlines()))

@@ -6,6 +6,7 @@ import os
 import shutil
 import signal
 
+from backup_dates import set_date
 from cluster import CALM, RAFTCTL, RAFTDUMP, Case, run, wait_until
 
 WRITES = 50
@@ -86,6 +87,15 @@ class Restore(Case):
         third.wait_for_leader()
         with third[1].client() as client:
             self.assertEqual(client.get("counter"), "46")
+
+    def test_it_prints_the_date_of_the_backup(self):
+        _, backup = self.old_cluster(1)
+        new = self.cluster(count=2, name="new", cluster_id="new")
+        set_date(backup, 1600000000)
+        self.assertRegex(self.restore(new[1], backup), r"is as of 2020-09-13T12:26:40Z \(\d+ d \d+ h ago\)")
+        set_date(backup, 0)
+        os.utime(backup, (1500000000, 1500000000))
+        self.assertIn("undated, in a file last modified 2017-07-14T02:40:00Z", self.restore(new[2], backup))
 
     def test_scripts_databases_and_dates(self):
         """Server 1 is restored from the file, and the others install its snapshot."""

@@ -337,7 +337,9 @@ static void print_what_remains(const struct restore_job *job)
         if (host->is_target && !host->is_reachable)
             printf(
                 "Server %u is a member of the new cluster, but has none of its data. Replace it, "
-                "or when its host returns, follow runbooks.md#a-data-directory-is-lost-or-stale\n",
+                "or when its host returns, follow runbooks.md#a-data-directory-is-lost-or-stale, "
+                "but "
+                "skip the readmission\n",
                 host->node.id);
     }
     if (job->archiver == NULL)
