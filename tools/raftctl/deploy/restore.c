@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -295,6 +296,8 @@ static enum error_code replace_archive(const struct restore_job *job, struct err
 
 static enum error_code demote_learners(const struct restore_job *job, struct error *error)
 {
+    (void)unsetenv("MAILRAFT_USER");
+    (void)setenv("REDISCLI_AUTH", job->deployment->password, 1);
     for (u32 i = 0; i < job->host_count; i++) {
         const struct restore_host *host = &job->hosts[i];
         char id[16];

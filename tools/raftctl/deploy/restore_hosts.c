@@ -73,6 +73,8 @@ static enum error_code take_survey(struct restore_job *job, struct restore_host 
             add_former(job, (server_id)id, line, error) != ERROR_NONE)
             return error->code;
     }
+    host->is_ours |= host->is_target; /* unless install refuses the host */
+    host->has_data &= host->is_ours;
     return ERROR_NONE;
 }
 
