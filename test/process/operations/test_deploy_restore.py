@@ -1,6 +1,4 @@
 """raftctl deploy restore, and the restore by hand, on packaged hosts: make package-test."""
-import re
-
 import pytest
 
 import operated_hosts
@@ -31,7 +29,7 @@ class Restore(operated_hosts.Operated):
         self.redis(1, "set lock held ex 3600")
         _, before_file, after_file = self.mark("raftctl backup ../old.snap")
         time, before_time, after_time = self.mark(NOW)
-        self.admin(f"echo changed >password; {APPLY} --retire-password")
+        self.admin(f"mv password ../retired; echo changed >password; {APPLY} --retire-password")
         # What a stopped archiver lacks is still in the servers' logs.
         shell(self.hosts[MONITOR], "systemctl stop mailraft-archiver")
         self.wait_for_writes()
@@ -41,7 +39,7 @@ class Restore(operated_hosts.Operated):
         output = self.admin(f"{RESTORE} --before {time}")
         self.assertRegex(output, "That point is in .*before-restore(.|\n)*Restored users: app default")
         self.assert_lost_only_between(before_time, after_time)
-        self.assertEqual(len(re.findall("#[0-9a-f]|#<|#[*]", self.redis(1, "acl list | grep 'user default'"))), 1)
+        self.assertIn("WRONGPASS", self.redis(1, "auth $(cat ../retired)"))
         self.assertGreater(int(self.redis(1, "ttl lock")), 1800)
 
         self.admin(f"{RESTORE} ../old.snap --subtract-age 2h")
