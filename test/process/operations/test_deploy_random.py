@@ -1,7 +1,8 @@
 """Every task of raftctl deploy, in random order and under load: test/run-nightly package.
 
 Each task's command runs three times: interrupted, with a host down or rebooting, and undisturbed. The first two come in
-either order. OPERATIONS_SEED repeats a run's choices, though not its timing."""
+either order. OPERATIONS_SEED repeats a run's choices, though not its timing. OPERATIONS_TASKS=4..6 runs only
+those of its tasks."""
 import os
 import random
 import re
@@ -36,7 +37,8 @@ class RandomOrder(operated_hosts.Operated):
                  self.add_and_remove, self.upgrade_and_roll_back, self.restore_the_newest, self.restore_a_time,
                  self.restore_a_file, self.adopt]
         self.random.shuffle(tasks)
-        for task in tasks:
+        first, _, last = os.environ.get("OPERATIONS_TASKS", f"1..{len(tasks)}").partition("..")
+        for task in tasks[int(first) - 1:int(last or first)]:
             print(f"==== {task.__name__}", flush=True)
             task()
             self.assert_healthy()
@@ -47,8 +49,9 @@ class RandomOrder(operated_hosts.Operated):
         self.assertEqual(re.findall(r"(\d+) +(?:voter|learner)", self.admin("raftctl member list")),
                          [str(server) for server in self.servers])
         self.assert_nothing_lost()
-        number = self.acknowledged()[-1]
-        wait_for(self.hosts[MONITOR], f"raftctl writes {ARCHIVE} | grep -w 'app:numbers.*{number}'")
+        key = f"archived-{self.acknowledged()[-1]}"
+        self.assertEqual(self.redis(BALANCER, f"set {key} yes"), "OK")
+        wait_for(self.hosts[MONITOR], f"raftctl writes {ARCHIVE} --key {key} | grep {key}")
 
     # ---- disturbances ----
 

@@ -11,7 +11,7 @@ for number in itertools.count():
     try:
         client.sadd("app:numbers", number)
         print(number, flush=True)
-        time.sleep(0.01)
+        time.sleep(0.02)
     except (redis.RedisError, OSError):
         client.connection_pool.disconnect()
         time.sleep(0.2)
