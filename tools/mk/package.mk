@@ -38,7 +38,7 @@ build/package/hosts:
 package-test: deb build/package/released build/package/previous build/package/hosts ## test the packages, the guide and the runbooks in containers (root; tools/setup nightly)
 	lintian --fail-on error,warning build/package/*.changes
 	@PACKAGES=$(CURDIR)/build/package test/run-process -j 1 $(B) test_package test_guide test_host_install test_runbooks \
-	    test_balancer_hosts test_installed_advice test_deploy_restore test_deploy_adopt
+	    test_apply test_balancer_hosts test_installed_advice test_deploy_restore test_deploy_adopt
 trial: deb ## test the packages through an upgrade, full disk, lost host, restore and CA rotation (root; tools/setup nightly)
 	@PACKAGES=$(CURDIR)/build/package test/run-process -v -j 1 $(B) test_trial
 reproducible: deb ## build the packages again elsewhere, and compare every byte

@@ -64,8 +64,25 @@ class Deploy(Case):
                                   ("add prod a:6001", 64), ("add prod root@a", 64), ("add prod 10.0.0.256", 64),
                                   ("add prod ::", 64), ("add prod a b", 64), ("remove prod", 64), ("renew .", 66),
                                   ("create prod/new a A", 64), ("create prod/new a --name a,b", 64),
-                                  ("create 10.0.0.1 10.0.0.2", 64), ("renew prod --name other", 64)):
+                                  ("create 10.0.0.1 10.0.0.2", 64), ("renew prod --name other", 64),
+                                  ("update prod --dry-run", 64), ("update prod --ssh root", 64),
+                                  ("apply prod missing.deb", 66), ("apply prod prod/ca.crt", 64),
+                                  ("apply prod --dry-run --skip server-4", 64),
+                                  ("apply prod --skip server-1 --retire-password", 64)):
             self.assertEqual(self.changes(arguments, status), set(), arguments)
+
+    def test_copies_share_a_revision_only_after_the_same_changes(self):
+        def revisions(copy, setting):
+            shutil.copytree(self.top, self.top.with_name(copy))
+            with (self.top.with_name(copy) / "cluster.conf").open("a") as config:
+                config.write(setting)
+            self.deploy(f"update {copy}")
+            return (self.top.with_name(copy) / "server-1/revisions").read_text().splitlines()
+
+        [first] = revisions("unchanged", "")
+        one, same, other = (revisions(copy, f"timeout {value}\n") for copy, value in (("a", 5), ("b", 5), ("c", 6)))
+        self.assertEqual((one, one[0], other[0]), (same, first, first))
+        self.assertEqual(len({first, one[1], other[1]}), 3)
 
     def test_the_ca_can_be_kept_elsewhere_and_rotated(self):
         (self.top / "ca.key").unlink()

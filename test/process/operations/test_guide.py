@@ -6,7 +6,7 @@ import pytest
 
 import packaged_hosts
 from cluster import TOP
-from debs import RESTART_FAILED, later_package
+from debs import RESTART_FAILED, later_package, package
 from packaged_hosts import ARCHIVE, BALANCER, MONITOR, shell, steps_script, wait_for
 
 pytestmark = pytest.mark.separate
@@ -19,11 +19,10 @@ def guide_script():
 
 class Guide(packaged_hosts.Hosts):
     def follow(self, release):
-        self.prepare(1, 2, 3, BALANCER, MONITOR, release=release)
-        self.prepare(4, 5)
-        later = later_package(self.directory)
-        for number in (1, 2, 4, MONITOR):
-            self.hosts[number].copy(later, "/root/mailraft_next.deb")
+        self.prepare(1, 2, 3, 4, 5, BALANCER, MONITOR, release=None)
+        self.workstation.copy(package(release), "/root/mailraft_first.deb")
+        shell(self.workstation, "mkdir new")
+        self.workstation.copy(later_package(self.directory), "/root/new/mailraft_next.deb")
 
         output = shell(self.workstation, guide_script())
 

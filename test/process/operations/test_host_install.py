@@ -2,7 +2,6 @@
 import pytest
 
 import packaged_hosts
-from doc_shell import documented
 from packaged_hosts import BALANCER, MONITOR, attempt, shell, wait_for
 
 pytestmark = pytest.mark.separate
@@ -97,7 +96,7 @@ class Install(packaged_hosts.Hosts):
             shell(host, f"ip address add fd00::{host.number}/64 dev eth0 nodad\n"
                   f"printf '127.0.0.1 localhost\n{first} db1\nfd00::2 db2.test\n10.0.0.10 lb.test\n' >/etc/hosts")
         shell(self.workstation, "raftctl deploy create prod db1 db2.test fd00::3 --balancer lb.test,fd00::10 "
-              "--archiver fd00::11\n" + documented("deployment", "Three hosts with TLS")[0].partition("\n")[2])
+              "--archiver fd00::11 --prometheus 10.0.0.11; raftctl deploy apply prod")
         self.assert_voters(1, 2, 3)
         for name in ("lb.test", "[fd00::10]"):  # raftctl verifies the name
             for number in (1, 2, 3):

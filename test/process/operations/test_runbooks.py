@@ -28,13 +28,13 @@ class Runbooks(packaged_hosts.Hosts):
 
         self.prepare(4, 5)
         self.hosts[3].close()
-        self.admin(documented("membership", "Replace a dead server")[0].partition("if the host is gone\n")[2])
+        self.admin(*documented("membership", "Replace a dead server"))
         self.assert_recovered(1, 2, 4)
 
         self.hosts[2].close()
         self.hosts[4].close()
         shell(self.hosts[1], "".join(documented("runbooks", "A majority is lost")))
         self.admin("raftctl deploy remove . 2; raftctl deploy remove . 4")
+        shell(self.hosts[MONITOR], f"systemctl stop mailraft-archiver; mv {ARCHIVE} {ARCHIVE}.old")
         self.admin(*documented("membership", "Add a server"))
-        self.admin("server-1/install root@10.0.0.1")
         self.assert_recovered(1, 5)

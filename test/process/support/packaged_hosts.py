@@ -55,6 +55,7 @@ class Hosts(machine.Case):
         self.addCleanup(self.network.close)
         self.hosts = {}
         self.workstation = self.boot(9, [package("mailraft")])
+        self.workstation.copy(package("mailraft"), "/root/mailraft_first.deb")
         self.public_key = shell(self.workstation, "ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519; cat .ssh/*.pub")
         self.workstation.put("/root/.ssh/config",
                              "StrictHostKeyChecking accept-new\nLogLevel error\nKexAlgorithms curve25519-sha256\n")
@@ -71,7 +72,7 @@ class Hosts(machine.Case):
         """Provides the hosts as "Prepare the hosts" asks. HAProxy and Prometheus are this machine's."""
         for number in numbers:
             packages = list(Path(PACKAGES, "hosts/ssh").glob("*.deb"))
-            packages += [package(release)] if number != BALANCER else []
+            packages += [package(release)] if release and number != BALANCER else []
             packages += [package("hosts/prometheus-node-exporter")] if number == MONITOR else []
             host = self.hosts[number] = self.boot(number, packages)
             host.put("/root/.ssh/authorized_keys", self.public_key)

@@ -170,7 +170,7 @@ static void print_next_steps(const struct deployment *deployment)
     if (options.action != CREATE)
         return;
     if (deployment->roles.balancer_count == 0)
-        printf("The certificates name no balancer. To add one: raftctl deploy update . "
+        printf("The certificates name no balancer. To add one, give "
                "--balancer HOST\n");
     if (deployment->settings.values.configuration.count < 3)
         printf("Warning: a cluster of fewer than three servers tolerates no failure.\n");

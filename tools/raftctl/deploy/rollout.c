@@ -343,7 +343,7 @@ static enum error_code await_permission(struct rollout *rollout, const struct ta
                                  id,        NULL};
     if (local_run(words, NULL, error) == ERROR_NONE)
         return ERROR_NONE;
-    return error_add(error, "server %s needs a restart; repeat this command once that is safe", id);
+    return error_add(error, "server %s needs a restart. Repeat this command once that is safe", id);
 }
 
 static enum error_code restart(struct rollout *rollout, struct task *task, struct error *error)
