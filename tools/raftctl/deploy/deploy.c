@@ -241,7 +241,7 @@ static enum error_code deploy_run(struct raftctl *raftctl, struct error *error)
     else
         code = run_in_directory(error);
     (void)close(directory);
-    return code == ERROR_NONE ? code : error_add(error, "%s", path);
+    return code == ERROR_NONE || strcmp(path, ".") == 0 ? code : error_add(error, "%s", path);
 }
 
 static void parse_argument(const char *value, struct argp_state *state)

@@ -377,14 +377,23 @@ static enum error_code restart(struct rollout *rollout, struct task *task, struc
     return ERROR_NONE;
 }
 
-/* The leader comes last, so that leadership moves only once. */
+/* An unhealthy server comes first, because no other may stop. The leader comes last, so that
+ * leadership moves only once. */
+static u32 restart_rank(const struct rollout *rollout, const struct task *task)
+{
+    const struct target *target = &rollout->live.view.targets[position_of(rollout, task)];
+    const struct target *leader = rollout->live.leader;
+    if (leader == NULL || !target_is_valid(target) || !is_healthy_voter(target, leader))
+        return 0;
+    return target == leader ? 2 : 1;
+}
+
 static struct task *next_to_restart(struct rollout *rollout)
 {
     struct task *next = NULL;
-    const struct target *leader = rollout->live.leader;
     for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++) {
         if (task->work == WORK_RESTART &&
-            (next == NULL || (leader != NULL && next->node.id == leader->answered_id)))
+            (next == NULL || restart_rank(rollout, task) < restart_rank(rollout, next)))
             next = task;
     }
     return next;
