@@ -78,7 +78,9 @@ class Apply(packaged_hosts.Hosts):
 
         self.refused("cd ../copy; " + APPLY, "from a copy with other changes")
         self.refused("cp cluster.conf ../good.conf; sed -i '/^server 3/d' cluster.conf; " + APPLY, "server 3 is a member")
-        self.refused("cp ../good.conf cluster.conf; echo 'http-bind 0.0.0.0:22' >>cluster.conf; " + APPLY, "in use")
+        for number in SERVERS:
+            shell(self.hosts[number], "systemd-run --socket-property=ListenStream=9002 true")
+        self.refused("cp ../good.conf cluster.conf; echo 'http-bind 0.0.0.0:9002' >>cluster.conf; " + APPLY, "in use")
         self.assertEqual(self.processes(), before)
 
         leader = re.search(r"server (\d) leads", self.admin("cp ../good.conf cluster.conf; raftctl status"))[1]

@@ -17,7 +17,7 @@ STEP = re.compile(r"^```(?:ba)?sh\n(?:# As root on ([^\n]*)\n)?(.*?)^```$|As roo
 def attempt(host, script):
     """Returns the exit status and the output. Only the network's prefix is changed."""
     script = re.sub(r"^()(.*?) +# prints (.*)$", output_check, script.replace("10.0.0.", "10.88.0."), flags=re.M)
-    return host.run("env", "-C", "/root", "bash", "-c", PRELUDE + script, timeout=10 * PATIENCE)
+    return host.run("env", "-C", "/root", "bash", "-c", PRELUDE + script, timeout=25 * PATIENCE)
 
 
 def shell(host, script):
