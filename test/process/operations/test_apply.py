@@ -77,7 +77,7 @@ class Apply(packaged_hosts.Hosts):
         self.assertEqual(self.redis(BALANCER, "dbsize"), "0")
 
         self.refused("cd ../copy; " + APPLY, "from a copy with other changes")
-        self.refused("cp cluster.conf ../good.conf; sed -i '/^server 3/d' cluster.conf; " + APPLY, "server 3 is a member")
+        self.refused("cp cluster.conf ../good.conf; sed -i '/^server 3/d' cluster.conf; " + APPLY, "3 is a member")
         for number in SERVERS:
             shell(self.hosts[number], "systemd-run --socket-property=ListenStream=9002 true")
         self.refused("cp ../good.conf cluster.conf; echo 'http-bind 0.0.0.0:9002' >>cluster.conf; " + APPLY, "in use")
