@@ -96,7 +96,8 @@ static void decide(struct task *task)
         task->work = is_server && task_changes_package(task) ? WORK_RESTART : WORK_RELOAD;
     const char *const facts = (const char *)task->facts.data;
     for (const char *at = facts; next_fact(&at, "changed", value);) {
-        if (task->node.role == NODE_PROMETHEUS && !task_has(task, "installed"))
+        if ((task->node.role == NODE_PROMETHEUS || task->node.role == NODE_BALANCER) &&
+            !task_has(task, "installed"))
             break;
         if (is_server && (strcmp(value, "password") == 0 || strcmp(value, "token") == 0))
             need_restart(task, value[0] == 'p' ? "requirepass" : "http-token-file");

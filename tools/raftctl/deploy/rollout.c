@@ -209,6 +209,9 @@ static enum error_code start_servers(struct rollout *rollout, struct error *erro
             report(rollout, task);
             task->work = WORK_NONE;
             rollout->has_disturbed_scrape = true;
+        } else if (task_has(task, "joins") &&
+                   task_run(&rollout->plan, task, error, "finish_join") != ERROR_NONE) {
+            return error->code;
         }
         if (end_first_start(task, error) != ERROR_NONE)
             return error->code;
