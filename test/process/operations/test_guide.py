@@ -19,7 +19,7 @@ def guide_script():
 
 class Guide(packaged_hosts.Hosts):
     def follow(self, release):
-        self.prepare(1, 2, 3, 4, 5, BALANCER, MONITOR, release=None)
+        self.prepare(1, 2, 3, 4, 5, BALANCER, MONITOR, 12, release=None)
         self.workstation.copy(package(release), "/root/mailraft_first.deb")
         shell(self.workstation, "mkdir new")
         self.workstation.copy(later_package(self.directory), "/root/new/mailraft_next.deb")
