@@ -1,0 +1,162 @@
+"""What the live page draws: clients, commands and values, one step at a time."""
+import json
+
+import pytest
+
+from live_page import LIVE, Chromium, Visit
+from live_session import Session
+
+pytestmark = pytest.mark.extended
+
+MS = 10 ** 6
+CLUSTER = "cluster 3\npaper\nlatency 10ms\nclient-latency 5ms\ndisk-sync 1ms\ntimers off\nrun 100ms\ntimeout 1\nrun 100ms\n"
+WRITE = CLUSTER + "async A set color green via 1\nrun 100ms\n"
+NOTICED = {"keeps-leading": "Two servers disagree: color is “red” on S1, and “green” on S2.",
+           "votes-kept": "Two servers disagree: color is “red” on S1, and “green” on S2.",
+           "old-term-committed": "Two servers disagree: color is “red” on S1, and “green” on S3.",
+           "early-reply": "An acknowledged write has vanished: “set color green” got OK, but a later read returns “blue”.",
+           "longer-log-wins": "An acknowledged write has vanished: “set color green” got OK, but a later read finds nothing."}
+PANELS = {"ring": "stage", "logs": "storing", "table": "table", "code": "code"}
+
+
+def colors(state):
+    return [{pair["key"]: pair["value"] for pair in server.get("values", [])}.get("color") for server in state["servers"]]
+
+
+class Scene(Session):
+    def at(self, scenario, time_ms):
+        self.post("open", scenario)
+        return self.post("seek", f"{time_ms}ms")
+
+    def test_a_write_travels_to_the_logs_and_values_and_its_reply_returns(self):
+        self.start()
+        state = self.at(WRITE, 202)
+        request = {"client": "A", "to": 1, "command": "set color green", "sent": 200 * MS, "arrives": 205 * MS}
+        self.assertEqual((state["calls"], state["servers"][0]["commands"]), ([request], ["", ""]))
+        state = self.post("seek", "220ms")
+        self.assertEqual([server["commands"] for server in state["servers"]], [["", "", "set color green"]] * 3)
+        self.assertEqual(colors(state), [None] * 3)
+        state = self.post("seek", "228ms")
+        self.assertEqual(state["calls"], [{**request, "kind": "ok", "reply": "OK", "replied": 226 * MS, "returns": 231 * MS}])
+        self.assertEqual(colors(state), ["green", None, None])
+        self.assertEqual(colors(self.post("seek", "300ms")), ["green"] * 3)
+        self.assertEqual(self.post("seek", "150ms")["calls"], [])
+
+    def test_a_server_that_is_down_keeps_its_commands_and_shows_no_value(self):
+        self.start()
+        state = self.at(WRITE + "crash 2\nasync B get color via 2\nrun 10ms\nrestart 2\nrun 100ms\n", 305)
+        self.assertEqual((state["servers"][1]["commands"][2], colors(state)), ("set color green", ["green", None, "green"]))
+        self.assertEqual((state["calls"][1]["kind"], state["calls"][1]["reply"]), ("error", "connection refused"))
+        state = self.post("seek", "410ms")
+        self.assertEqual((state["servers"][1]["commands"][2], colors(state)), ("set color green", ["green"] * 3))
+
+    def test_only_the_latest_calls_and_keys_are_shown(self):
+        self.start()
+        state = self.at(CLUSTER + "load 200/s for 1s\n" + "".join(f"async A set key{n % 3} {n}\nrun 50ms\n" for n in range(20)), 1200)
+        self.assertEqual([call["command"] for call in state["calls"]], [f"set key{n % 3} {n}" for n in range(8, 20)])
+        self.assertEqual(state["servers"][0]["values"], [{"key": "key1", "value": "19"}, {"key": "key0", "value": "18"}])
+
+    def test_only_a_scripted_mistake_plays_on_and_only_to_its_end(self):
+        self.start()
+        scenario = (LIVE / "mistakes/keeps-leading.scn").read_text()
+        state = self.at(scenario, 500)
+        self.assertEqual((state["failed"], state["stopped"], state["now"]), (True, False, 500 * MS))
+        self.assertIn("reached its end", self.post("order", "heal")["error"])
+        state = self.post("run", "10s")
+        self.assertEqual((state["stopped"], state["now"], colors(state)[:2]), (True, state["end"], ["red", "green"]))
+        self.post("seek", "450ms")
+        self.post("order", "heal")
+        for state in self.post("run", "1s"), self.at(CLUSTER + "after 0ms expect leader 2\nrun 1s\n", 1200):
+            self.assertTrue(state["stopped"])
+            self.assertLess(state["now"], 500 * MS)
+
+
+@pytest.mark.nightly
+class Page(Visit, Session):
+    def visit(self, width=1366, height=768):
+        self.start()
+        self.page = Chromium(self)
+        self.page.resize(width, height)
+        self.load(self.url + self.token + "&tour=basics&step=2")
+
+    def go(self, **link):
+        self.value("await openLesson(%s)" % json.dumps(link))
+
+    def test_the_client_its_command_the_values_and_the_reply(self):
+        self.visit()
+        self.go(tour="election", step=8)
+        self.assertEqual(self.text(".client text"), "Client A|set color green|waiting…")
+        self.assertEqual(self.text(".data text").split("|"), ["color = green"] + ["color = blue"] * 4)
+        self.assertEqual(self.text("#logs .held .value").split("|"), ["green"] + ["blue"] * 4)
+        self.assertEqual(self.text("#logs .entry").split("|"), ["set color blue", "set color green"] * 5)
+        self.assertEqual(self.text(".trip.back"), "OK")
+        distance = "document.querySelector('.trip').getBoundingClientRect().x"
+        before = self.value(distance)
+        self.value("await move('run', '1ms')")
+        self.assertLess(self.value(distance), before)
+        self.value("await move('run', '5ms')")
+        self.assertEqual((self.text(".trip"), self.text(".client .outcome")), ("", "← OK"))
+        self.value("await move('seek', '342ms')")
+        self.assertEqual(self.text(".trip.there"), "set color green")
+
+    def test_every_step_fits_a_phone_and_mistakes_in_safety_are_noticed(self):
+        self.visit(390, 664)
+        endings = {}
+        for name, link, count in self.value("LESSONS.filter(each => each.scenario).map(each => [each.name, each.link, each.steps.length])"):
+            for step in range(1, count + 1):
+                self.go(**link, step=step)
+                panel, size, boxes, overflows, endings[name] = self.value("""[panelsOf(currentStep())[0],
+                    [document.documentElement.scrollWidth, document.documentElement.scrollHeight],
+                    [...document.querySelectorAll('main > section')].filter(each => each.checkVisibility())
+                        .map(each => [each.id, each.clientHeight > 300]),
+                    by('logs').scrollHeight > by('logs').clientHeight + 1, by('noticed').textContent]""")
+                self.assertEqual((size, boxes, overflows), ([390, 664], [[PANELS[panel], True]], False), (name, step))
+                if "tour" in link:
+                    self.assertEqual(endings[name], "", (name, step))
+            if name in NOTICED:
+                self.assertTrue(self.value("by('noticed').checkVisibility()"), name)
+        self.assertEqual({name: endings[name] for name in NOTICED}, NOTICED)
+        self.go(tour="figure-8", step=4)
+        self.assertTrue(self.value("by('logs').checkVisibility()"))
+        self.click("#tab-code")
+        self.assertEqual(self.value("['logs', 'verdict'].map(id => by(id).checkVisibility())"), [False, True])
+
+    def test_a_lagging_server_and_a_concurrent_write_are_no_anomaly(self):
+        self.visit()
+        for scenario in ("cut 1 -> 3\nasync A set color red via 1\nrun 100ms\n",
+                         "async A set color red via 1\nrun 2ms\nasync B set color blue via 1\nrun 40ms\nasync A get color via 1\nrun 99ms\n",
+                         "async A del color via 1\nrun 40ms\nasync A get color via 1\nrun 99ms\n"):
+            self.value("await move('open', %s), await move('seek', '450ms')" % json.dumps(WRITE + scenario))
+            self.assertEqual(self.value("[outcomeOf(state.calls.at(-1)), lostWrite(), differentValues()]"), ["answered", "", ""])
+
+    def test_the_table_lights_only_what_happened(self):
+        self.visit()
+        marked = "[...document.querySelectorAll('#cells :is(.ran, .wrong, .skipped)')].map(each => " \
+                 "[each.firstChild.id, each.classList[each.classList.length - 1], each.firstChild.textContent].join(' '))"
+        for design in ("per-state", "dispatch-mailbox"):
+            for mistake, cells in (
+                    ("keeps-leading", ["leader-NEWER_TERM skipped step down"]),
+                    ("term-ignored", ["candidate-NEWER_TERM skipped step down"]),
+                    ("message-dropped", ["follower-APPEND_ENTRIES skipped store", "candidate-APPEND_ENTRIES ran step down"]),
+                    ("longer-log-wins", ["follower-NEWER_TERM ran adopt it", "follower-REQUEST_VOTE wrong vote"]),
+                    ("old-term-committed", ["leader-APPEND_REPLY wrong commit"])):
+                self.go(mistake=mistake, design=design, step=3)
+                self.assertEqual(self.value(marked), cells, (mistake, design))
+        for tour, step, cell in (("two-leaders", 5, "leader-NEWER_TERM ran step down"),
+                                 ("split-vote", 3, "follower-REQUEST_VOTE ran refuse"),
+                                 ("figure-8", 4, "leader-APPEND_REPLY ran wait")):
+            self.go(tour=tour, step=step)
+            self.assertIn(cell, self.value(marked))
+
+    def test_the_reason_for_a_rule_follows_the_condition_that_decided(self):
+        self.visit()
+        for tour, step, server, words in (("split-vote", 3, 2, "which cannot vote for both"),
+                                          ("figure-7", 2, 5, "refuses a candidate whose log is behind"),
+                                          ("figure-7", 4, 7, "The same index with another term"),
+                                          ("figure-7", 4, 3, "a log must have no gap"),
+                                          ("figure-7", 4, 4, "stay equal when it appends"),
+                                          ("figure-8", 4, 1, "not always enough"),
+                                          ("election", 7, 1, "survives the loss of any minority")):
+            self.go(tour=tour, step=step)
+            self.value(f"choose({server})")
+            self.assertIn(words, self.text("#purpose"), (tour, step, server))
