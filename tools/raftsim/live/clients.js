@@ -1,6 +1,6 @@
 // ---- the clients: their commands and replies, the servers' values, and what a user would notice ----
 /* global add, by, changed, isGuided, placeOf, serverScale, state, update */
-/* exported addValue, drawClients, noticed, valuesOf */
+/* exported addValue, drawClients, noticed, shownKeys */
 const CARD = {width: 156, height: 68, places: [[-178, -216], [178, -216]]};
 const CALLS_LISTED = 3;
 
@@ -8,9 +8,11 @@ const callsSoFar = () => state.calls ?? [];
 const hasReturned = call => call.returns <= state.now;
 const shorten = (text, length) => text.length > length ? text.slice(0, length - 1) + "…" : text;
 const colourOf = word => /^[a-z]+$/.test(word) && CSS.supports("color", word) ? word : "";
-const replyOf = call => ({ok: call.reply, nil: "(nil)", unknown: "no answer"})[call.kind] ?? "error";
+const replyOf = call => ({ok: call.reply, nil: "(nil)", unknown: "unknown"})[call.kind] ?? "error";
 const outcomeOf = call => !hasReturned(call) ? "waiting" : ["ok", "nil"].includes(call.kind) ? "answered" : "failed";
-const valuesOf = server => [...server.values ?? []].sort((one, other) => one.key.localeCompare(other.key));
+// The key of the latest call is among them even if no server has a value for it.
+const shownKeys = () => [...new Set([...state.servers.flatMap(server => server.values ?? []).map(pair => pair.key),
+  ...callsSoFar().slice(-1).map(call => call.command.split(" ")[1])])].filter(Boolean).sort();
 
 // Free play gives each command a numbered client of its own.
 const nameOf = call => /^c\d+$/.test(call.client) ? "Client" : "Client " + call.client;
@@ -23,11 +25,11 @@ function addValue(parent, text) {
 
 // ---- in the ring ----
 
-// The latest call of the two clients that were active last.
+// The latest call of the two clients that were active last. Each keeps its place.
 function shownCalls() {
-  const latest = new Map(callsSoFar().map(call => [call.client, call]));
-  return [...latest.values()].sort((one, other) => one.sent - other.sent).slice(-CARD.places.length)
-    .sort((one, other) => one.client.localeCompare(other.client, "en", {numeric: true}));
+  const latest = [...new Map(callsSoFar().map(call => [call.client, call])).values()];
+  const shown = [...latest].sort((one, other) => one.sent - other.sent).slice(-CARD.places.length);
+  return latest.filter(call => shown.includes(call));
 }
 
 // If another server is in the way, the line bends through the middle of the ring.

@@ -17,6 +17,8 @@ const PURPOSES = {
     "and the leader lowers nextIndex until it reaches the end of that follower's log.",
   sameTerm: "The same index with another term is another leader's entry, which may hold another command. Appending after it would leave " +
     "two different histories. So the follower refuses, and the leader goes back to where the logs agree.",
+  commit: "An entry that a majority has stored survives the loss of any minority. The leader counts copies only for entries of its own " +
+    "term, because a server whose log ends in a newer term could still win, and overwrite an older entry (Figure 8).",
   majority: "Any two majorities share a server. So an entry that a majority has stored survives the loss of any minority, and every later " +
     "election has a voter that holds it. Only then may the client be told OK.",
   ownTerm: "Copies on a majority are not always enough, because voters compare the terms of last entries: a server whose log ends in a " +
@@ -71,7 +73,7 @@ function explainCommit(commit, self) {
 const DECISIONS = {
   vote: {title: "The vote", explain: explainVote, declined: "refuse", purpose: PURPOSES.vote},
   check: {title: "The consistency check", explain: explainCheck, declined: "refuse", purpose: PURPOSES.match},
-  commit: {title: "The commit rule", explain: explainCommit, declined: "wait", purpose: PURPOSES.majority},
+  commit: {title: "The commit rule", explain: explainCommit, declined: "wait", purpose: PURPOSES.commit},
 };
 
 // Whether Figure 2 forbids what the rule has allowed.

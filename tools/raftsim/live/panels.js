@@ -4,13 +4,12 @@ const ms = ns => (ns / 1e6).toFixed(1) + " ms";
 const COLUMNS_MIN = 4;
 
 function drawLogs() {
-  const box = by("logs"), {view, unknown} = document.body.dataset;
-  if (!changed("logs", state.servers.map(server => ({...server, deadline: 0})), box.clientWidth, isGuided(), chosen, view, unknown)) return;
+  const box = by("logs"), keys = shownKeys(), {view} = document.body.dataset;
+  if (!changed("logs", state.servers.map(server => ({...server, deadline: 0})), box.clientWidth, isGuided(), chosen, view, keys)) return;
   const longest = Math.max(...state.servers.map(server => server.log.length));
   const showsProgress = !isGuided() || ["progress", "check", "commit"].includes(view);
   const leader = showsProgress && (state.servers.find(server => server.id === chosen && server.peers) ??
     state.servers.find(server => server.id === state.leader));
-  const keys = [...new Set(state.servers.flatMap(valuesOf).map(pair => pair.key))].sort();
   const columns = Math.max(COLUMNS_MIN, longest + (leader ? 1 : 0));
   by("index-key").hidden = !leader;
   box.replaceChildren();
@@ -29,7 +28,7 @@ function drawLogs() {
   }
   // The width in ems, from which a lesson chooses the font size.
   const wide = head.querySelectorAll(".wide-entry").length;
-  box.style.setProperty("--ems", 3 + 1.9 * (columns - wide) + 6.1 * wide + 4.6 * keys.length);
+  box.style.setProperty("--ems", 3 + 1.9 * (columns - wide) + 6.3 * wide + 4.6 * keys.length);
   box.scrollLeft = box.scrollWidth;
 }
 
