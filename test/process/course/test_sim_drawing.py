@@ -120,6 +120,10 @@ class Page(Visit, Session):
         self.assertTrue(self.value("by('logs').checkVisibility()"))
         self.click("#tab-code")
         self.assertEqual(self.value("['logs', 'verdict'].map(id => by(id).checkVisibility())"), [False, True])
+        self.go(tour="election", step=3)
+        self.click("#tab-table")
+        self.click("#open-vote")
+        self.assertTrue(self.value("by('verdict').checkVisibility()"))
 
     def test_a_lagging_server_and_a_concurrent_write_are_no_anomaly(self):
         self.visit()

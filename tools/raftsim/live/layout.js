@@ -1,6 +1,6 @@
 // ---- which panels are on screen. A narrow screen has room for one of a step's panels, and tabs for the others. ----
 /* global DECISIONS, TABLE, add, by, changed, draw, enqueue, fetchCode, update */
-/* exported drawLayout, needsCode, panelsOf */
+/* exported bringToFront, drawLayout, needsCode, panelsOf */
 const PANEL_NAMES = {ring: "Cluster", logs: "Logs", table: "Table", code: "Code"};
 let frontPanel = "ring";
 
@@ -13,20 +13,23 @@ function panelsOf(step) {
   return TABLE[step.view] ? ["table", "code"] : DECISIONS[step.view] || step.view === "change" ? ["code", "ring"] : ["ring", "logs"];
 }
 
-function drawTabs(panels) {
-  by("tabs").replaceChildren();
-  for (const panel of panels.length > 1 ? panels : []) {
-    add(by("tabs"), "button", {id: "tab-" + panel, class: "tab"}, PANEL_NAMES[panel]).onclick = () => {
-      frontPanel = panel;
-      draw();
-      enqueue(fetchCode);
-    };
-  }
+function bringToFront(panel) {
+  if (!by("tab-" + panel)) return;
+  frontPanel = panel;
+  draw();
+  enqueue(fetchCode);
 }
 
-// `step` is false in free play. The user may have shown or hidden the code, against the step's choice.
-function drawLayout(step, showsCode) {
-  const panels = step && needsCode(step) === showsCode ? panelsOf(step) : showsCode ? ["code", "table", "ring", "logs"] : ["ring", "logs"];
+function drawTabs(panels) {
+  by("tabs").replaceChildren();
+  for (const panel of panels.length > 1 ? panels : [])
+    add(by("tabs"), "button", {id: "tab-" + panel, class: "tab"}, PANEL_NAMES[panel]).onclick = () => bringToFront(panel);
+}
+
+// `step` is false in free play. Once the user has shown or hidden the code, the step no longer chooses.
+function drawLayout(step, showsCode, hasChosenCode) {
+  const followsStep = step && !hasChosenCode && needsCode(step) === showsCode;
+  const panels = followsStep ? panelsOf(step) : showsCode ? ["code", "table", "ring", "logs"] : ["ring", "logs"];
   if (changed("panels", panels, step?.text)) {
     [frontPanel] = panels;
     drawTabs(panels);

@@ -79,7 +79,7 @@ function drawLesson() {
   setEmphasized(by("failure"), brokenProperty());
   by("noticed").hidden = !noticed();
   setEmphasized(by("noticed"), noticed());
-  drawLayout(step, showsCode);
+  drawLayout(step, showsCode, hasChosenCode);
   drawStruckLine();
   drawGuess();
   if (!step) return;
