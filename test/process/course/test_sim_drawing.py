@@ -9,18 +9,21 @@ from live_session import Session
 pytestmark = pytest.mark.extended
 
 MS = 10 ** 6
-CLUSTER = "cluster 3\npaper\nlatency 10ms\nclient-latency 5ms\ndisk-sync 1ms\ntimers off\nrun 100ms\ntimeout 1\nrun 100ms\n"
+CLUSTER = ("cluster 3\npaper\nlatency 10ms\nclient-latency 5ms\ndisk-sync 1ms\n"
+           "timers off\nrun 100ms\ntimeout 1\nrun 100ms\n")
 WRITE = CLUSTER + "async A set color green via 1\nrun 100ms\n"
+VANISHED = "An acknowledged write has vanished: “set color green” got OK, but a later read "
 NOTICED = {"keeps-leading": "Two servers disagree: color is “red” on S1, and “green” on S2.",
            "votes-kept": "Two servers disagree: color is “red” on S1, and “green” on S2.",
            "old-term-committed": "Two servers disagree: color is “red” on S1, and “green” on S3.",
-           "early-reply": "An acknowledged write has vanished: “set color green” got OK, but a later read returns “blue”.",
-           "longer-log-wins": "An acknowledged write has vanished: “set color green” got OK, but a later read finds nothing."}
+           "early-reply": VANISHED + "returns “blue”.",
+           "longer-log-wins": VANISHED + "finds nothing."}
 PANELS = {"ring": "stage", "logs": "storing", "table": "table", "code": "code"}
 
 
 def colors(state):
-    return [{pair["key"]: pair["value"] for pair in server.get("values", [])}.get("color") for server in state["servers"]]
+    return [{pair["key"]: pair["value"] for pair in server.get("values", [])}.get("color")
+            for server in state["servers"]]
 
 
 class Scene(Session):
@@ -37,7 +40,8 @@ class Scene(Session):
         self.assertEqual([server["commands"] for server in state["servers"]], [["", "", "set color green"]] * 3)
         self.assertEqual(colors(state), [None] * 3)
         state = self.post("seek", "228ms")
-        self.assertEqual(state["calls"], [{**request, "kind": "ok", "reply": "OK", "replied": 226 * MS, "returns": 231 * MS}])
+        reply = {"kind": "ok", "reply": "OK", "replied": 226 * MS, "returns": 231 * MS}
+        self.assertEqual(state["calls"], [{**request, **reply}])
         self.assertEqual(colors(state), ["green", None, None])
         self.assertEqual(colors(self.post("seek", "300ms")), ["green"] * 3)
         self.assertEqual(self.post("seek", "150ms")["calls"], [])
@@ -45,16 +49,19 @@ class Scene(Session):
     def test_a_server_that_is_down_keeps_its_commands_and_shows_no_value(self):
         self.start()
         state = self.at(WRITE + "crash 2\nasync B get color via 2\nrun 10ms\nrestart 2\nrun 100ms\n", 305)
-        self.assertEqual((state["servers"][1]["commands"][2], colors(state)), ("set color green", ["green", None, "green"]))
+        self.assertEqual(state["servers"][1]["commands"][2], "set color green")
+        self.assertEqual(colors(state), ["green", None, "green"])
         self.assertEqual((state["calls"][1]["kind"], state["calls"][1]["reply"]), ("error", "connection refused"))
         state = self.post("seek", "410ms")
         self.assertEqual((state["servers"][1]["commands"][2], colors(state)), ("set color green", ["green"] * 3))
 
     def test_only_the_latest_calls_and_keys_are_shown(self):
         self.start()
-        state = self.at(CLUSTER + "load 200/s for 1s\n" + "".join(f"async A set key{n % 3} {n}\nrun 50ms\n" for n in range(20)), 1200)
+        writes = "".join(f"async A set key{n % 3} {n}\nrun 50ms\n" for n in range(20))
+        state = self.at(CLUSTER + "load 200/s for 1s\n" + writes, 1200)
         self.assertEqual([call["command"] for call in state["calls"]], [f"set key{n % 3} {n}" for n in range(8, 20)])
-        self.assertEqual(state["servers"][0]["values"], [{"key": "key1", "value": "19"}, {"key": "key0", "value": "18"}])
+        self.assertEqual(state["servers"][0]["values"],
+                         [{"key": "key1", "value": "19"}, {"key": "key0", "value": "18"}])
 
     def test_only_a_scripted_mistake_plays_on_and_only_to_its_end(self):
         self.start()
@@ -102,7 +109,7 @@ class Page(Visit, Session):
     def test_every_step_fits_a_phone_and_mistakes_in_safety_are_noticed(self):
         self.visit(390, 664)
         endings = {}
-        for name, link, count in self.value("LESSONS.filter(each => each.scenario).map(each => [each.name, each.link, each.steps.length])"):
+        for name, link, count in self.value("LESSONS.map(each => [each.name, each.link, each.steps.length])"):
             for step in range(1, count + 1):
                 self.go(**link, step=step)
                 panel, size, boxes, overflows, endings[name] = self.value("""[panelsOf(currentStep())[0],
@@ -127,21 +134,24 @@ class Page(Visit, Session):
 
     def test_a_lagging_server_and_a_concurrent_write_are_no_anomaly(self):
         self.visit()
+        read = "async A get color via 1\nrun 99ms\n"
         for scenario in ("cut 1 -> 3\nasync A set color red via 1\nrun 100ms\n",
-                         "async A set color red via 1\nrun 2ms\nasync B set color blue via 1\nrun 40ms\nasync A get color via 1\nrun 99ms\n",
-                         "async A del color via 1\nrun 40ms\nasync A get color via 1\nrun 99ms\n"):
+                         "async A set color red via 1\nrun 2ms\nasync B set color blue via 1\nrun 40ms\n" + read,
+                         "async A del color via 1\nrun 40ms\n" + read):
             self.value("await move('open', %s), await move('seek', '450ms')" % json.dumps(WRITE + scenario))
-            self.assertEqual(self.value("[outcomeOf(state.calls.at(-1)), lostWrite(), differentValues()]"), ["answered", "", ""])
+            self.assertEqual(self.value("[outcomeOf(state.calls.at(-1)), lostWrite(), differentValues()]"),
+                             ["answered", "", ""])
 
     def test_the_table_lights_only_what_happened(self):
         self.visit()
         marked = "[...document.querySelectorAll('#cells :is(.ran, .wrong, .skipped)')].map(each => " \
-                 "[each.firstChild.id, each.classList[each.classList.length - 1], each.firstChild.textContent].join(' '))"
+                 "[each.firstChild.id, [...each.classList].at(-1), each.firstChild.textContent].join(' '))"
         for design in ("per-state", "dispatch-mailbox"):
             for mistake, cells in (
                     ("keeps-leading", ["leader-NEWER_TERM skipped step down"]),
                     ("term-ignored", ["candidate-NEWER_TERM skipped step down"]),
-                    ("message-dropped", ["follower-APPEND_ENTRIES skipped store", "candidate-APPEND_ENTRIES ran step down"]),
+                    ("message-dropped", ["follower-APPEND_ENTRIES skipped store",
+                                         "candidate-APPEND_ENTRIES ran step down"]),
                     ("longer-log-wins", ["follower-NEWER_TERM ran adopt it", "follower-REQUEST_VOTE wrong vote"]),
                     ("old-term-committed", ["leader-APPEND_REPLY wrong commit"])):
                 self.go(mistake=mistake, design=design, step=3)

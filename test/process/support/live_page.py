@@ -109,7 +109,8 @@ class Visit(PrimerVisit):
         self.assertEqual(self.text("#topic"), "What Raft does")
         self.assertLessEqual(self.value(CONTROLS), 5)  # the site adds a link
         self.assertEqual(self.value("['code', 'console', 'headline', 'ring', 'logs'].map(id => "
-                                    "by(id).checkVisibility({visibilityProperty: true}))"), [False, False, False, True, False])
+                                    "by(id).checkVisibility({visibilityProperty: true}))"),
+                         [False, False, False, True, False])
         self.press("+++")
         self.play_step()
         self.assertEqual((self.text("#progress"), self.text("#caption b")), ("2 of 8", "log"))
