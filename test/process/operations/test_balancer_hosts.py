@@ -78,7 +78,10 @@ class Balancers(packaged_hosts.Hosts):
         shell(host, f"umount $(command -v ss); systemctl stop other; cp {main} saved\n"
                     f"printf 'listen redis\n    bind :6379\n' >>{main}")
         expect_refusal("another section")
-        shell(host, f"cp saved {main}")
+        shell(host, f"cp saved {main}; cp saved /etc/other.cfg; echo CONFIG=/etc/other.cfg >/etc/default/haproxy\n"
+                    "systemctl restart haproxy")
+        self.assertIn("but not with", attempt(self.workstation, "prod/balancer/install root@10.0.0.10")[1])
+        shell(host, f"cp saved {main}; : >/etc/default/haproxy; systemctl restart haproxy")
         occupy("127.0.0.1", 6379)
         self.install_balancer()
         self.await_service()
@@ -153,6 +156,9 @@ class Balancers(packaged_hosts.Hosts):
         self.prepare(1, 2, BALANCER, MONITOR)
         shell(self.workstation, "printf '10.0.0.10 redis.test\n10.0.0.2 redis.test\n' >>/etc/hosts")
         self.install("10.0.0.1", "--balancer 10.0.0.10,redis.test --balancer 10.0.0.2,redis.test,localhost")
+        # As an earlier release has left it.
+        shell(self.hosts[MONITOR], "mkdir /etc/prometheus/mailraft; cd /etc/prometheus\n"
+                                   "echo 'scrape_configs: []' | tee prometheus.yml >mailraft/prometheus.yml")
         self.admin("balancer/install root@10.0.0.10; balancer-2/install root@10.0.0.2\n"
                    "prometheus/install root@10.0.0.11")
         self.wait_for_metric('sum(haproxy_backend_active_servers{job="mailraft-balancer",proxy="mailraft"})', 2)
