@@ -132,6 +132,11 @@ class Page(Visit, Session):
         self.click("#open-vote")
         self.assertTrue(self.value("by('verdict').checkVisibility()"))
 
+    def test_a_step_that_shows_only_code_has_the_whole_width(self):
+        self.visit()
+        self.go(mistake="keeps-leading")
+        self.assertGreater(self.value("by('code').clientWidth"), 1300)
+
     def test_a_lagging_server_and_a_concurrent_write_are_no_anomaly(self):
         self.visit()
         read = "async A get color via 1\nrun 99ms\n"

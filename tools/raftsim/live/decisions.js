@@ -91,7 +91,7 @@ function drawDecision(name, turn, self, isChanged) {
   }
   const {values, tests, verdict} = DECISIONS[name].explain(decision, self, turn), list = add(box, "dl");
   const failed = tests.find(([passed]) => !passed);
-  if (failed) update(by("purpose"), {}, failed[3]);
+  if (failed && !box.hidden) update(by("purpose"), {}, failed[3]);
   for (const [term, text] of values) {
     const pair = add(list, "div");
     add(pair, "dt", {}, term);
