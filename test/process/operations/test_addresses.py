@@ -9,9 +9,9 @@ ALL = (1, 2, 3)
 BIND = "peer-bind 0.0.0.0\nclient-bind 0.0.0.0\n"
 
 
-def config(host):
+def config(host, numbers=ALL):
     return "cluster-id test\nsegment-bytes 17MiB\n" + SECRETS + CALM + "".join(
-        f"server {n} {host}{n}:7001 client={host}{n}:6001\n" for n in ALL)
+        f"server {n} {host}{n}:7001 client={host}{n}:6001\n" for n in numbers)
 
 
 class Addresses(WideArea):
@@ -31,7 +31,7 @@ class Addresses(WideArea):
         self.start_servers(config("db"), *ALL)
         first = self.hosts[1]
         first.wait_for("raftctl why | grep 'server 1: db1 resolves to loopback (127.0.1.1).*peer-bind'")
-        self.assertNotIn("start the unreachable", first.run("raftctl why")[1])
+        self.assertNotRegex(first.run("raftctl why")[1], "start the unreachable|replace-a-dead-server")
         self.assertRegex(first.log(), "level=warn.*db1 resolves to loopback.*event=address_mismatch")
 
         for number, host in self.hosts.items():
@@ -58,11 +58,31 @@ class Addresses(WideArea):
         self.wait_for_voters()
         self.assertNotIn("address", self.hosts[1].must("raftctl health"))
 
+    def test_a_joining_server_that_lists_only_itself(self):
+        self.name_hosts(lambda viewer, n: "127.0.1.1" if n == viewer == 2 else f"10.0.0.{n}")
+        self.start_servers(config("db", [1]), 1)
+        self.hosts[1].wait_for("raftctl health --voter")
+        self.hosts[2].write("cluster.conf", config("db", [2]))
+        self.hosts[2].must("raftd --id 2 --data /var/lib/mailraft/2 --init --join db1:6001; systemctl start mailraft@2")
+        wait_until("it warns", lambda: "db2 resolves to loopback" in self.hosts[2].log())
+
+    def test_a_deployment_with_tls_and_a_private_address(self):
+        first = self.hosts[1]
+        self.hide_public_address(first)
+        first.must("ip address add 10.0.0.101/24 dev wan; cd /var/lib; raftctl deploy create prod 10.0.0.1; cd prod\n"
+                   "printf 'client-bind 10.0.0.101\\nsegment-bytes 17MiB\\n' >>cluster.conf; raftctl deploy update .\n"
+                   "cp -r server-1/etc/mailraft /etc; cd /etc/mailraft\n"
+                   "raftd --id 1 --data /var/lib/mailraft/1 --init; systemctl start mailraft@1")
+        first.wait_for("unset REDISCLI_AUTH; raftctl why | grep 'server 1 leads'")
+
+    def hide_public_address(self, host):
+        """As behind a router without hairpinning, the host cannot reach its own public address."""
+        host.must("ip rule add pref 10 lookup local; ip rule del pref 0\n"
+                   "ip rule add pref 1 iif lo to %s ipproto tcp dport 6001 prohibit" % host.address)
+
     def test_raftctl_on_the_leaders_host_behind_nat(self):
         first = self.hosts[1]
-        # As behind a router without hairpinning, the host cannot reach its own public address.
-        first.must("ip rule add pref 10 lookup local; ip rule del pref 0\n"
-                   "ip rule add pref 1 iif lo to 10.0.0.1 ipproto tcp dport 6001 prohibit")
+        self.hide_public_address(first)
         self.start_servers(config("10.0.0.") + BIND, *ALL)
         self.hosts[2].wait_for("raftctl health --voter && raftctl transfer 1")
         self.assertNotEqual(first.run("redis-cli -h 10.0.0.1 -p 6001 ping")[0], 0)

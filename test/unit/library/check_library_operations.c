@@ -2,6 +2,7 @@
 #include <glob.h>
 #include <pthread.h>
 
+#include "common/caller.h"
 #include "test/unit/support/library_unit.h"
 
 static struct mailraft_error error = MAILRAFT_ERROR;
@@ -206,6 +207,55 @@ START_TEST(apply__sees_the_commit_index_while_catching_up)
     CLUSTER_AWAIT(mailraft_barrier(cluster[2], NULL) == MAILRAFT_OK);
     ck_assert_uint_ge(backlog, 2);
     ck_assert_uint_lt(backlog, cluster_status(2).commit_index);
+    cluster_end();
+}
+END_TEST
+
+static void store_2_kib(void)
+{
+    static const char *const words[] = {"SETRANGE", "key", "2048", "x"};
+    char address[32];
+    struct caller *caller = NULL;
+    struct answer *answer = NULL;
+    struct error failure = {0};
+    ck_assert_int_eq(sscanf(strstr(cluster_config, "client="), "client=%31s", address), 1);
+    ck_assert_int_eq(caller_begin(address, CLUSTER_PATIENCE_NS, &caller, &failure), ERROR_NONE);
+    ck_assert_int_eq(caller_ask(caller, 4, words, &answer, &failure), ERROR_NONE);
+    ck_assert_msg(answer->kind == VALUE_INTEGER, "%s", answer->text);
+    answer_free(answer);
+    caller_end(caller);
+}
+
+static bool reports_that_it_is_held(u32 place)
+{
+    struct mailraft_health health = MAILRAFT_HEALTH;
+    (void)mailraft_health(cluster[place], &health, NULL);
+    for (u32 i = 0; i < health.check_count; i++) {
+        if (strcmp(health.checks[i].name, "members") == 0)
+            return strstr(health.checks[i].why, "stays a learner") != NULL;
+    }
+    return false;
+}
+
+START_TEST(add__a_server_that_is_too_small_stays_a_learner)
+{
+    char address[32];
+    cluster_first_design = (u32)_i;
+    cluster_make(1, NULL);
+    cluster_start_all();
+    store_2_kib();
+    size_t used = strlen(cluster_config);
+    (void)snprintf(address, sizeof(address), "127.0.0.1:%u", free_port());
+    (void)snprintf(cluster_config + used, sizeof(cluster_config) - used,
+                   "server 2 %s client=127.0.0.1:%u\nmaxmemory 1000\n", address, free_port());
+    cluster[cluster_count++] = cluster_create(2, NULL);
+    cluster_start(1);
+    CLUSTER_AWAIT(mailraft_add(cluster[0], 2, address, NULL) == MAILRAFT_OK);
+    CLUSTER_AWAIT(reports_that_it_is_held(1));
+    CLUSTER_AWAIT(mailraft_promote(cluster[1], 2, &error) == MAILRAFT_REFUSED &&
+                  strstr(error.text, "below the stored data") != NULL);
+    ck_assert(!is_voting(1));
+    store_2_kib();
     cluster_end();
 }
 END_TEST

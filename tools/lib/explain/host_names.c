@@ -2,6 +2,7 @@
 #include "tools/lib/explain/host_names.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "common/address.h"
@@ -27,10 +28,11 @@ void host_names_explain(const struct raftctl *raftctl, const struct target *targ
         return;
     bool is_likely = any_is_on_loopback(raftctl);
     for (u32 i = 0; is_likely && i < reasons->count; i++) {
-        if (reasons->list[i].kind == REASON_SILENT && reasons->list[i].server == id)
-            reason_set_step(
-                &reasons->list[i],
-                "check the log of each unreachable server: it may listen on loopback too");
+        struct reason *silence = &reasons->list[i];
+        if (silence->kind != REASON_SILENT || silence->server != id)
+            continue;
+        (void)snprintf(silence->check, sizeof(silence->check), "address");
+        silence->step[0] = '\0';
     }
     (void)reasons_add(reasons, REASON_HOST_NAME, id,
                       "if it is running, it listens on loopback or on an earlier address of its "
