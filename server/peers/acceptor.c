@@ -148,7 +148,8 @@ static void judge_pending(struct peers *peers, struct pending *pending, const st
     /* Authentication comes first: handshake_judge joins clusters and creates peers. */
     if (!is_certified(peers, pending, hello) || !is_trusted(peers, pending, hello, &key))
         return;
-    other_cluster_note(peers, hello);
+    const struct hello own = handshake_hello(peers, hello->from);
+    other_cluster_note(peers, &own, hello);
     struct peer *peer = handshake_judge(peers, hello, &answer, &joining);
     struct error error;
     u64 beside = peer != NULL ? runs_beside(peer, hello) : 0;

@@ -5,17 +5,16 @@
 #include "server/peers/peer.h"
 #include "server/rules/membership/bootstrap.h"
 
-void other_cluster_note(struct peers *peers, const struct hello *hello)
+void other_cluster_note(struct peers *peers, const struct hello *own, const struct hello *hello)
 {
-    const struct hello own = handshake_hello(peers, hello->from);
-    const struct identity ours = hello_identity(&own);
+    const struct identity ours = hello_identity(own);
     const struct identity theirs = hello_identity(hello);
-    if (own.blank || hello->blank || own.incarnation == 0 || hello->incarnation == 0 ||
-        own.incarnation == hello->incarnation)
+    if (own->blank || hello->blank || own->incarnation == 0 || hello->incarnation == 0 ||
+        own->incarnation == hello->incarnation)
         return;
     /* Servers that were restored from one backup are about to form one cluster. */
     if (bootstrap_yields(&ours, &theirs, hello->to_directory_id) ||
-        bootstrap_yields(&theirs, &ours, own.to_directory_id))
+        bootstrap_yields(&theirs, &ours, own->to_directory_id))
         return;
     mutex_lock(&peers->lock);
     peers->other_cluster = (struct other_cluster){hello->from, hello->incarnation};

@@ -321,8 +321,9 @@ WARN_UNUSED enum error_code greeting_receive(struct greeting *greeting, int sock
 WARN_UNUSED enum error_code greeting_send(int socket, struct tls_stream *tls, bool answer,
                                           const struct hello *hello, struct error *error);
 
-/* Records an authenticated hello or reply if it is from another cluster. Thread: any. */
-void other_cluster_note(struct peers *peers, const struct hello *hello);
+/* Records an authenticated hello or reply if it is from another cluster. `own` is what this
+ * server shows to that one. Thread: any. */
+void other_cluster_note(struct peers *peers, const struct hello *own, const struct hello *hello);
 
 /* What this server shows now. Thread: any. */
 struct hello handshake_hello(struct peers *peers, server_id to);

@@ -93,7 +93,7 @@ static enum error_code shake_hands(struct peer *peer, int socket, u64 deadline_n
         code = check_secret(secrets, &hello, answer, error);
     if (code != ERROR_NONE)
         return code;
-    other_cluster_note(peer->peers, answer);
+    other_cluster_note(peer->peers, &hello, answer);
     return handshake_judge_answer(peer, answer, error);
 }
 

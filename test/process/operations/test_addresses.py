@@ -78,7 +78,7 @@ class Addresses(WideArea):
     def hide_public_address(self, host):
         """As behind a router without hairpinning, the host cannot reach its own public address."""
         host.must("ip rule add pref 10 lookup local; ip rule del pref 0\n"
-                   "ip rule add pref 1 iif lo to %s ipproto tcp dport 6001 prohibit" % host.address)
+                  f"ip rule add pref 1 iif lo to {host.address} ipproto tcp dport 6001 prohibit")
 
     def test_raftctl_on_the_leaders_host_behind_nat(self):
         first = self.hosts[1]
