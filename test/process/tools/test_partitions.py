@@ -48,6 +48,11 @@ class Simulated(Case):
         self.assertEqual(result_of("3/2to1,3to1")["served"], [2, 3])
         self.assertEqual(result_of("--paper", "3/2to1,3to1")["served"], [])
 
+    def test_a_priority_takes_no_server_out_of_service(self):
+        rows = simulate("--servers", "3", "--prefer", "2")
+        self.assertTrue(all("leader-priority" in row["results"][0]["scenario"] for row in rows))
+        simulate("--prefer", "3", "ring", "chain", "star-without-leader")
+
     def test_the_scenario_repeats_the_run(self):
         path = Path(self.directory, "run.scn")
         for row in simulate("--paper", "isolated-leader", "ring"):

@@ -79,6 +79,17 @@ START_TEST(readmit__restores_the_vote_of_a_wiped_server)
 }
 END_TEST
 
+START_TEST(set__a_higher_priority_attracts_leadership)
+{
+    begin(_i, 3);
+    u32 place = cluster_status(0).leader % 3;
+    EXPECT(mailraft_set(cluster[place], "leader-priority", "10", &error), MAILRAFT_OK);
+    CLUSTER_AWAIT(cluster_status(place).leader == place + 1);
+    cluster_do(place, "b");
+    cluster_end();
+}
+END_TEST
+
 START_TEST(replace__swaps_a_dead_server_for_a_new_one)
 {
     char addresses[64];

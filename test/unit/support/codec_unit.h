@@ -82,6 +82,8 @@ UNIT_HELPER struct message sample(enum message_kind kind)
                                                         .conflict = {.term = 3, .index = 12},
                                                         .round = 77,
                                                         .repairing = true,
+                                                        .priority = {0, true, true},
+                                                        .reached = 0x80000005,
                                                         .last_acked = {.term = 3, .index = 40},
                                                         .full = true,
                                                         .non_voter = true};
@@ -182,6 +184,11 @@ UNIT_HELPER void check_same_body(const struct message *a, const struct message *
         ck_assert_uint_eq(a->as.append_reply.conflict.index, b->as.append_reply.conflict.index);
         ck_assert_uint_eq(a->as.append_reply.round, b->as.append_reply.round);
         ck_assert_int_eq(a->as.append_reply.repairing, b->as.append_reply.repairing);
+        ck_assert_uint_eq(a->as.append_reply.priority.value, b->as.append_reply.priority.value);
+        ck_assert(a->as.append_reply.priority.is_known == b->as.append_reply.priority.is_known);
+        ck_assert(a->as.append_reply.priority.is_stopping ==
+                  b->as.append_reply.priority.is_stopping);
+        ck_assert_uint_eq(a->as.append_reply.reached, b->as.append_reply.reached);
         ck_assert_uint_eq(a->as.append_reply.last_acked.term, b->as.append_reply.last_acked.term);
         ck_assert_uint_eq(a->as.append_reply.last_acked.index, b->as.append_reply.last_acked.index);
         ck_assert_int_eq(a->as.append_reply.full, b->as.append_reply.full);

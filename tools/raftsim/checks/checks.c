@@ -412,6 +412,7 @@ void checks_ran(struct cluster *cluster, struct sim_server *server)
     struct judged *judged = &cluster->checks.servers[server->id];
     const struct raft *raft = &server->server->raft;
     causes_ran(server);
+    placement_ran(cluster, server);
     diverge_note_repair(cluster, server->id);
     note_written(cluster, server, judged);
     if (judged->recovering) {

@@ -17,6 +17,7 @@
 #include "tools/raftsim/checks/healthy.h"
 #include "tools/raftsim/checks/holds.h"
 #include "tools/raftsim/checks/oracle.h"
+#include "tools/raftsim/checks/placement.h"
 #include "tools/raftsim/world/cluster.h"
 #include "tools/raftsim/world/world.h"
 
@@ -125,6 +126,7 @@ struct checks {
     struct causes causes[CLUSTER_SERVERS_MAX + 1];
     bool has_endless_reads; /* ports that allow local reads keep sending barriers */
     struct healthy healthy;
+    struct placement placement;
     struct bounded_commands bounded[CLUSTER_SERVERS_MAX + 1];
     bool trusts_wrong_state; /* see diverge_sent_snapshot */
     bool removed_member;     /* some server has logged a removal, which can end a dispute */

@@ -378,6 +378,7 @@ void checks_clock_changed(struct cluster *cluster)
 
 void checks_faults_changed(struct cluster *cluster)
 {
+    placement_note_links(cluster);
     struct checks *checks = &cluster->checks;
     cluster_set well = 0;
     cluster_set repairing = 0;

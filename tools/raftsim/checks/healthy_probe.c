@@ -207,9 +207,9 @@ static void run_long_command(struct cluster *cluster, u64 load_per_second)
                      cluster->long_command.is_read ? "read" : "entry");
 }
 
-void healthy_probe(struct cluster *cluster, u64 load_per_second)
+/* Returns false if none begins in time. */
+static bool await_healthy_period(struct cluster *cluster)
 {
-    struct healthy *healthy = &cluster->checks.healthy;
     u64 deadline_ns = cluster->world.now_ns + checks_time_to_settle_ns(cluster);
     struct backlog backlog = {0};
     /* A server that lost its disk cannot be promoted, and the others' votes may all be needed. */
@@ -224,8 +224,27 @@ void healthy_probe(struct cluster *cluster, u64 load_per_second)
         else
             cluster_fail(cluster, "membership changes complete while healthy", 0,
                          "a change requested during the faults neither completes nor fails");
-        return;
+        return false;
     }
+    return true;
+}
+
+/* The later phases move leadership as they like, so the priorities end here. */
+static bool settle_priorities(struct cluster *cluster)
+{
+    placement_settle(cluster);
+    cluster->checks.placement.has_priorities = false;
+    for (server_id id = 1; id <= cluster->count; id++)
+        placement_set_priority(cluster, id, PRIORITY_DEFAULT);
+    return await_healthy_period(cluster);
+}
+
+void healthy_probe(struct cluster *cluster, u64 load_per_second)
+{
+    struct healthy *healthy = &cluster->checks.healthy;
+    if (!await_healthy_period(cluster) ||
+        (cluster->checks.placement.has_priorities && !settle_priorities(cluster)))
+        return;
     const struct configuration *configuration = settled_configuration(cluster);
     cluster_set followers = cluster_members_now(cluster) & ~cluster_leaders(cluster);
     cluster_load(cluster, load_per_second, LOAD_MS * NS_PER_MS, 0, 0);

@@ -103,6 +103,16 @@ void chaos_diverge(struct cluster *cluster);
  * Call right after chaos_carry_out, before the servers have recovered. Lets time pass. */
 void chaos_majority_first(struct cluster *cluster);
 
+/* ---- chaos_placement.c ---- */
+
+/* In some seeds, most servers share a site, and the others are far from all. */
+void chaos_placement_draw_sites(struct cluster_config *config);
+/* In some seeds, servers get different priorities until healthy_probe has checked their effect. */
+void chaos_placement_draw_priorities(struct cluster *cluster);
+/* In some seeds, stops a leader that has a near successor, or prefers a server that flaps or misses
+ * a link; returns whether in this one. Call like chaos_diverge. */
+bool chaos_placement(struct cluster *cluster);
+
 /* ---- chaos_supply.c ---- */
 
 /* Kills so many voters that the rest, with `id` and the leader, is a bare majority. Returns them.

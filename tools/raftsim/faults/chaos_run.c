@@ -157,6 +157,7 @@ static void prepare(const struct chaos_options *options, struct cluster_config *
     config->guest = options->guest;
     rng_init(&rng, options->seed ^ 0x6368616f73ULL);
     vary(config, &rng);
+    chaos_placement_draw_sites(config);
     config->saves_address = true;
     config->skip_protobuf = options->seed % 16 != 0;
     config->founding = options->seed % 3 == 0   ? CLUSTER_FOUNDED_NOW
@@ -263,7 +264,7 @@ static void inject_last_fault(const struct chaos_options *options, struct cluste
         return;
     cluster->checks.healthy.enabled = false; /* these expect errors */
     if (!restored && !chaos_rollback(cluster) && !chaos_supply(cluster) &&
-        !chaos_block_snapshot(cluster)) {
+        !chaos_block_snapshot(cluster) && !chaos_placement(cluster)) {
         chaos_diverge(cluster);
         chaos_flip(cluster);
     }
@@ -299,6 +300,7 @@ static u64 run_workloads(struct cluster *cluster, const struct chaos_options *op
                          struct chaos_plan *plan)
 {
     chaos_settings_init(cluster);
+    chaos_placement_draw_priorities(cluster);
     chaos_size_disks(cluster, plan, load_of(options) * options->duration_ns / NS_PER_S);
     cluster_load(cluster, load_of(options), options->duration_ns + 2 * NS_PER_S, CLIENTS, KEYS);
     /* The other workloads would flush the keys of the port's clients, and replace their users. */

@@ -18,13 +18,15 @@ extern const char report_page_end[] __asm__("_binary_tools_page_partitions_html_
 
 static const char default_playground[] = "playground/index.html";
 
-enum { OPTION_LIST = 256, OPTION_SCENARIO, OPTION_PLAYGROUND };
+enum { OPTION_LIST = 256, OPTION_SCENARIO, OPTION_PLAYGROUND, OPTION_PREFER };
 
 static const struct argp_option option_table[] = {
     {"servers", 'n', "N", 0, "only the patterns of 3 or of 5 servers", 0},
     {"design", 'd', "D", 0, "per-state (default), dispatch, dispatch-mailbox, step or mixed", 0},
     {"seed", 's', "N", 0, "seed for timers and delays (default: 1)", 0},
     {"paper", 'P', NULL, 0, "run without pre-vote and the quorum check, and judge only safety", 0},
+    {"prefer", OPTION_PREFER, "N", 0,
+     "then raise the leader-priority of server N, and check that no server stops serving", 0},
     {"html", 'H', "FILE", 0, "write a report with a graph of each pattern, beside paper mode", 0},
     {"playground", OPTION_PLAYGROUND, "URL", 0,
      "where the report opens a run (default: playground/index.html, beside FILE)", 0},
@@ -126,6 +128,12 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     case 'P':
         request->trial.paper = true;
         return 0;
+    case OPTION_PREFER:
+        if (!quantity_parse_u64(value, &request->trial.preferred) ||
+            request->trial.preferred == 0 || request->trial.preferred > PATTERN_SERVERS_MAX)
+            argp_error(state, "--prefer %s: expected a server ID from 1 to %d", value,
+                       PATTERN_SERVERS_MAX);
+        return 0;
     case 'H':
         request->html = value;
         return 0;
@@ -172,14 +180,17 @@ static json_t *run_and_check(const struct pattern *pattern, const struct trial_o
 {
     json_t *result = trial_run(pattern, options);
     const char *failure = json_string_value(json_object_get(result, "failure"));
+    char prefer[32] = "";
+    if (options->preferred != 0)
+        (void)snprintf(prefer, sizeof(prefer), " --prefer %" PRIu64, options->preferred);
     if (isatty(STDERR_FILENO))
         (void)fputs("\r\033[K", stderr);
     if (failure != NULL)
         (void)fprintf(stderr,
                       "FAILED %s: %s\n  raftsim partitions --design %s --seed %" PRIu64
-                      "%s --scenario %s\n",
+                      "%s%s --scenario %s\n",
                       pattern->name, failure, play_design_word(options->design), options->seed,
-                      options->paper ? " --paper" : "", pattern->name);
+                      options->paper ? " --paper" : "", prefer, pattern->name);
     totals->failed += failure != NULL;
     return result;
 }

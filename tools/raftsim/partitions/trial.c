@@ -8,7 +8,8 @@
 #include "tools/raftsim/why.h"
 
 enum {
-    SERVED_MS = 1000, /* a server served if it acknowledged a write in this last part */
+    SERVED_MS = 1000,    /* a server served if it acknowledged a write in this last part */
+    PREFERRED_MS = 5000, /* more than a leader waits for a preferred server */
     REJOIN_MS_MAX = 5000
 };
 
@@ -213,6 +214,28 @@ static json_t *diagnosis(struct cluster *cluster, struct reasons *reasons)
     return json;
 }
 
+/* Raises one server's priority while the partition continues. Priorities decide no vote, so they
+ * would not have changed the elections before. */
+static void judge_priority(struct trial *trial, cluster_set served)
+{
+    struct cluster *cluster = trial->cluster;
+    server_id preferred = (server_id)trial->options->preferred;
+    server_id leader = cluster_leader(cluster);
+    buffer_append_format(&trial->text, "config %u leader-priority 10\n", preferred);
+    cluster_set lost = served & ~write_everywhere(trial, 'a', trial->during, PREFERRED_MS);
+    if (lost != 0)
+        cluster_fail(cluster, "availability", lost, "server %u has stopped serving",
+                     cluster_set_first(lost));
+    if (leader == SERVER_NONE || served == 0)
+        return;
+    cluster_set linked = pattern_neighbours(trial->pattern, leader);
+    bool should_lead = (linked & ~pattern_neighbours(trial->pattern, preferred)) == 0 &&
+                       cluster_set_has(linked, preferred);
+    if (cluster_leader(cluster) != (should_lead ? preferred : leader))
+        cluster_fail(cluster, "availability", 0, "server %u leads instead of server %u",
+                     cluster_leader(cluster), should_lead ? preferred : leader);
+}
+
 static json_t *observe_partition(struct trial *trial)
 {
     struct cluster *cluster = trial->cluster;
@@ -237,6 +260,8 @@ static json_t *observe_partition(struct trial *trial)
                          "the leader kept a majority, but a new term began");
         judge_service(trial, served);
         judge_diagnosis(trial, served, &reasons);
+        if (trial->options->preferred != 0 && trial->options->preferred <= trial->pattern->servers)
+            judge_priority(trial, served);
     }
     return result;
 }

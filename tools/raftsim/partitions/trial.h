@@ -16,7 +16,8 @@ enum {
 struct trial_options {
     enum cluster_design design;
     u64 seed;
-    bool paper; /* without pre-vote and the quorum check; only safety is judged */
+    bool paper;    /* without pre-vote and the quorum check; only safety is judged */
+    u64 preferred; /* gets a higher leader-priority during the partition; 0: none */
 };
 
 /* Returns a new object: a result as tools/page/README.md describes it. */

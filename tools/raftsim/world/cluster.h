@@ -108,6 +108,7 @@ struct cluster_config {
     struct cluster_range election_timeout;
     u64 heartbeat_ns;
     struct cluster_range latency; /* one way, each message */
+    cluster_set one_site;         /* links among these servers are fast, whatever `latency` is */
     u64 disk_read_ns;             /* what a read takes; 0: no time */
     bool disk_fills;              /* disks cannot reserve space: segments are written with zeros */
     bool clocks_are_fair;         /* chaos makes none more than 1 % fast or slow */

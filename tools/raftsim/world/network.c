@@ -449,10 +449,18 @@ void cluster_ring(struct cluster *cluster)
     checks_faults_changed(cluster);
 }
 
+static struct cluster_range usual_latency(const struct link *link)
+{
+    const struct cluster_config *config = &link->cluster->config;
+    bool is_local = cluster_set_has(config->one_site, link->from) &&
+                    cluster_set_has(config->one_site, link->to);
+    return is_local ? (struct cluster_range){50 * NS_PER_US, 500 * NS_PER_US} : config->latency;
+}
+
 void network_link_clear(struct link *link)
 {
     link->cut = false;
-    link->latency = link->cluster->config.latency;
+    link->latency = usual_latency(link);
     link->loss_ppm = link->duplicate_ppm = link->reorder_ppm = link->corrupt_ppm = 0;
     link->full_ppm = link->malformed_ppm = 0;
 }
@@ -658,7 +666,7 @@ void network_init(struct cluster *cluster)
             link->from = from;
             link->to = to;
             link->epoch = 1;
-            link->latency = cluster->config.latency;
+            link->latency = usual_latency(link);
         }
     }
 }
