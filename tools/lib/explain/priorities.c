@@ -24,8 +24,8 @@ static const char *const causes[] = {
     [OBSTACLE_SLOW_DISK] = "its disk is much slower than a majority's",
     [OBSTACLE_EXPIRY] = "the leader must first expire overdue keys",
     [OBSTACLE_WAITING] = "it must stay healthy for another",
-    [OBSTACLE_BACKOFF] = "it did not keep leadership after several transfers, so it must stay "
-                         "healthy for another",
+    [OBSTACLE_BACKOFF] =
+        "its recent turns as leader were short, so it must stay healthy for another",
 };
 
 static const char *row_of(const struct target *by, const char *list, u64 id, char row[WORD_SIZE])

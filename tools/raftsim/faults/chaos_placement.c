@@ -12,7 +12,8 @@ void chaos_placement_draw_sites(struct cluster_config *config)
     if (!rng_chance(&rng, 1, 5) || config->latency.max_ns > FAR_MS_MAX * NS_PER_MS)
         return;
     config->latency = (struct cluster_range){FAR_MS_MIN * NS_PER_MS, FAR_MS_MAX * NS_PER_MS};
-    config->one_site = rng_next(&rng) | rng_next(&rng);
+    config->one_site = rng_next(&rng);
+    config->one_site |= rng_next(&rng); /* three quarters of the servers */
 }
 
 void chaos_placement_draw_priorities(struct cluster *cluster)
