@@ -281,6 +281,16 @@ static bool is_left_open(const struct cluster *cluster, const struct client_call
     return false;
 }
 
+/* The two exceptions above concern the current leader. A transfer for a priority is no fault, but
+ * the commands that they have excused need time to reach the next leader. */
+static bool is_being_resent(const struct cluster *cluster, const struct ledger_operation *operation)
+{
+    u64 transfer_ns = cluster->checks.placement.transfer_ns;
+    return transfer_ns != 0 &&
+           operation->invoked_ns < covered_since_ns(&cluster->checks.healthy, operation->server) &&
+           cluster->world.now_ns < transfer_ns + 2 * healthy_wait_limit_ns(cluster);
+}
+
 /* Looks at each connection's oldest command, since the others may have to wait for it. */
 static void check_waits(struct cluster *cluster, server_id id, u64 since_ns)
 {
@@ -294,7 +304,7 @@ static void check_waits(struct cluster *cluster, server_id id, u64 since_ns)
         const struct ledger_operation *operation = &ledger->operations[oldest->operation];
         u64 waited_ns = now_ns - u64_max(operation->invoked_ns, connection->advanced_ns);
         if (waited_ns > healthy_wait_limit_ns(cluster) && !may_be_dropped(cluster, operation) &&
-            !is_left_open(cluster, oldest))
+            !is_left_open(cluster, oldest) && !is_being_resent(cluster, operation))
             cluster_fail(cluster, "no long wait while healthy", 0,
                          "a %s of client %s has waited " U64
                          " ms at server %u; the cluster has been healthy for " U64 " ms",

@@ -50,6 +50,7 @@ void placement_ran(struct cluster *cluster, const struct sim_server *server)
         return;
     server_id target = lead->transfer.target;
     placement->transfers_to[target]++;
+    placement->transfer_ns = cluster->world.now_ns;
     for (u32 position = 0; position < raft->configuration.count; position++) {
         const struct progress *member = &lead->leadership.peers[position];
         server_id id = member->id;

@@ -10,6 +10,7 @@ struct placement {
     bool has_priorities;                       /* chaos has given servers different ones */
     u64 transfers[CLUSTER_SERVERS_MAX + 1];    /* each process' counter at the last look */
     u32 transfers_to[CLUSTER_SERVERS_MAX + 1]; /* for its priority, in the whole run */
+    u64 transfer_ns;                           /* when the latest one began; 0: there was none */
     u64 cut_ns[CLUSTER_SERVERS_MAX + 1][CLUSTER_SERVERS_MAX + 1]; /* since when; 0: it is not */
 };
 
