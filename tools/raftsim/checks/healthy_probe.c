@@ -133,7 +133,7 @@ static u64 extend_deadline(const struct cluster *cluster, struct backlog *backlo
 static void change_vote(struct cluster *cluster, server_id id, bool votes)
 {
     struct client *client = cluster_client(cluster, "probe");
-    const struct client_request request = {
+    struct client_request request = {
         .op = CLIENT_TRANSFER,
         .change = {.kind = votes ? MEMBERSHIP_PROMOTE : MEMBERSHIP_DEMOTE, .server = id}};
     u64 deadline_ns = cluster->world.now_ns + checks_progress_bound_ns(cluster);
@@ -142,6 +142,11 @@ static void change_vote(struct cluster *cluster, server_id id, bool votes)
         cluster_client_wait(cluster, client);
     } while (strncmp(client_answer(client)->text, "BUSY", 4) == 0 &&
              keep_waiting(cluster, deadline_ns));
+    if (strstr(client_answer(client)->text, "would lower the quota") != NULL) {
+        request.change.force = true; /* chaos gives some servers a tiny maxmemory */
+        client_send(client, &request);
+        cluster_client_wait(cluster, client);
+    }
     while (client_answer(client)->kind == ANSWER_OK && keep_waiting(cluster, deadline_ns))
         if (settled_configuration(cluster) != NULL &&
             cluster_set_has(cluster_voters(cluster), id) == votes)
