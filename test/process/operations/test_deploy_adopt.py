@@ -44,7 +44,8 @@ class Adopt(operated_hosts.Operated):
         for number in (1, 2, 3):
             shell(self.hosts[number], f"systemctl stop mailraft@{number}")
         shell(self.hosts[3], "rm -r /var/lib/mailraft/3 /etc/mailraft/initialised-3")
-        self.assertIn("password is unchecked", shell(self.workstation, "rm -r prod; raftctl deploy adopt prod 10.0.0.1"))
+        output = shell(self.workstation, "rm -r prod; raftctl deploy adopt prod 10.0.0.1")
+        self.assertIn("password is unchecked", output)
         self.refused("server-3/install 10.0.0.3", "has no data")
         self.admin(RESTORE)
         self.assert_nothing_lost()

@@ -58,8 +58,9 @@ class RandomOrder(operated_hosts.Operated):
     def launch(self, command, calls):
         """Returns at a random moment after the command's call of ssh with a number up to `calls`, or at its end."""
         shell(self.workstation, f": >{CALLS}")
+        script = f"echo $$ >/root/pid; cd /root/prod; exec {command}"
         process = subprocess.Popen(
-            self.workstation.words("setsid", "--wait", "sh", "-c", f"echo $$ >/root/pid; cd /root/prod; exec {command}"),
+            self.workstation.words("setsid", "--wait", "sh", "-c", script),
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             preexec_fn=die_with_parent)
         self.addCleanup(process.kill)

@@ -78,7 +78,8 @@ class Restore(operated_hosts.Operated):
         self.assertIn("Server 3 is a member", self.admin(RESTORE + " --fenced 10.0.0.3"))
         self.assert_nothing_lost()
         self.hosts[3].power_on()
-        shell(self.hosts[3], page_script("runbooks", "A data directory is lost or stale").partition("raftctl member")[0])
+        runbook = page_script("runbooks", "A data directory is lost or stale")
+        shell(self.hosts[3], runbook.partition("raftctl member readmit")[0])
         self.assert_voters(1, 2, 3)
 
         # Only the old state names the old hosts now. Two of them still run, and could go on as a cluster.

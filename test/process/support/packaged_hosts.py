@@ -40,7 +40,8 @@ def steps_script(text):
 
 
 def page_script(page, heading):
-    return steps_script(Path(TOP, "docs", page + ".md").read_text().partition(f"## {heading}\n")[2].partition("\n## ")[0])
+    text = Path(TOP, "docs", page + ".md").read_text()
+    return steps_script(text.partition(f"## {heading}\n")[2].partition("\n## ")[0])
 
 
 def wait_for(host, command):

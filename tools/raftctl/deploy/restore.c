@@ -89,7 +89,7 @@ static enum error_code refuse_unfinished(const struct record *record, struct err
 
 enum error_code restore_check_finished(const struct deploy_options *options, struct error *error)
 {
-    struct record record;
+    struct record record = {0};
     if (options->action == RESTORE || access(RESTORE_RECORD, F_OK) != 0)
         return ERROR_NONE;
     if (read_record(&options->restore, &record, error) != ERROR_NONE)
@@ -99,7 +99,7 @@ enum error_code restore_check_finished(const struct deploy_options *options, str
 
 static enum error_code resume(struct restore_job *job, struct error *error)
 {
-    struct record record;
+    struct record record = {0};
     if (read_record(&job->options->restore, &record, error) != ERROR_NONE)
         return error->code;
     if (!record.matches)
