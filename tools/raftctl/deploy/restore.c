@@ -13,6 +13,8 @@
 #include "tools/raftctl/deploy/login.h"
 #include "tools/raftctl/deploy/restore_job.h"
 
+#define UNFINISHED "the restore is unfinished. Correct the cause, and repeat this command"
+
 static bool takes_newest(const struct restore_options *options)
 {
     return options->file[0] == '\0' && options->point == NULL;
@@ -125,7 +127,7 @@ static enum error_code resume(struct restore_job *job, struct error *error)
                          "the unfinished restore needs server %" PRIu64
                          ". Bring it back, or delete " RESTORE_RECORD " to start again without it",
                          record.seed);
-    return restore_stop(job, error);
+    return restore_stop(job, error) == ERROR_NONE ? ERROR_NONE : error_add(error, UNFINISHED);
 }
 
 /* ---- the plan ---- */
@@ -389,8 +391,7 @@ static enum error_code run(struct restore_job *job, struct error *error)
         return error->code;
     }
     if (create_cluster(job, error) != ERROR_NONE)
-        return error_add(error, "the restore is unfinished. Correct the cause, and repeat this "
-                                "command");
+        return error_add(error, UNFINISHED);
     enum error_code code = converge(job, error);
     if (code != ERROR_NONE)
         (void)error_add(error, "the data is restored, so do not repeat this command. Correct the "

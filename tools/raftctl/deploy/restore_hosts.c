@@ -136,11 +136,11 @@ static enum error_code check_targets(struct restore_job *job, struct error *erro
         if (job->seed == NULL || strverscmp(host->release, job->seed->release) < 0)
             job->seed = host;
         /* Whatever data the host has is moved aside, so first-start is no objection. */
-        if (remote_run_in_bundle(
-                &job->deployment->roles, &host->node,
-                "rm -f first-start; check_revision; check_server; check_local_edits", NULL,
-                error) != ERROR_NONE)
-            return error->code;
+        const char *checks = "rm -f first-start; check_revision; check_server; check_local_edits";
+        struct run_io io = {0};
+        if (remote_run_in_bundle(&job->deployment->roles, &host->node, checks, &io, error) !=
+            ERROR_NONE)
+            return io.status == SSH_FAILED ? error_add(error, RESTORE_RETRY) : error->code;
     }
     if (2 * reachable <= count)
         return error_set(error, ERROR_UNAVAILABLE,

@@ -10,6 +10,8 @@
 /* The state to restore: a copy from the archive or a server, or a link to the user's file. */
 #define RESTORE_STATE "state/restore.snap"
 
+#define RESTORE_RETRY "repeat this command once the host is reachable"
+
 enum { STAMP_SIZE = sizeof("20260131T120000Z"), RESTORE_HOSTS_MAX = 4 * SERVERS_MAX };
 
 /* A host of the new cluster, of the old one, or of the archiver. */

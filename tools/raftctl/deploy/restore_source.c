@@ -52,6 +52,8 @@ static enum error_code receive(struct restore_job *job, const struct restore_hos
     struct run_io io = {.output_path = INCOMING, .errors = &warnings};
     struct restore_state state = {0};
     enum error_code code = restore_step(job, host, call, &io, error);
+    if (io.status == SSH_FAILED)
+        (void)error_add(error, RESTORE_RETRY);
     *received = code == ERROR_NONE && io.output_size > 0;
     if (*received && warnings.size > 0)
         printf("%s: %s", host->node.host.text, overrides_text(&warnings));
