@@ -33,8 +33,9 @@ class Adopt(operated_hosts.Operated):
         self.assertIn("Not recovered: the certificate of server 3", output)
         self.prepare(4)
         self.refused("raftctl deploy add . 10.0.0.4 --replace 3", "runbooks.md#the-cas-key-is-lost")
-        self.admin(TRUST_NEW_CA.replace(APPLY, APPLY + " --skip 10.0.0.3") + "cp ca.crt ../client-ca.crt")
-        self.admin("raftctl deploy add . 10.0.0.4 --replace 3\n" + SWITCH_CA)
+        for step in (TRUST_NEW_CA + "cp ca.crt ../client-ca.crt", SWITCH_CA):
+            self.admin(step.replace(APPLY, APPLY + " --skip 10.0.0.3"))
+        self.admin(f"raftctl deploy add . 10.0.0.4 --replace 3; {APPLY}")
         self.admin(f"sed -i '1,/END CERT/d' ca.crt; cp ca.crt ../client-ca.crt; {APPLY}")
         self.assert_voters(1, 2, 4)
         self.assert_nothing_lost()
