@@ -59,6 +59,7 @@ def failure_of(home, limit=60, **options):
 def test_the_archive_contains_no_solution(archive):
     for name in archive.namelist():
         assert not re.search(rb'def advance_commit|raft->voted_for =|class="source"', archive.read(name)), name
+        assert not re.search(rb"void advance_commit_index|struct server \*", archive.read(name)), f"{name}: the primer"
 
 
 def test_both_transports_give_the_same_run(home):
@@ -92,9 +93,10 @@ def test_accidents_are_grades(home, code, rule, seen):
 
 
 def test_wrong_usage_is_explained(home):
-    for option, message in (("--solved", "needs a checkout"), ("--design=step", "per-state and dispatch")):
+    for option, message in (("--solved", "needs a checkout"), ("--primer", "--primer needs a checkout"),
+                            ("--design=step", "per-state and dispatch")):
         status, output = raftlab(home, "new", "1", option, "lab")
-        assert status == 64 and message in output
+        assert status == 64 and message in output and not (home / "lab").exists()
     (home / "lab.json").write_text(json.dumps({"lab": 1, "command": "raft\0"}))
     assert "NUL character" in raftlab(home, "grade", ".")[1]
     (home / "grader").rename(home / "elsewhere")

@@ -26,7 +26,8 @@ JOBS = {
     "raftcheck": ("grep incr history.jsonl; raftcheck history.jsonl", "linearizable"),
     "raftsim": ('raftsim play "$SHARE/scenarios/12-fail-over.scn"', "all held"),
     "raftpipe": ("raftlab new 1 piped --command 'raftpipe --json'; raftlab play piped first-election", "^ok "),
-    "raftlab": ("raftlab check; raftlab new 1 lab --solved; raftlab grade lab check_raft first-election", "20 of 20"),
+    "raftlab": ("raftlab check; raftlab new 1 primer --primer; raftlab grade primer one-server;"
+                " raftlab new 1 lab --solved; raftlab grade lab check_raft first-election", "(?s)1 of 1 .*20 of 20"),
     "raftstress": ("raftstress new-target mine; test -s mine/system.target;"
                    " raftstress run --servers 3 --seconds 1 --interval 1s --nemesis kill:leader --network proxy"
                    " --clients 2 --least 1 --progress 60s", r"^\| kill"),

@@ -6,7 +6,7 @@ import shutil
 import signal
 import sys
 
-from mailraft.lab import host, linked, piped, skeleton, verify
+from mailraft.lab import host, linked, piped, primer, skeleton, verify
 from mailraft.lab.lockstep import grader as lockstep
 from mailraft.harness import edits, inputs, release
 from mailraft.lab.course import (DESIGNS, EXIT_CANNOT_MAKE, EXIT_DATA, EXIT_IN_USE, EXIT_MISSING, EXIT_USAGE, HERE, JSON_RULES,
@@ -61,7 +61,11 @@ def new(options):
     if options.solved or options.mistake is not None or options.language == "go":
         require_checkout("a lab in C or Go")
     language = "python" if PYTHON_ONLY and not options.command else options.language
-    if language or options.command:
+    handout = "python/README.md" if language == "python" or PYTHON_ONLY else "lab%d.md" % lab
+    if options.primer:
+        require_checkout("--primer")
+        (files, settings), handout = primer.starter(design), "primer/README.md"
+    elif language or options.command:
         files, settings = piped.starter(language, options.command, options.design)
     else:
         if options.mistake is not None:
@@ -70,7 +74,7 @@ def new(options):
             files = (skeleton.shipped if options.solved else skeleton.with_holes)(lab, design)
         settings = {"design": design, "mistake": options.mistake}
     extras = {"lab.json": json.dumps({"lab": lab, **settings}, indent=2) + "\n", ".gitignore": "results/\n",
-              "README.md": read(HERE, "python/README.md" if language == "python" or PYTHON_ONLY else "lab%d.md" % lab)}
+              "README.md": read(HERE, handout)}
     if "design" in settings:  # lets an editor find the headers
         extras["compile_flags.txt"] = "\n".join(linked.COMPILE[1:]) + "\n"
     for path, text in {**files, **extras}.items():
@@ -84,6 +88,8 @@ def new(options):
         print("  %s%-3s  %s:%d" % (skeleton.MARK, label, shown(os.path.join(directory, path)), number))
     if "design" in settings:
         print("The headers are in %s/server." % ROOT)
+    elif options.primer:
+        print("The primer already passes labs 1 to 3. For lab 4, add snapshots.")
     elif language != "python":
         print("Before the handout, read \"In another language\" in %s." % shown(HERE + "/README.md"))
     python = [python_command()] if PYTHON_ONLY else []
@@ -236,7 +242,7 @@ def parser():
         if action is not verify.check:
             one.add_argument("directory", metavar="DIR", type=directory_of)
         if action in (grade, play):
-            one.add_argument("--lab", type=int, choices=LABS, help="other languages: use this lab's tests")
+            one.add_argument("--lab", type=int, choices=LABS, help="other languages and the primer: use this lab's tests")
             one.add_argument("--time-limit", type=positive, default=5, metavar="SECONDS",
                              help="C: CPU time for a run; other languages: time to answer a frame (default 5)")
             one.add_argument("--real-time", action="store_true",
@@ -249,6 +255,7 @@ def parser():
     kind = one.add_mutually_exclusive_group()
     kind.add_argument("--mistake", type=int, metavar="N", help="no holes, but a mistake to find")
     kind.add_argument("--solved", action="store_true", help="no holes: the shipped code")
+    kind.add_argument("--primer", action="store_true", help="start from the primer, a small Raft in C that passes labs 1 to 3")
     kind.add_argument("--language", choices=("python", "go"), help="write all of Raft, starting from a shim")
     kind.add_argument("--command", help="the same in any language: the shell command that runs one server")
     one = command(grade, "run the lab's tests and give points")
