@@ -53,6 +53,7 @@ class Book(Case):
                 timelines += page.run('[...document.querySelectorAll("iframe")].map(frame => frame.src)')
                 url = page.run('document.querySelector("[rel=next]")?.href')
             self.assertEqual(len(texts), 1 + 10)
+            self.assertIn("A refusal has made it a second leader", texts[1])
             self.assertIn("bool commit_advance(struct raft *raft", texts[4])
             self.assertIn("Lab 4", texts[10])
             self.assertGreater(len(timelines), 7)
@@ -66,6 +67,8 @@ class Book(Case):
                     "See `renamed()`.": "has no function renamed()",
                     '@quote server/rules/README.md "Nowhere"': "there is no heading 'Nowhere'",
                     '@primer rules.c "gone"': "rules.c has nothing left to show before 'gone'",
+                    '@flows "enum state leader( .. gone" "void become("': "per_state.c has no line with 'gone'",
+                    "@picture gone caption": "the primer has no run gone",
                     "@loops": "cannot understand '@loops'",
                     "@run README.md": "the scenario fails",
                     "[file](gone.c)": "gone.c leads to no file",
@@ -78,6 +81,11 @@ class Book(Case):
         for complaint in mistakes.values():
             self.assertIn(complaint, text)
         self.assertEqual(os.listdir(self.out), [])
+
+    def test_a_picture_whose_text_is_no_longer_true_is_refused(self):
+        from mailraft.book import primer_runs
+        with self.assertRaisesRegex(primer_runs.Failure, "servers are F2 L2 F2, but .* needs L2 L2 F2"):
+            primer_runs.play(primer_runs.SCRIPTS["vote-reply-untested"]._replace(deleted=""))
 
     def test_another_folder_is_not_replaced(self):
         notes = os.path.join(self.directory, "book", "notes")

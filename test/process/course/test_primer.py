@@ -181,9 +181,12 @@ def test_it_is_small_and_stands_alone():
     assert {name for name in included if not name.startswith("tools/primer/")} == {"primer.pb.h"}
 
 
-def build_mutant(name, directory, program, *options, without=()):
-    """Links the built objects of the primer, but compiles the files that the mutant changes."""
-    changed = edits.planted(edits.Mistake(edits.path_of(TOP, name)), TOP)
+def mutant(name):
+    return edits.planted(edits.Mistake(edits.path_of(TOP, name)), TOP)
+
+
+def build(changed, directory, program, *options, without=()):
+    """Links the built objects of the primer, but compiles the changed files."""
     inputs = [f"{BUILD}/proto/primer.pb.o"]
     for source in SOURCES.glob("*.c"):
         path = str(source.relative_to(TOP))
@@ -197,14 +200,29 @@ def build_mutant(name, directory, program, *options, without=()):
     assert status == 0, text
 
 
+def link_unit_tests(changed, directory):
+    wraps = re.search(r"^LIBS_check_primer := (.*)", Path(TOP, "tools/mk/primer.mk").read_text(), re.M)[1]
+    build(changed, directory, directory / "check", f"{BUILD}/test/unit/primer/check_primer.o", wraps,
+          *run("pkg-config", "--libs", "check")[1].split(), without=("main", "network", "clients", "sockets"))
+
+
 @release_only
 @pytest.mark.parametrize("name", MUTANTS)
 def test_the_unit_tests_catch_a_mistake_in_both_flows(tmp_path, name):
-    wraps = re.search(r"^LIBS_check_primer := (.*)", Path(TOP, "tools/mk/primer.mk").read_text(), re.M)[1]
-    build_mutant(name, tmp_path, tmp_path / "check", f"{BUILD}/test/unit/primer/check_primer.o", wraps,
-                 *run("pkg-config", "--libs", "check")[1].split(), without=("main", "network", "clients", "sockets"))
+    link_unit_tests(mutant(name), tmp_path)
     text = run(str(tmp_path / "check"))[1]
     assert {FLOWS[int(flow)] for flow in re.findall(r":F:\w+:\w+:(\d):", text)} == set(FLOWS), text
+
+
+@release_only
+def test_the_books_patch_applies_and_passes_the_unit_tests(tmp_path):
+    patched = tmp_path / "dispatch.c"
+    status, text = run("patch", "--fuzz=0", "-o", str(patched), str(SOURCES / "dispatch.c"),
+                       f"{TOP}/tools/mailraft/book/shared-flush.patch")
+    assert status == 0, text
+    link_unit_tests({"tools/primer/dispatch.c": (None, patched.read_text())}, tmp_path)
+    status, text = run(str(tmp_path / "check"))
+    assert status == 0 and "100%: Checks:" in text, text
 
 
 def stress(tree, faults, seconds):
@@ -235,6 +253,6 @@ def test_it_passes_partitions_and_kills(tree):
 @pytest.mark.nightly
 @release_only
 def test_a_copy_that_reads_locally_is_caught(tree):
-    build_mutant("primer-reads-locally", tree, tree / "build/release/primer")
+    build(mutant("primer-reads-locally"), tree, tree / "build/release/primer")
     status, text = stress(tree, "partition:leader", 40)
     assert status == 1 and "| the history is linearizable | BROKEN |" in text, text

@@ -11,11 +11,13 @@ import pygments
 from pygments.formatters import HtmlFormatter
 from pygments.lexers import get_lexer_by_name
 
+from mailraft.book import primer_pictures, primer_runs
 from mailraft.compare import drawing, flow, page, pages, prose, rules, size, slides
 from mailraft.compare.source import Source
+from mailraft.lab.course import Failure, Refused
 
 LANGUAGES = {"c": "c", "h": "c", "py": "python", "python": "python", "go": "go", "js": "js", "sh": "sh", "edit": "diff",
-             "proto": "protobuf"}
+             "patch": "diff", "proto": "protobuf"}
 
 
 class Mistake(Exception):
@@ -35,13 +37,17 @@ def coloured(code, language):
     return pygments.highlight(code, lexer, HtmlFormatter(nowrap=True))
 
 
-def listing(path, first=1, last=None, anchor=None):
+def numbered(path, first=1, last=None, anchor=None):
     """With an `anchor` such as "L", line 12 gets the ID "L12"."""
     code = "\n".join(read(path).split("\n")[first - 1:last])
     lines = coloured(code, path.rsplit(".", 1)[-1]).splitlines()
-    return '<pre class="listing" tabindex="0">%s</pre>' % "".join(
+    return "".join(
         '<code data-n="%d"%s>%s\n</code>' % (number, ' id="%s%d"' % (anchor, number) if anchor else "", line)
         for number, line in enumerate(lines, first))
+
+
+def listing(path, first=1, last=None, anchor=None):
+    return '<pre class="listing" tabindex="0">%s</pre>' % numbered(path, first, last, anchor)
 
 
 def figure(body, caption, kind=""):
@@ -50,6 +56,22 @@ def figure(body, caption, kind=""):
 
 def cited(sheet, path, first=1, last=None, anchor=None):
     return figure(listing(path, first, last, anchor), '<a href="%s">%s</a>' % (sheet.link(path, "L%d" % first), path))
+
+
+def excerpts(path, spans):
+    """One listing of several spans, such as "FIRST .. LAST" or "ONLY". Each text is searched for after the previous one."""
+    lines, parts, last = read(path).split("\n"), [], 0
+    for span in spans:
+        numbers = []
+        for text in span.split(" .. "):
+            numbers.append(next((number for number, line in enumerate(lines, 1)
+                                 if number > (numbers or [last])[-1] and text in line), 0))
+            if not numbers[-1]:
+                raise Mistake("%s has no line with '%s' after line %d" % (path, text, last))
+        parts += ['<code class="gap">⋮\n</code>'] * (0 < last < numbers[0] - 1)
+        parts.append(numbered(path, numbers[0], numbers[-1]))
+        last = numbers[-1]
+    return '<pre class="listing" tabindex="0">%s</pre>' % "".join(parts)
 
 
 class Inserts:
@@ -68,7 +90,7 @@ class Inserts:
             raise Mistake("cannot understand '%s': tools/mailraft/book/README.md lists the inserts" % line) from None
         try:
             return method(sheet, *arguments)
-        except (flow.Missing, subprocess.TimeoutExpired) as error:
+        except (flow.Missing, subprocess.TimeoutExpired, Failure, Refused) as error:
             raise Mistake(str(error)) from None
 
     def find_function(self, name, path=None):
@@ -131,6 +153,13 @@ class Inserts:
         self.primer_shown[name] = last
         return cited(sheet, path, shown + 1, last, "primer-%s-L" % name[:-len(".c")] if name.endswith(".c") else None)
 
+    def insert_flows(self, sheet, loops, handlers):
+        sides = [("Loops", "tools/primer/per_state.c", loops), ("Handlers", "tools/primer/dispatch.c", handlers)]
+        return '<figure class="broad beside">%s</figure>' % "".join(
+            '<div><p><b>%s</b>, in <a href="%s">%s</a></p>%s</div>' % (
+                title, sheet.link(path), os.path.basename(path), excerpts(path, spans.split(" | ")))
+            for title, path, spans in sides)
+
     def insert_function(self, sheet, name, path=None):
         function = self.find_function(name, path)
         above = [line for line, text in self.source.files[function.file].comments
@@ -148,6 +177,11 @@ class Inserts:
         return sheet.block(page.table(["Rule of Figure 2", "Where it is implemented"], rows))
 
     # ---- pictures and runs ----
+
+    def insert_picture(self, sheet, name, caption):
+        if name not in primer_runs.SCRIPTS:
+            raise Mistake("the primer has no run %s, only %s" % (name, ", ".join(primer_runs.SCRIPTS)))
+        return figure(primer_pictures.markup(primer_runs.play(primer_runs.SCRIPTS[name])), escape(caption))
 
     def insert_threads(self, sheet):
         stacks = [[page.paragraph(page.Strong(design)), page.figures({design: one["picture"]})]
