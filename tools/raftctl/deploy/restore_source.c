@@ -131,7 +131,7 @@ enum error_code restore_fetch_final(struct restore_job *job, struct error *error
             return code;
         }
         if (code != ERROR_NONE)
-            printf("Warning: the later entries of server %u are left out: %s\n", host->node.id,
+            printf("Warning: any later entries of server %u are left out: %s\n", host->node.id,
                    cause.text);
         else if (received)
             printf("%s (%s): its log continues the archive through entry %" PRIu64 "\n",
