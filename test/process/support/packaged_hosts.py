@@ -67,6 +67,7 @@ class Hosts(machine.Case):
         for path in packages:
             host.copy(path, "/tmp/" + Path(path).name)
         shell(host, "rm -rf .ssh; mkdir -m 700 .ssh; dpkg --no-triggers --install /tmp/*.deb; rm -f /run/nologin")
+        shell(host, "rm -f .bashrc .profile .bash_profile")  # this machine's would run at every login
         shell(host, "rm -f /var/lib/man-db/auto-update")  # or apt-get would index all manual pages
         return host
 

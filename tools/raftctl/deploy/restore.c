@@ -393,9 +393,12 @@ static enum error_code run(struct restore_job *job, struct error *error)
     if (create_cluster(job, error) != ERROR_NONE)
         return error_add(error, UNFINISHED);
     enum error_code code = converge(job, error);
-    if (code != ERROR_NONE)
-        (void)error_add(error, "the data is restored, so do not repeat this command. Correct the "
-                               "cause, and run raftctl deploy apply");
+    if (code != ERROR_NONE) {
+        error_print("raftctl deploy apply", error);
+        (void)error_set(error, code,
+                        "the data is restored, and only the final apply failed. Do not restore "
+                        "again: correct the cause, and run raftctl deploy apply");
+    }
     print_what_remains(job);
     if (files_remove(RESTORE_RECORD, error) != ERROR_NONE ||
         files_remove(RESTORE_STATE, error) != ERROR_NONE)
