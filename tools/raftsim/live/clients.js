@@ -8,7 +8,7 @@ const callsSoFar = () => state.calls ?? [];
 const hasReturned = call => call.returns <= state.now;
 const shorten = (text, length) => text.length > length ? text.slice(0, length - 1) + "…" : text;
 const colourOf = word => /^[a-z]+$/.test(word) && CSS.supports("color", word) ? word : "";
-const replyOf = call => ({ok: call.reply, nil: "(nil)", unknown: "unknown"})[call.kind] ?? "error";
+const replyOf = call => ({ok: call.reply, nil: "(nil)", unknown: "unknown"})[call.kind] ?? (call.reply === "NOTLEADER" ? "refused" : "error");
 const outcomeOf = call => !hasReturned(call) ? "waiting" : ["ok", "nil"].includes(call.kind) ? "answered" : "failed";
 // The key of the latest call is among them even if no server has a value for it.
 const shownKeys = () => [...new Set([...state.servers.flatMap(server => server.values ?? []).map(pair => pair.key),
