@@ -77,5 +77,7 @@ class PrimerVisit:
         self.assertIn("append_command", self.text("#source del"))
         self.load(self.value("location.href").replace("step=1", "step=4"))
         self.assertIn("Client A should have got OK", self.text("#failure"))
+        self.click("#previous")
+        self.assertEqual(self.text("#progress"), "1 of 4")
         self.load(url + "strike=rules.c:1")
         self.assertIn("There is no line named", self.text("#note"))

@@ -86,7 +86,7 @@ function drawLesson() {
   update(by("lesson"), {class: state.mistake || state.struck ? "broken" : ""});
   update(by("topic"), {}, lesson.title);
   update(by("progress"), {}, `${number} of ${lesson.steps.length}`);
-  setEmphasized(by("caption"), state.failed && lesson.place && !lesson.outcome ? "Without this line, the run goes wrong. Go back a step to see how." : step.text);
+  setEmphasized(by("caption"), state.failed && lesson.place && !lesson.outcome ? "Without this line, the run goes wrong. Restore the line to see what should have happened." : step.text);
   by("previous").hidden = number < 2;
   update(by("continue"), {}, number < lesson.steps.length ? "Continue" : followingLesson() ? "Next lesson" : "Free play");
 }
@@ -176,7 +176,9 @@ function wireLessons() {
   }
   by("continue").onclick = advance;
   by("previous").onclick = () => {
-    if (isGuided() && !by("previous").hidden) jumpTo(lesson.steps[lesson.steps.indexOf(currentStep()) - 1]);
+    if (!isGuided() || by("previous").hidden) return;
+    const earlier = lesson.steps.slice(0, lesson.steps.indexOf(currentStep())); // a struck line can end the run in any step
+    jumpTo(earlier.findLast(step => step.at < state.now) ?? earlier[0]);
   };
   by("toggle-free").onclick = () => isGuided() ? playFreely() : openLesson(bookmark);
   by("toggle-code").onclick = () => { showsCode = !showsCode; hasChosenCode = true; draw(); enqueue(fetchCode); };
