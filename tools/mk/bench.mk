@@ -36,8 +36,10 @@ bench-disks: all bound ## check the targets for slow and stopped disks, against 
 	tools/raftbench --build $(B) --only disk-targets --rounds 10 \
 	    --versus build/previous/$(firstword $(RELEASE))-optimised/build/release
 .PHONY: bench-release
-bench-release: all bound ## compare speed with the previous release; fail below 0.9 (12 minutes; tools/setup bench)
+bench-release: all bound ## compare losses under faults, and speed, with the previous release (16 minutes; tools/setup bench)
 	@test/build-release --optimised $(lastword $(RELEASE)) build/previous/$(lastword $(RELEASE))-optimised
+	tools/raftbench --build $(B) --only fault-regression --rounds 5 --changelog docs/CHANGELOG.md \
+	    --versus build/previous/$(lastword $(RELEASE))-optimised/build/release
 	tools/raftbench --build $(B) --only regression --rounds 15 --seconds 0.3 --changelog docs/CHANGELOG.md \
 	    --versus build/previous/$(lastword $(RELEASE))-optimised/build/release
 FIGURES ?=

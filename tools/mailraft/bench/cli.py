@@ -23,7 +23,7 @@ from functools import partial
 from mailraft.bench import applications, clusters, costs, fail_over, hostile, idle, loads, networks, reference
 from mailraft.bench import bitmaps, blocks, everyday, faults, memory, recovery, regression, replicated, scale, secure
 from mailraft.bench import data_types, disks, groups, large_values, locks, sentinel, snapshots, tails, targets, verdicts
-from mailraft.bench import per_machine, round_trips, scripts
+from mailraft.bench import fault_regression, per_machine, round_trips, scripts
 from mailraft.harness import BUILD, INSTALLED, inputs, open_standard_streams, progress, release
 
 # How it is measured and shown, in this order; by itself only what is marked so.
@@ -63,6 +63,7 @@ PARTS = {
     "secure": (secure.measure, secure.show, False),
     "locks": (locks.measure, locks.show, False),
     "regression": (regression.measure, regression.show, False),
+    "fault-regression": (fault_regression.measure, fault_regression.show, False),
     "groups": (groups.measure, groups.show, False),
     "bitmaps": (bitmaps.measure, bitmaps.show, False),
     "collections": (data_types.measure, data_types.show, False),
@@ -127,7 +128,8 @@ def read_options():
                              "per command; per-machine: the busiest server's; round-trips: of each command, and the "
                              "rate of local reads; secure: cost of TLS, ACLs and metrics; "
                              "regression: the headline, everyday and pipelined loads, with "
-                             "--versus; quick: fail if a design is a fifth slower than --versus, or than --keep recorded")
+                             "--versus; fault-regression: jobs lost and the longest pause in a restart, a crash and an "
+                             "outage, with --versus; quick: fail if a design is a fifth slower than --versus, or than --keep recorded")
     sizing.add_argument("--rounds", "--runs", type=int, default=3,
                         help="rounds per load and server; medians are reported (default: 3)")
     sizing.add_argument("--seconds", type=float, default=0.7,
@@ -153,7 +155,8 @@ def read_options():
                         help="save the results of quick as its reference, raftbench-reference.json in build "
                              "(if installed: .)")
     output.add_argument("--changelog", metavar="FILE",
-                        help="regression: fail if a load is below 0.9, unless this file's newest section quotes its name")
+                        help="regression: fail if a load is below 0.9, unless this file's newest section quotes its name; "
+                             "fault-regression: accept a worse result whose name it quotes")
     output.add_argument("--json", metavar="FILE", help="merge the results into this JSON file")
     parser.add_argument("raftd", nargs="*", metavar="-- RAFTD-OPTION", help="more options for raftd")
     options = parser.parse_args()

@@ -185,7 +185,8 @@ class Etcd(Contender):
 def missing(build, parts):
     """What these parts of raftbench need, and is not there."""
     needs, own = [], ["raftd", "raftctl"]
-    if set(parts) - {"idle", "kills", "snapshots", "adversaries", "sentinel", "large-values", "recovery"}:
+    if set(parts) - {"idle", "kills", "snapshots", "adversaries", "sentinel", "large-values", "recovery",
+                     "fault-regression"}:
         needs.append("redis-server")
         own += ["bound", "load", "count.so"]
     elif set(parts) & {"snapshots", "recovery"}:
@@ -204,6 +205,8 @@ def missing(build, parts):
         own.append("slow.so")
     if set(parts) & WITH_CURRENT_REDIS:
         needs.append(CURRENT_REDIS)
+        own.append("proxy")
+    if "fault-regression" in parts:
         own.append("proxy")
     if set(parts) & {"everyday", "scripts"}:
         needs.append("node")

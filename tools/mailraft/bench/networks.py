@@ -39,7 +39,7 @@ class Distant(clusters.Mailraft):
 
     def __init__(self, directory, build, place, settings=(), tools=None, **more):
         """`tools` is the build that has the proxy and slow.so, if `build` lacks them."""
-        self.place, self.proxy, self.tools = place, None, tools or build
+        self.place, self.proxy, self.tools, self.dials = place, None, tools or build, {}
         # The defaults of cluster.conf are for servers that are close to each other.
         timeout = max(150, place.trip * 10 // 1000)
         settings = ["election-timeout %dms..%dms" % (timeout, 2 * timeout), "heartbeat %dms" % (timeout // 3),
@@ -68,7 +68,15 @@ class Distant(clusters.Mailraft):
                 tell(self.proxy, "link", caller, called, own, port)
                 tell(self.proxy, "rule", caller, called, 0, self.place.trip // 2, self.place.trip // 2, 0, 0)
                 dials.append("%d 127.0.0.1:%d" % (called, own))
-        said = self.ask(caller, "config", "set", "dial", " ".join(dials))
+        self.dials[caller] = " ".join(dials)
+        self.set_dials(caller)
+
+    def start_again(self, number):
+        self.servers[number].start()
+        self.set_dials(number)
+
+    def set_dials(self, caller):
+        said = self.ask(caller, "config", "set", "dial", self.dials[caller])
         if said.strip() != "OK":
             raise clusters.Failed("server %d does not connect to its peers through the proxy: %s" % (caller, said))
 

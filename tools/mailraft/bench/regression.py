@@ -90,16 +90,23 @@ def compare(bench: Any, group: Group) -> list[dict[str, Any]]:
         return time_pairs(bench, run, both, group.loads, LIMIT)
 
 
+def is_explained(name: str, changelog: str) -> bool:
+    """Whether the changelog's newest section has the name in double quotes."""
+    return f'"{name}"' in " ".join("".join(changelog.split("\n## ")[:2]).split())
+
+
 def unexplained(rows: list[dict[str, Any]], changelog: str) -> list[str]:
-    """The slower loads that the changelog's newest section does not name in double quotes."""
-    newest = " ".join("".join(changelog.split("\n## ")[:2]).split())
-    return [row["load"] for row in rows if median(row["rate"]) < LIMIT and f'"{row["load"]}"' not in newest]
+    return [row["load"] for row in rows if median(row["rate"]) < LIMIT and not is_explained(row["load"], changelog)]
+
+
+def require_versus(options: Any) -> None:
+    if not options.versus:
+        raise Stuck("needs --versus with the directory of another build, such as the last release's")
 
 
 def measure(bench: Any) -> list[dict[str, Any]]:
     options = bench.options
-    if not options.versus:
-        raise Stuck("needs --versus with the directory of another build, such as the last release's")
+    require_versus(options)
     applications.require_ioredis()
     rows = [row for group in GROUPS for row in compare(bench, group)]
     for load in unexplained(rows, Path(options.changelog).read_text("utf-8")) if options.changelog else ():
