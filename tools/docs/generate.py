@@ -94,7 +94,6 @@ def commands(port: int) -> str:
 
 class Statistic(NamedTuple):
     section: str
-    kind: str
     key: str
     metric: str
     help: str
@@ -102,32 +101,32 @@ class Statistic(NamedTuple):
 
 def statistics(folder: str) -> list[Statistic]:
     """The rows of a statistics.def, which the C preprocessor turns into Python tuples."""
-    macros = ['STATISTIC(kind, key, unit, part, metric, help)=("raft", #kind, #key, metric, help),',
-              'DURATIONS(name, help)=("raft", "GAUGE", #name "_us_*", "", help),',
-              'COUNTED(member, key, metric, help)=("stats", "COUNTER", #key, metric, help),',
-              'MEASURED(kind, key, part, metric, value, help)=(#part, #kind, #key, metric, help),']
+    macros = ['STATISTIC(kind, key, unit, part, metric, help)=("raft", #key, metric, help),',
+              'DURATIONS(name, help)=("raft", #name "_us_*", "", help),',
+              'COUNTED(member, key, metric, help)=("stats", #key, metric, help),',
+              'MEASURED(kind, key, part, metric, value, help)=(#part, #key, metric, help),']
     rows = subprocess.check_output(["cc", "-E", "-P", "-xc", *("-D" + macro for macro in macros),
                                     str(TOP / "server" / folder / "statistics.def")], text=True)
     return [Statistic(*row) for row in ast.literal_eval(f"[{rows}]")]
 
 
-def info() -> str:
-    return ("## INFO raft\n\n"
-            + table(["Field", "Meaning"], ([f"`{row.key}`", escape(row.help)] for row in statistics("status")))
-            + "\n## Client port\n\n"
-            + table(["Section", "Field", "Meaning"],
-                    ([row.section.partition("_")[0].lower(), f"`{row.key}`", escape(row.help)]
-                     for row in statistics("clients/statistics") if row.section != "METRIC_ONLY")))
-
-
 def metrics(port: int) -> str:
-    found = {"mailraft_" + row.metric: ("counter" if row.kind == "COUNTER" else "gauge", row.help)
-             for row in statistics("status") + statistics("clients/statistics") if row.metric}
+    """One row for each statistic, with its INFO field and its metric."""
     # The server adds histograms, metrics with labels, and those of the process.
-    for name, text, kind in re.findall(r"# HELP (\w+) (.*)\n# TYPE \1 (\w+)", http_get(port, "/metrics")):
-        found[name] = kind, text
-    return table(["Metric", "Type", "Description"],
-                 ([f"`{name}`", kind, escape(text)] for name, (kind, text) in sorted(found.items())))
+    served = {name: text + " A histogram." * (kind == "histogram")
+              for name, text, kind in re.findall(r"# HELP (\w+) (.*)\n# TYPE \1 (\w+)", http_get(port, "/metrics"))}
+    sections: dict[str, list[list[str]]] = {}
+    for row in statistics("status") + statistics("clients/statistics"):
+        metric = row.metric and "mailraft_" + row.metric
+        if row.section == "METRIC_ONLY":
+            served.setdefault(metric, row.help)
+            continue
+        served.pop(metric, None)
+        sections.setdefault(row.section.partition("_")[0].lower(), []).append(
+            [f"`{row.key}`", metric and f"`{metric}`", escape(row.help)])
+    others = table(["Metric", "Meaning"], ([f"`{name}`", escape(text)] for name, text in sorted(served.items())))
+    return "".join(f"## INFO {name}\n\n{table(['Field', 'Metric', 'Meaning'], rows)}\n"
+                   for name, rows in sections.items()) + "## Other metrics\n\n" + others
 
 
 def settings() -> str:
@@ -195,7 +194,7 @@ def main() -> int:
     options = parser.parse_args()
     with running_server(options.build.resolve() / "raftd") as (client, web):
         pages = {"commands.md": commands(client), "metrics.md": metrics(web), "configuration.md": settings(),
-                 "info.md": info(), "scenarios.md": grammar(), "raftctl.md": raftctl(str(options.build / "raftctl"))}
+                 "scenarios.md": grammar(), "raftctl.md": raftctl(str(options.build / "raftctl"))}
     pages["specification.md"] = limits.render((TOP / "tools/docs/limits.md.in").read_text(), TOP)
     status = 0
     for name, generated in pages.items():

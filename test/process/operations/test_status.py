@@ -81,7 +81,7 @@ class Status(Case):
 
     def test_every_key_is_explained(self):
         servers = self.cluster().start()
-        with open(os.path.join(cluster.TOP, "docs", "info.md")) as readme:
+        with open(os.path.join(cluster.TOP, "docs", "metrics.md")) as readme:
             explained = set(re.findall(r"`((?:raft|machine)_[\w*]+)`", readme.read()))
         for key in servers.wait_for_leader().info():
             general = re.sub(r"_us_(%s)$" % "|".join(WORDS), "_us_*", re.sub(r"_\d+$", "_N", key))

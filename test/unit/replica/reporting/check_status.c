@@ -1,5 +1,5 @@
 /* check_status.c - what a server tells of itself: each key once, with a value that makes sense, and
- * none that docs/info.md does not explain. */
+ * none that docs/metrics.md does not explain. */
 #include "server/replica/reporting/status.h"
 
 #include <ctype.h>
@@ -63,7 +63,7 @@ static struct keys of_readme(void)
 {
     struct keys keys = {0};
     static char line[4096];
-    FILE *file = fopen("docs/info.md", "r");
+    FILE *file = fopen("docs/metrics.md", "r");
     ck_assert_msg(file != NULL, "run it from the repository's root");
     while (fgets(line, sizeof(line), file) != NULL) {
         if (strncmp(line, "| `raft_", 8) != 0 && strncmp(line, "| `machine_", 11) != 0)
@@ -490,10 +490,10 @@ START_TEST(readme__explains_each_key_and_no_other)
     describe_stall();
     struct keys explained = of_readme();
     for (u32 i = 0; i < so_far.count; i++)
-        ck_assert_msg(keys_have(&explained, so_far.names[i]), "docs/info.md lacks %s",
+        ck_assert_msg(keys_have(&explained, so_far.names[i]), "docs/metrics.md lacks %s",
                       so_far.names[i]);
     for (u32 i = 0; i < explained.count; i++)
-        ck_assert_msg(keys_have(&so_far, explained.names[i]), "docs/info.md explains %s",
+        ck_assert_msg(keys_have(&so_far, explained.names[i]), "docs/metrics.md explains %s",
                       explained.names[i]);
     end_leading();
 }
