@@ -216,6 +216,12 @@ class Blocks(Results):
         for options in ({"setting": "sync no"}, {"effect": checks.UNCLEAR}):
             self.assertRaises(clusters.Failed, self.without_power, "Redis", **options)
 
+    def test_the_readme_shows_power_cuts_only_with_the_same_settings(self):
+        results = self.results()
+        results["power"]["systems"][1]["title"] = "etcd"
+        self.assertIn("| mailraft 1.2.3 | 0 of 2,000 | 0 of 4,000 | 0 of 2,000 |\n"
+                      "| etcd 1.2.3 | 0 of 2,000 | 0 of 4,000 | Not measured |", blocks.readme_faults(results))
+
     def test_a_missing_part_leaves_the_other_blocks(self):
         results = self.results()
         self.assertEqual(set(results) - {"run"}, set(figures.PLAN))
@@ -225,7 +231,7 @@ class Blocks(Results):
             texts = blocks.render({name: found for name, found in results.items() if name != part})
             changed = {name for name in whole if texts[name] != whole[name]} - {"run"}
             self.assertTrue(changed, f"{part} is measured, but not shown")
-            self.assertLessEqual({texts[name] for name in changed - {"ratios", "readme-speed"}},
+            self.assertLessEqual({texts[name] for name in changed - {"ratios", "readme-speed", "readme-faults"}},
                                  {blocks.NOT_MEASURED})
 
 

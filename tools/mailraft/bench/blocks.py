@@ -384,7 +384,11 @@ def description(results: Results) -> str:
 
 
 def readme_faults(results: Results) -> str:
-    return table(["System", "Acknowledged writes lost", "Stale reads"], map(losses, results["faults"]["systems"]))
+    without_power = {system["title"]: losses(system)[1] for system in results.get("power", {}).get("systems", [])
+                     if not system["setting"]}
+    return table(["System", "Acknowledged writes lost", "Stale reads", "Writes lost in power cuts"],
+                 ([*losses(system), without_power.get(system["title"], "Not measured")]
+                  for system in results["faults"]["systems"]))
 
 
 def readme_speed(results: Results) -> str:
