@@ -47,6 +47,7 @@ const struct request *jobs_note_step(struct sim_port *port, const struct command
     pop->has_begun = true;
     if (command->class != COMMAND_WRITE)
         return pop;
+    pop->submitted_ns = port->round_ns;
     check_quorum(port, pop);
     check_client(port, pop);
     if (pop->key == QUEUE_EMPTY || pop->key == QUEUE_EMPTY_STREAM)
@@ -69,10 +70,10 @@ void jobs_check_loss(struct request *request)
     request->is_lost = true;
     actor->workload->lost_jobs++;
     if (actor->closed_ns != 0 && actor_is_covered(actor) &&
-        request->applied_ns > actor->closed_ns + actor_patience_ns(actor) / 4)
+        request->submitted_ns > actor->closed_ns + actor_patience_ns(actor) / 4)
         actor_fail(actor, request, "port: no pop for a client that has left",
-                   "an element was popped %" PRIu64 " ms after the client closed",
-                   (request->applied_ns - actor->closed_ns) / NS_PER_MS);
+                   "a pop that took a job was submitted %" PRIu64 " ms after the client closed",
+                   (request->submitted_ns - actor->closed_ns) / NS_PER_MS);
 }
 
 /* ---- clients that wait ---- */

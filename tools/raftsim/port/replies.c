@@ -41,7 +41,10 @@ static bool is_caused_by_state(const struct request *request, const struct resp_
         (resp_begins(error, "NOGROUP") || resp_begins(error, "UNBLOCKED the stream")))
         return !workload->queues[request->key].has_group ||
                workload->queues[request->key].dropped_ns > since_ns;
-    return resp_is(error, failure_words(COMMAND_ANSWER_LOST)) && healthy_may_lose_replies(cluster);
+    /* Under writes, such a follower can need one snapshot after another, and never catch up. */
+    return healthy_may_lose_replies(cluster) &&
+           (resp_is(error, failure_words(COMMAND_ANSWER_LOST)) ||
+            resp_is(error, failure_words(COMMAND_BEHIND)));
 }
 
 static bool is_excused(const struct request *request, const struct resp_value *error)

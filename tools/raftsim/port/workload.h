@@ -109,6 +109,7 @@ struct request {
     /* Set by the witness. */
     u64 index; /* of its entry; 0: it has not been applied */
     u64 applied_ns;
+    u64 submitted_ns;       /* POP: when the port last submitted it as a write */
     u64 replaced_index;     /* of the next write to its register; 0: there is none */
     struct request *result; /* the write whose value it got or popped; NULL: none */
     u32 length;             /* PUSH: of the queue afterwards */
