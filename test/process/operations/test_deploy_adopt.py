@@ -53,13 +53,13 @@ class Adopt(operated_hosts.Operated):
 
     def set_up_by_hand(self, release, edit=""):
         self.prepare(1, 2, 3, MONITOR, release=release)
-        certificates, config = documented("deployment-reference", "Deploy by hand")[:2]
+        certificates, config = documented("by-hand", "Deploy by hand")[:2]
         shell(self.workstation, certificates + config + edit)
         for number, heading in ((1, "systemd"), (2, "systemd"), (3, "systemd"), (MONITOR, "The archiver")):
             if number == MONITOR:
                 shell(self.hosts[1], "raftctl status --wait=60s")
             shell(self.workstation, f"scp -qr deploy/cluster.conf deploy/tls 10.0.0.{number}:")
-            script = documented("deployment-reference", heading)[0]
+            script = documented("by-hand", heading)[0]
             for prefix in ("server-", "--id ", "mailraft/", "@"):
                 script = script.replace(prefix + "1", f"{prefix}{number}")
             shell(self.hosts[number], script)

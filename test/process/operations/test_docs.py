@@ -69,7 +69,7 @@ class Examples(Shell):
     def test_runbook_steps_that_need_no_package(self):
         """test_guide and test_runbooks run the whole procedures, on packaged hosts."""
         backup, = documented("backup-recovery", "Take a backup")
-        _, promote, replace = documented("deployment-reference", "Join by hand")
+        _, promote, replace = documented("by-hand", "Join by hand")
         demote = "raftctl member demote 4\n"
         for script, voters in (("raftcluster start\n" + backup + "raftcluster add\n" + demote + promote, "1234"),
                                (demote + replace, "124")):

@@ -69,7 +69,7 @@ class Chains(Case):
 
     def test_the_runbook_issues_a_certificate_from_the_existing_ca(self):
         def block(heading):
-            page = Path(TOP, "docs/deployment-reference.md").read_text()
+            page = Path(TOP, "docs/by-hand.md").read_text()
             return re.search(f"# {heading}\n.*?```\\w+\n(.*?)```", page, re.S)[1]
         self.shell(block("Deploy by hand") + "cp tls/ca.crt first.crt\n" + block("Issue a certificate by hand"))
         self.shell(block("Deploy by hand") + "openssl verify -CAfile first.crt tls/server-[14].crt")

@@ -1,4 +1,4 @@
-"""HAProxy in front of a cluster, both configured from docs/deployment-reference.md."""
+"""HAProxy in front of a cluster, both configured from docs/load-balancer.md."""
 import socket
 from pathlib import Path
 
@@ -6,7 +6,7 @@ from cluster import SLOW, TOP, free_ports
 from doc_shell import blocks
 from mailraft.harness import launcher
 
-PAGE = Path(TOP, "docs/deployment-reference.md")
+PAGE = Path(TOP, "docs/load-balancer.md")
 SETTINGS = blocks(PAGE, "conf")
 
 

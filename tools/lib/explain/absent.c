@@ -112,7 +112,7 @@ static void advise_replacement(server_id id, const char *leader, struct reason *
         break;
     case INSTALLATION_PACKAGED:
         reason_set_step(reason,
-                        IF_LOST "follow deployment-reference.md#join-by-hand on a new host, with "
+                        IF_LOST "follow by-hand.md#join-by-hand on a new host, with "
                                 "--join %s --replace %u",
                         id, leader, id);
         break;

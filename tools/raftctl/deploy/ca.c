@@ -108,7 +108,7 @@ static enum error_code load(const struct ca *ca, struct identity *root, struct e
         return error_set(error, ERROR_CONFIG, "ca.key matches no certificate in ca.crt");
     if (X509_cmp_current_time(X509_get0_notAfter(root->certificate)) <= 0)
         return error_set(error, ERROR_CONFIG,
-                         "ca.crt has expired: see deployment-reference.md#change-the-secrets");
+                         "ca.crt has expired: see changes.md#change-the-token-or-the-ca");
     return ERROR_NONE;
 }
 
