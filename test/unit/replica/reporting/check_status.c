@@ -68,6 +68,8 @@ static struct keys of_readme(void)
     while (fgets(line, sizeof(line), file) != NULL) {
         if (strncmp(line, "| `raft_", 8) != 0 && strncmp(line, "| `machine_", 11) != 0)
             continue;
+        if (strstr(line, "`raft_certificate_") != NULL) /* the client port adds it */
+            continue;
         char *cell_end = strstr(line + 1, " |");
         ck_assert_ptr_nonnull(cell_end);
         *cell_end = '\0';
