@@ -48,7 +48,8 @@ class Restore(operated_hosts.Operated):
         self.assert_voters(1, 2, 3)
         self.admin("test -s ../old.snap; ! ls state | grep restore")
         for number, old in ((1, "/var/lib/mailraft/1.before-*"), (2, "/volume/before-*")):
-            self.assertEqual(shell(self.hosts[number], f"raftdump {old}").count("verdict   intact"), 3)
+            dumps = shell(self.hosts[number], f"for old in {old}; do raftdump $old; done")
+            self.assertEqual(dumps.count("verdict   intact"), 3)
         self.assertEqual(self.redis(BALANCER, "set restored yes"), "OK")
         wait_for(self.hosts[MONITOR], f"raftctl writes {ARCHIVE} | grep restored")
 
