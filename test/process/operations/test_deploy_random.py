@@ -23,7 +23,7 @@ CALLS = "/root/ssh-calls"
 
 
 class RandomOrder(operated_hosts.Operated):
-    def test_every_task(self):
+    def start_with_a_seed(self):
         seed = int(os.environ.get("OPERATIONS_SEED") or random.randrange(10 ** 6))
         print(f"OPERATIONS_SEED={seed}")
         self.random = random.Random(seed)
@@ -31,6 +31,25 @@ class RandomOrder(operated_hosts.Operated):
         self.servers = {1: 1, 2: 2, 3: 3}  # the host of each ID
         self.next_id = 4
         shell(self.workstation, f"echo 'Match exec \"echo >>{CALLS}\"' >>.ssh/config")
+
+    def test_a_restore_is_interrupted_at_one_step_after_another(self):
+        self.start_with_a_seed()
+        outputs = ""
+        for call in range(8, 40, 2):
+            process = self.launch(RESTORE, call, first=call)
+            self.workstation.run("sh", "-c", "kill -KILL -$(cat /root/pid)")
+            outputs += self.finish(process)[1]
+            if "the old archive is in" in outputs:
+                break
+            host = self.hosts[self.random.choice([1, 2, 3, MONITOR])]
+            host.reboot()
+            wait_for(self.workstation, f"ssh {host.address} true")
+        self.assertIn("Resuming", outputs)
+        self.admin(RESTORE)
+        self.assert_healthy()
+
+    def test_every_task(self):
+        self.start_with_a_seed()
         self.workstation.copy(later_package(self.directory), "/root/next.deb")
         self.workstation.copy(package("mailraft"), "/root/this.deb")
         tasks = [self.change_a_setting, self.change_the_http_port, self.renew, self.change_the_password, self.replace,
@@ -55,8 +74,8 @@ class RandomOrder(operated_hosts.Operated):
 
     # ---- disturbances ----
 
-    def launch(self, command, calls):
-        """Returns at a random moment after the command's call of ssh with a number up to `calls`, or at its end."""
+    def launch(self, command, calls, first=1):
+        """Returns at a random moment after the command's call of ssh between `first` and `calls`, or at its end."""
         shell(self.workstation, f": >{CALLS}")
         script = f"echo $$ >/root/pid; cd /root/prod; exec {command}"
         process = subprocess.Popen(
@@ -64,7 +83,7 @@ class RandomOrder(operated_hosts.Operated):
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             preexec_fn=die_with_parent)
         self.addCleanup(process.kill)
-        wanted, delay = self.random.randint(1, max(calls, 1)), self.random.uniform(0, 1.5)
+        wanted, delay = self.random.randint(first, max(calls, 1)), self.random.uniform(0, 1.5)
         if calls:
             wait_until("the command gets that far", lambda: process.poll() is not None or os.path.getsize(
                 f"/proc/{self.workstation.init}/root{CALLS}") >= wanted, 10 * PATIENCE)
@@ -100,7 +119,7 @@ class RandomOrder(operated_hosts.Operated):
         if status != 0:
             self.assertRegex(output, ADVICE)
         # A restore that says so is complete, and only its last step remains.
-        self.repeats = APPLY if "the data is restored" in output else self.repeats
+        self.repeats = APPLY if "only the final apply failed" in output else self.repeats
         return status == 0
 
     def operate(self, command, calls, once=False):
@@ -180,16 +199,16 @@ class RandomOrder(operated_hosts.Operated):
                 self.assertEqual(shell(self.hosts[host], "readlink /proc/$(pgrep -x raftd)/exe"), "/usr/bin/raftd\n")
 
     def restore_the_newest(self):
-        self.operate(RESTORE, 36, once=True)
+        self.operate(RESTORE, 26, once=True)
 
     def restore_a_time(self):
         now, before, after = self.mark("date -u +%FT%T.%3NZ")
-        self.operate(f"{RESTORE} --before {now}", 32, once=True)
+        self.operate(f"{RESTORE} --before {now}", 22, once=True)
         self.assert_lost_only_between(before, after)
 
     def restore_a_file(self):
         _, before, after = self.mark("raftctl backup ../backup.snap")
-        self.operate(f"{RESTORE} ../backup.snap", 32, once=True)
+        self.operate(f"{RESTORE} ../backup.snap", 22, once=True)
         self.assert_lost_only_between(before, after)
 
     def adopt(self):
