@@ -33,8 +33,11 @@ static bool is_trusted(uid_t user, const char *config)
         return true;
     if (config == NULL || stat(config, &file) != 0)
         return false;
-    return user == file.st_uid || (getpwuid_r(user, &entry, texts, sizeof(texts), &found) == 0 &&
-                                   found != NULL && found->pw_gid == file.st_gid);
+    if (user == file.st_uid)
+        return true;
+    return (file.st_mode & S_IRGRP) != 0 &&
+           getpwuid_r(user, &entry, texts, sizeof(texts), &found) == 0 && found != NULL &&
+           found->pw_gid == file.st_gid;
 }
 
 /* The kernel prints an address as 32-bit words in host byte order. */

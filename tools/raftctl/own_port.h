@@ -1,7 +1,7 @@
 /* own_port.h - finds a server's client port among the listening sockets of this host.
  *
  * Any local user can listen on a port, and raftctl sends a password. So it uses only a socket whose
- * owner is root, the caller, or the owner or group of the configuration file. */
+ * owner is root, the caller, the configuration file's owner, or its group if that may read it. */
 #ifndef MAILRAFT_TOOLS_RAFTCTL_OWN_PORT_H
 #define MAILRAFT_TOOLS_RAFTCTL_OWN_PORT_H
 

@@ -90,9 +90,10 @@ class Addresses(WideArea):
         self.assertIn("server 1 leads", first.must("raftctl why"))
         first.must("raftctl health 1; raftctl member list; raftctl backup /var/lib/backup; raftctl transfer 2")
 
-        # raftctl does not give its password to another user's process.
+        # raftctl does not give its password to another user's process, even in a group that cannot read the file.
+        first.must("chgrp 65534 cluster.conf; chmod 600 cluster.conf")
         first.must("systemctl stop mailraft@1; mkdir -m 777 /var/lib/other\n"
-                   "setpriv --reuid 4711 --regid 4711 --clear-groups /usr/bin/python3 -c \"import socket\n"
+                   "setpriv --reuid 65534 --regid 65534 --clear-groups /usr/bin/python3 -c \"import socket\n"
                    "server = socket.create_server(('0.0.0.0', 6001)); open('/var/lib/other/listens', 'w')\n"
                    "server.accept(); open('/var/lib/other/called', 'w')\" >/dev/null 2>&1 &")
         first.wait_for("test -e /var/lib/other/listens")
