@@ -109,8 +109,8 @@ void chaos_majority_first(struct cluster *cluster);
 void chaos_placement_draw_sites(struct cluster_config *config);
 /* In some seeds, servers get different priorities until healthy_probe has checked their effect. */
 void chaos_placement_draw_priorities(struct cluster *cluster);
-/* In some seeds, stops a leader that has a near successor, or prefers a server that flaps or misses
- * a link; returns whether in this one. Call like chaos_diverge. */
+/* In some seeds, stops a leader that has a near successor, prefers a server that flaps or misses
+ * a link, or promotes a small learner; returns whether in this one. Call like chaos_diverge. */
 bool chaos_placement(struct cluster *cluster);
 
 /* ---- chaos_supply.c ---- */

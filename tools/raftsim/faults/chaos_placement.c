@@ -1,5 +1,7 @@
-/* chaos_placement.c - servers that are not alike: priorities, sites, and a preferred server that
- * flaps or misses a link. */
+/* chaos_placement.c - servers that are not alike: priorities, sites, a preferred server that
+ * flaps or misses a link, and a small new voter. */
+#include <string.h>
+
 #include "server/rules/placement/priority_table.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 
@@ -54,8 +56,6 @@ static void flap(struct cluster *cluster, server_id id)
         bool is_isolated = rng_chance(rng, 1, 3);
         if (is_isolated)
             cluster_isolate(cluster, cluster_set_of(id));
-        else if (rng_chance(rng, 1, 2))
-            cluster_stop(cluster, id);
         else
             cluster_kill(cluster, id);
         cluster_run(cluster, 2 * NS_PER_S);
@@ -88,6 +88,73 @@ static void cut_a_link(struct cluster *cluster, server_id id, server_id leader)
     cluster_heal(cluster);
 }
 
+static bool is_learner(struct cluster *cluster, server_id id)
+{
+    return cluster_leader(cluster) != SERVER_NONE && !cluster_set_has(cluster_voters(cluster), id);
+}
+
+static bool is_voter(struct cluster *cluster, server_id id)
+{
+    return cluster_set_has(cluster_voters(cluster), id);
+}
+
+/* Returns whether the leader has accepted the order. */
+static bool order(struct cluster *cluster, struct cluster_change change)
+{
+    struct client *client = cluster_client(cluster, "operator");
+    client_send(client, &(struct client_request){.op = CLIENT_TRANSFER, .change = change});
+    cluster_client_wait(cluster, client);
+    return client_answer(client)->kind == ANSWER_OK;
+}
+
+static void set_maxmemory(struct cluster *cluster, server_id id, const char *value)
+{
+    struct error error;
+    ASSERT(cluster_configure(cluster, id, "maxmemory", value, &error) == ERROR_NONE);
+}
+
+static bool has_data_under_a_quota(const struct raft *raft)
+{
+    return raft->usage.supported && raft->configuration.feature >= FEATURE_QUOTAS &&
+           raft->usage.used_bytes > 1 && strcmp(raft->usage.memory_source, "command") != 0;
+}
+
+/* A learner with a tiny quota is to get a vote. If it is down, the leader accepts the order, and
+ * must hold the change when the learner reports. It is then enlarged, or promoted by force. */
+static void promote_small_learner(struct cluster *cluster, server_id id)
+{
+    static const char property[] = "a small server stays a learner";
+    struct rng *rng = &cluster->fault_rng;
+    struct cluster_change promotion = {.kind = MEMBERSHIP_PROMOTE, .server = id};
+    client_send(cluster_client(cluster, "operator"),
+                &(struct client_request){.op = CLIENT_SET, .key = "stored", .value = "data"});
+    if (!order(cluster, (struct cluster_change){.kind = MEMBERSHIP_DEMOTE, .server = id}))
+        return;
+    chaos_await(cluster, id, is_learner, property, "demoted");
+    bool is_down = rng_chance(rng, 1, 2);
+    if (is_down)
+        cluster_kill(cluster, id);
+    set_maxmemory(cluster, id, "1");
+    cluster_run(cluster, 2 * NS_PER_S);
+    server_id leader = cluster_leader(cluster);
+    bool must_hold =
+        leader != SERVER_NONE && has_data_under_a_quota(&cluster->servers[leader].server->raft);
+    (void)order(cluster, promotion);
+    if (is_down)
+        cluster_restart(cluster, id);
+    cluster_run(cluster, 3 * NS_PER_S);
+    if (!cluster->failed && must_hold && is_voter(cluster, id))
+        cluster_fail(cluster, property, cluster_set_of(id),
+                     "server %u has a vote, although its quota is below the stored data", id);
+    promotion.force = rng_chance(rng, 1, 2);
+    if (!promotion.force)
+        set_maxmemory(cluster, id, "0");
+    cluster_run(cluster, NS_PER_S);
+    if (order(cluster, promotion))
+        chaos_await(cluster, id, is_voter, property, "promoted");
+    set_maxmemory(cluster, id, "0");
+}
+
 bool chaos_placement(struct cluster *cluster)
 {
     server_id leader = cluster_leader(cluster);
@@ -100,10 +167,14 @@ bool chaos_placement(struct cluster *cluster)
         stop_leader(cluster, leader);
         return true;
     }
-    if (choice > 1)
+    if (choice > 2 || (choice == 2 && cluster_has_guest(cluster)))
         return false;
     server_id id =
         cluster_pick(&cluster->fault_rng, cluster_voters(cluster) & ~cluster_set_of(leader));
+    if (choice == 2) {
+        promote_small_learner(cluster, id);
+        return true;
+    }
     if (choice == 0) {
         cut_a_link(cluster, id, leader);
     } else {
