@@ -88,10 +88,11 @@ static u32 priority_to_wire(struct priority_report report)
     return report.is_known ? (u32)report.value + 1 : 0;
 }
 
-static struct priority_report priority_from_wire(u32 wire, bool is_stopping)
+static struct priority_report priority_from_wire(u32 wire, struct priority_report report)
 {
-    u16 value = wire != 0 ? (u16)u64_min(wire - 1, PRIORITY_MAX) : 0;
-    return (struct priority_report){value, wire != 0, is_stopping};
+    report.value = wire != 0 ? (u16)u64_min(wire - 1, PRIORITY_MAX) : 0;
+    report.is_known = wire != 0;
+    return report;
 }
 
 static mailraft_AppendRequest append_to_wire(const struct append_request *request)
@@ -112,6 +113,7 @@ static mailraft_AppendRequest append_to_wire(const struct append_request *reques
         .lacks_space = request->lacks_space,
         .hold = request->hold,
         .priority = priority_to_wire(request->priority),
+        .resigns = request->priority.resigns,
         .clock_ahead_ms = request->offset.ahead_ms,
         .clock_behind_ms = request->offset.behind_ms,
     };
@@ -155,6 +157,7 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .sync_ns = reply->sync_ns,
         .priority = priority_to_wire(reply->priority),
         .stopping = reply->priority.is_stopping,
+        .unhealthy = reply->priority.is_unhealthy,
         .reached = reply->reached,
         .unapplied_ns = reply->unapplied_ns,
         .follows_commits = reply->follows_commits,
@@ -350,7 +353,8 @@ static enum error_code append_from_wire(const mailraft_AppendRequest *wire,
         .busy_ns = wire->busy_ns,
         .lacks_space = wire->lacks_space,
         .hold = (enum command_hold)u64_min(wire->hold, HOLD_EXPIRING),
-        .priority = priority_from_wire(wire->priority, false),
+        .priority =
+            priority_from_wire(wire->priority, (struct priority_report){.resigns = wire->resigns}),
         .offset = {wire->clock_ahead_ms, wire->clock_behind_ms},
     };
     if (!id_is_sound(request->prev) || request->prev.term > message->term)
@@ -398,7 +402,9 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
         .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes, wire->lua_fingerprint},
         .date_ms = wire->date_ms,
         .sync_ns = wire->sync_ns,
-        .priority = priority_from_wire(wire->priority, wire->stopping),
+        .priority = priority_from_wire(wire->priority,
+                                       (struct priority_report){.is_stopping = wire->stopping,
+                                                                .is_unhealthy = wire->unhealthy}),
         .reached = wire->reached,
         .unapplied_ns = wire->unapplied_ns,
         .follows_commits = wire->follows_commits,

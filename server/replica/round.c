@@ -38,6 +38,8 @@ static void begin_round_at(struct server *server, u64 now_ns)
         atomic_load_explicit(&server->liveness.has_waiters, memory_order_relaxed);
     server->raft.priorities.is_stopping =
         atomic_load_explicit(&server->liveness.is_stopping, memory_order_relaxed);
+    server->raft.priorities.is_unhealthy =
+        server->observed.log_deleted || server->corruption.streak > 0;
     liveness_begin_round(&server->liveness, server->loop_time.began_ns);
 }
 

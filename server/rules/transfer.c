@@ -267,6 +267,7 @@ static bool transfer_for_priority(struct raft *raft, struct leadership *leadersh
     priority_count_attempt(raft, who);
     raft->priorities.transfers++;
     leadership_peer(leadership, who)->healthy_ns = 0;
+    successor_announce(raft, leadership);
     ticks_before_transfer(raft, leadership);
     return true;
 }
@@ -371,8 +372,11 @@ struct transfer_news transfer_advance(struct raft *raft, struct leadership *lead
     else if (transfer_for_reload(raft, leadership, transfer, now_ns))
         news.why_begun = words_reload;
     news.is_trouble = news.why_begun != NULL;
-    if (transfer_without_vote(raft, leadership, transfer, now_ns))
+    if (transfer_without_vote(raft, leadership, transfer, now_ns)) {
         news.why_begun = transfer_words_parting(raft);
+        if (!divergence_is_quarantined(&raft->divergence))
+            successor_announce(raft, leadership);
+    }
     server_id preferred = successor_preferred(raft, leadership, now_ns);
     if (transfer_for_priority(raft, leadership, transfer, preferred, now_ns))
         news.why_begun = words_priority;

@@ -44,9 +44,12 @@ u32 priority_of(const struct raft *raft, server_id id)
 
 struct priority_report priority_report(const struct raft *raft)
 {
+    const struct priority_table *table = &raft->priorities;
     return (struct priority_report){.value = (u16)priority_of(raft, raft->self),
                                     .is_known = true,
-                                    .is_stopping = raft->priorities.is_stopping};
+                                    .is_stopping = table->is_stopping,
+                                    .is_unhealthy = table->is_unhealthy,
+                                    .resigns = table->resigned_term == raft->current_term};
 }
 
 void priority_take_report(struct raft *raft, server_id id, struct priority_report report)
@@ -75,9 +78,22 @@ void priority_count_attempt(struct raft *raft, server_id id)
     peer->probed_term = 0;
 }
 
+/* The successor's term may already have begun, so this also takes a message of an earlier term. */
+static void forgive_attempt(struct raft *raft, const struct message *request)
+{
+    struct priority_peer *peer = priority_remember(raft, request->from);
+    if (request->term <= peer->resigned_term)
+        return;
+    peer->resigned_term = request->term;
+    if (peer->attempts > 0)
+        peer->attempts--;
+}
+
 /* Only a server that outranks its leader sends probes (reach.h), and never to that leader. */
 void priority_observe(struct raft *raft, const struct message *message)
 {
+    if (message->kind == MESSAGE_APPEND_ENTRIES && message->as.append_request.priority.resigns)
+        forgive_attempt(raft, message);
     if (message->kind == MESSAGE_PRE_VOTE && message->as.vote_request.probe)
         priority_remember(raft, message->from)->probed_term = message->term;
     if (message->kind != MESSAGE_REQUEST_VOTE || !message->as.vote_request.transfer)

@@ -7,7 +7,8 @@
  * A server that wins and then fails must not cause leader changes without end. So every transfer
  * to it counts as an attempt, until it has led for a minute, and each attempt after the first
  * doubles the time for which it must be healthy before the next. The voters count too, because any
- * of them may be the next leader.
+ * of them may be the next leader. A planned stop or transfer is no failure, and cancels one
+ * attempt.
  *
  * None of this is needed for safety. Thread: as raft.h. Never blocks. */
 #ifndef MAILRAFT_RULES_PRIORITY_H
@@ -30,7 +31,7 @@ void priority_follow(struct raft *raft, const struct message *request, u64 now_n
 
 /* Counts a transfer to that server as an attempt. */
 void priority_count_attempt(struct raft *raft, server_id id);
-/* Call for every message. Counts the attempts that other leaders make. */
+/* Call for every message. Counts the attempts that other leaders make, and cancels them. */
 void priority_observe(struct raft *raft, const struct message *message);
 
 /* For how long a server without earlier attempts must be healthy before it gets leadership. */

@@ -127,6 +127,8 @@ static bool is_better(const struct candidate *one, const struct candidate *other
         return first->backlog_ns < second->backlog_ns;
     if (one->lags != other->lags)
         return other->lags;
+    if (first->priority.is_unhealthy != second->priority.is_unhealthy)
+        return second->priority.is_unhealthy;
     if (first->priority.is_stopping != second->priority.is_stopping)
         return second->priority.is_stopping;
     if (one->lags && first->match_index != second->match_index)
@@ -151,12 +153,24 @@ server_id successor_choose(const struct raft *raft, const struct leadership *lea
             continue;
         struct candidate candidate = candidate_of(raft, leadership, progress, now_ns);
         /* A server that is unlikely to keep leadership gains nothing from outranking this one. */
-        if (backs_off(raft, progress->id) || has_slow_disk(raft, leadership, progress))
+        if (backs_off(raft, progress->id) || has_slow_disk(raft, leadership, progress) ||
+            progress->reports_suspect || progress->shortage != SHORTAGE_NONE)
             candidate.priority = (u32)u64_min(candidate.priority, priority_of(raft, raft->self));
         if (is_better(&candidate, &best))
             best = candidate;
     }
     return best.progress != NULL ? best.progress->id : SERVER_NONE;
+}
+
+void successor_announce(struct raft *raft, struct leadership *leadership)
+{
+    raft->priorities.resigned_term = raft->current_term;
+    for (u32 position = 0; position < leadership->count; position++) {
+        struct progress *progress = &leadership->peers[position];
+        /* Only a server of lower priority would wait before it gives leadership back. */
+        if (priority_of(raft, progress->id) < priority_of(raft, raft->self))
+            progress->sent_ns = 0;
+    }
 }
 
 /* ---- who should lead instead of this server ---- */
@@ -203,6 +217,8 @@ static enum obstacle find_fault(const struct raft *raft, const struct leadership
         return OBSTACLE_IDENTITY;
     if (result == TRANSFER_DIVERGED || progress->reports_suspect || progress->repair_index != 0)
         return OBSTACLE_DIVERGED;
+    if (progress->priority.is_unhealthy)
+        return OBSTACLE_UNHEALTHY;
     if (result == TRANSFER_FULL || progress->shortage != SHORTAGE_NONE)
         return OBSTACLE_FULL;
     if (progress->mode == PROGRESS_SNAPSHOT)

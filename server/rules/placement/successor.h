@@ -18,13 +18,17 @@ enum transfer_result successor_check(const struct raft *raft, const struct leade
 
 /* The best of the servers that pass successor_check, and whose syncs take at most `sync_ns_max`;
  * SERVER_NONE: there is none. In this order, the best one has the least backlog (backlog.h), keeps
- * up with the log, is not stopping, is not known to miss a member, has the highest priority, is
- * the nearest, and has the longest log. */
+ * up with the log, is healthy, is not stopping, is not known to miss a member, has the highest
+ * priority, is the nearest, and has the longest log. */
 server_id successor_choose(const struct raft *raft, const struct leadership *leadership,
                            u64 sync_ns_max, u64 now_ns);
 
 /* How long the syncs of a quorum take, as its members have reported. */
 u64 successor_quorum_sync_ns(const struct raft *raft, const struct leadership *leadership);
+
+/* Call when a transfer begins that no fault of this leader has caused. Tells the members at once,
+ * so that they do not count this term as a failure (priority.h). */
+void successor_announce(struct raft *raft, struct leadership *leadership);
 
 /* Why a member that outranks the leader does not lead. X(NAME, word in INFO). */
 #define OBSTACLES(X)              \
@@ -34,6 +38,7 @@ u64 successor_quorum_sync_ns(const struct raft *raft, const struct leadership *l
     X(STOPPING, "stopping")       \
     X(IDENTITY, "identity")       \
     X(DIVERGED, "diverged")       \
+    X(UNHEALTHY, "unhealthy")     \
     X(FULL, "full")               \
     X(SNAPSHOT, "snapshot")       \
     X(LAGS, "lags")               \

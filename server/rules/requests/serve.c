@@ -3,6 +3,7 @@
 
 #include "server/rules/identity/identities.h"
 #include "server/rules/identity/readmission.h"
+#include "server/rules/placement/successor.h"
 #include "server/rules/requests/read_lease.h"
 #include "server/rules/safeguards/quota.h"
 #include "server/rules/safeguards/version.h"
@@ -14,8 +15,10 @@ static struct serve_answer hand_over(struct raft *raft, struct leadership *leade
     struct serve_answer answer = {.result = TRANSFER_DONE, .who = target};
     if (target != raft->self)
         answer.result = transfer_begin(raft, leadership, transfer, target, now_ns, &answer.who);
-    if (answer.result == TRANSFER_BEGUN)
+    if (answer.result == TRANSFER_BEGUN) {
+        successor_announce(raft, leadership);
         ticks_before_transfer(raft, leadership);
+    }
     return answer;
 }
 

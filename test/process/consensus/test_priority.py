@@ -1,6 +1,7 @@
 """leader-priority on real servers: where leadership goes, and what raftctl says about it."""
 import json
 import os
+import shutil
 import signal
 import threading
 import unittest
@@ -97,6 +98,15 @@ class Priority(Case):
             wait_until("the leader knows", lambda: leader.info()["raft_peer_2"].get("obstacle") == "stopping")
             successor = next(server for server in others if server is not leader)
             self.assertEqual(leader.client().execute_command("RAFT.TRANSFER"), successor.number)
+
+    def test_a_server_whose_log_was_deleted_is_not_chosen(self):
+        cluster = self.cluster(settings=CALM + "leader-priority 2=10\n").start()
+        wait_until_it_leads(cluster, cluster[2])
+        shutil.rmtree(os.path.join(cluster[2].data, "log"))
+        wait_until("it notices", lambda: cluster[2].info()["raft_log_deleted"])
+        wait_until("it hands over", lambda: raftctl(cluster, "transfer", "1")[0] == 0)
+        wait_until_why_says(cluster, "it does not lead: its log has been deleted")
+        self.assertEqual(cluster[1].client().execute_command("RAFT.TRANSFER"), 3)
 
     def test_the_setting_is_validated_and_saved(self):
         cluster = self.cluster(count=1).start()

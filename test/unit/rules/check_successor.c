@@ -52,6 +52,9 @@ static void cause(enum obstacle obstacle)
     case OBSTACLE_DIVERGED:
         preferred->reports_suspect = true;
         return;
+    case OBSTACLE_UNHEALTHY:
+        preferred->priority.is_unhealthy = true;
+        return;
     case OBSTACLE_FULL:
         preferred->shortage = SHORTAGE_SPACE;
         return;
@@ -128,8 +131,9 @@ END_TEST
 
 START_TEST(successor_choose__priority_before_distance_unless_impaired)
 {
-    static const enum obstacle impairments[] = {OBSTACLE_NONE, OBSTACLE_STOPPING, OBSTACLE_LINK,
-                                                OBSTACLE_SLOW_DISK, OBSTACLE_BACKOFF};
+    static const enum obstacle impairments[] = {
+        OBSTACLE_NONE,    OBSTACLE_STOPPING,  OBSTACLE_LINK,     OBSTACLE_SLOW_DISK,
+        OBSTACLE_BACKOFF, OBSTACLE_UNHEALTHY, OBSTACLE_DIVERGED, OBSTACLE_FULL};
     for (size_t i = 0; i < ARRAY_LENGTH(impairments); i++) {
         prefer_server_2();
         peer(2)->trip_min_ns = 70 * T_MS;

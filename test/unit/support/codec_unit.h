@@ -82,7 +82,7 @@ UNIT_HELPER struct message sample(enum message_kind kind)
                                                         .conflict = {.term = 3, .index = 12},
                                                         .round = 77,
                                                         .repairing = true,
-                                                        .priority = {0, true, true},
+                                                        .priority = {0, true, true, true, false},
                                                         .reached = 0x80000005,
                                                         .last_acked = {.term = 3, .index = 40},
                                                         .full = true,
@@ -188,6 +188,8 @@ UNIT_HELPER void check_same_body(const struct message *a, const struct message *
         ck_assert(a->as.append_reply.priority.is_known == b->as.append_reply.priority.is_known);
         ck_assert(a->as.append_reply.priority.is_stopping ==
                   b->as.append_reply.priority.is_stopping);
+        ck_assert(a->as.append_reply.priority.is_unhealthy ==
+                  b->as.append_reply.priority.is_unhealthy);
         ck_assert_uint_eq(a->as.append_reply.reached, b->as.append_reply.reached);
         ck_assert_uint_eq(a->as.append_reply.last_acked.term, b->as.append_reply.last_acked.term);
         ck_assert_uint_eq(a->as.append_reply.last_acked.index, b->as.append_reply.last_acked.index);

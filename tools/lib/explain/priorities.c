@@ -15,6 +15,7 @@ static const char *const causes[] = {
     [OBSTACLE_STOPPING] = "it is stopping",
     [OBSTACLE_IDENTITY] = "it has an identity mismatch, and may not vote",
     [OBSTACLE_DIVERGED] = "its state has diverged, is disputed or is being repaired",
+    [OBSTACLE_UNHEALTHY] = "its log has been deleted or its memory is corrupt; see raftctl health",
     [OBSTACLE_FULL] = "it is short of disk space or file descriptors",
     [OBSTACLE_SNAPSHOT] = "it is installing a snapshot",
     [OBSTACLE_LAGS] = "it lags behind the leader",
