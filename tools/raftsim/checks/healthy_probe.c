@@ -67,6 +67,26 @@ static void reinitialise_refused(struct cluster *cluster)
     }
 }
 
+/* A change waits for a day if a learner's quota is below the stored data, so an operator acts. */
+static void force_held_promotion(struct cluster *cluster)
+{
+    server_id id = cluster_leader(cluster);
+    const struct server *leader = id != SERVER_NONE ? cluster->servers[id].server : NULL;
+    if (leader == NULL || leader->lead == NULL || has_open_order(cluster))
+        return;
+    const struct configuration *configuration = &leader->raft.configuration;
+    for (u32 position = 0; position < configuration->count; position++) {
+        if (!membership_is_held(&leader->raft, &leader->lead->leadership, position))
+            continue;
+        const struct cluster_change change = {.kind = MEMBERSHIP_PROMOTE,
+                                              .server = configuration->members[position].id,
+                                              .force = true};
+        client_send(cluster_client(cluster, "probe"),
+                    &(struct client_request){.op = CLIENT_TRANSFER, .change = change});
+        return;
+    }
+}
+
 /* Lets a little time pass. Returns false after the deadline or a failure. */
 static bool keep_waiting(struct cluster *cluster, u64 deadline_ns)
 {
@@ -221,6 +241,7 @@ static bool await_healthy_period(struct cluster *cluster)
     while (!healthy_is_complete(cluster) || has_open_order(cluster) ||
            (cluster_lost(cluster) == 0 && settled_configuration(cluster) == NULL)) {
         reinitialise_refused(cluster);
+        force_held_promotion(cluster);
         if (keep_waiting(cluster, extend_deadline(cluster, &backlog, deadline_ns)))
             continue;
         if (!healthy_is_complete(cluster))
