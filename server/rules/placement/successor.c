@@ -223,7 +223,7 @@ static enum obstacle find_fault(const struct raft *raft, const struct leadership
         return OBSTACLE_FULL;
     if (progress->mode == PROGRESS_SNAPSHOT)
         return OBSTACLE_SNAPSHOT;
-    if (progress->repairing || progress->backlog_ns != 0 || lags(raft, leadership, progress))
+    if (progress->repairing || progress->backlog_ns != 0)
         return OBSTACLE_LAGS;
     if (!progress->priority.is_known)
         return OBSTACLE_OLD_RELEASE;
@@ -242,7 +242,9 @@ struct preference successor_preference(const struct raft *raft, const struct lea
         return (struct preference){fault, find_unreached(raft, leadership, progress, now_ns), 0};
     if (fault != OBSTACLE_NONE && fault != OBSTACLE_WAITING)
         return (struct preference){.obstacle = fault};
-    /* One slow sync says little, so it only delays the transfer. */
+    /* One burst of writes or one slow sync says little, so it only delays the transfer. */
+    if (lags(raft, leadership, progress))
+        return (struct preference){.obstacle = OBSTACLE_LAGS};
     if (has_slow_disk(raft, leadership, progress))
         return (struct preference){.obstacle = OBSTACLE_SLOW_DISK};
     bool is_healthy = fault == OBSTACLE_NONE && progress->healthy_ns != 0;

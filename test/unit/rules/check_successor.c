@@ -118,6 +118,17 @@ START_TEST(successor_preferred__a_fault_restarts_the_wait)
 }
 END_TEST
 
+START_TEST(successor_preferred__a_burst_of_writes_only_delays)
+{
+    prefer_server_2();
+    cause(OBSTACLE_LAGS);
+    ck_assert_uint_eq(successor_preferred(&raft, &leadership, T_READY), SERVER_NONE);
+    peer(2)->match_index = raft.log.last_index;
+    ck_assert_uint_eq(successor_preferred(&raft, &leadership, T_READY), 2);
+    release();
+}
+END_TEST
+
 START_TEST(successor_preferred__waits_for_a_better_server)
 {
     prefer_server_2();
