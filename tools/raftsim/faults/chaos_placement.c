@@ -22,6 +22,9 @@ void chaos_placement_draw_priorities(struct cluster *cluster)
 {
     static const u32 priorities[] = {0, 1, 1, 5, 10, 10};
     struct rng rng;
+    /* Without sessions, any transfer leaves the outcome of a forwarded write unknown. */
+    if (cluster->config.feature != 0 && cluster->config.feature < FEATURE_SESSIONS)
+        return;
     rng_init(&rng, world_stream(&cluster->world, "priorities", 0));
     cluster->checks.placement.has_priorities = rng_chance(&rng, 1, 3);
     for (server_id id = 1; id <= cluster->count && cluster->checks.placement.has_priorities; id++)
