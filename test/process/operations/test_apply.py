@@ -133,6 +133,15 @@ class Apply(packaged_hosts.Hosts):
             self.admin(f"sed -i /^leader-priority/d cluster.conf; {APPLY} ../previous.deb")
         self.assertEqual(self.releases(), {previous})
 
+    def test_a_failed_upgrade_keeps_the_feature_level_held(self):
+        """A single server is the worst case: no other holds the level for it."""
+        self.prepare(1, release="previous/mailraft")
+        shell(self.workstation, "raftctl deploy create prod 10.0.0.1; raftctl deploy apply prod")
+        shell(self.hosts[1], "systemd-run --socket-property=ListenStream=9002 true")
+        self.refused(f"echo 'http-bind 0.0.0.0:9002' >>cluster.conf; {APPLY} ../mailraft_first.deb --yes",
+                     "runs with its previous files again")
+        self.assertEqual(self.redis(1, "config get hold-feature-level").split()[1], "yes")
+
     def test_one_server_asks_before_downtime_and_refuses_what_cannot_work(self):
         self.prepare(1, release=None)
         shell(self.workstation, "raftctl deploy create prod 10.0.0.1")
@@ -143,7 +152,8 @@ class Apply(packaged_hosts.Hosts):
         self.refused("echo changed >token; " + APPLY + " </dev/null", "not confirmed")
         shell(self.workstation, "dpkg-deb --raw-extract mailraft_first.deb tree\n"
               "sed -i 's/^Version: .*/Version: 0.4.0/' tree/DEBIAN/control; dpkg-deb -Znone --build tree old.deb")
-        self.refused(APPLY + " ../old.deb --yes", "cannot run at the cluster's feature level")
+        output = self.refused(APPLY + " ../old.deb --yes", "cannot run at the cluster's feature level")
+        self.assertIn("install that package", output)  # a restore by the newer release keeps the level
         self.assertEqual(shell(self.hosts[1], "pgrep -x raftd"), process)
         self.admin(APPLY + " --yes")
         self.refused("../copy/server-1/install 10.0.0.1", "this is an older copy")

@@ -155,7 +155,7 @@ class Balancers(packaged_hosts.Hosts):
     def test_clients_and_alerts_with_two_balancers(self):
         self.prepare(1, 2, BALANCER, MONITOR)
         shell(self.workstation, "printf '10.0.0.10 redis.test\n10.0.0.2 redis.test\n' >>/etc/hosts")
-        self.install("10.0.0.1", "--balancer 10.0.0.10,redis.test --balancer 10.0.0.2,redis.test,localhost")
+        self.install("10.0.0.1", "--balancer 10.0.0.10,redis.test --extra-balancer 10.0.0.2,redis.test,localhost")
         # As an earlier release has left it.
         shell(self.hosts[MONITOR], "mkdir /etc/prometheus/mailraft; cd /etc/prometheus\n"
                                    "echo 'scrape_configs: []' | tee prometheus.yml >mailraft/prometheus.yml")

@@ -125,9 +125,19 @@ class Deploy(Case):
         self.deploy("update prod")
         self.assertIn("inter 500ms fall 8 ", self.files()[name])
 
+    def test_a_corrupt_id_reaches_no_script(self):
+        (self.top / "state/id").write_text("12; reboot\n")
+        self.assertEqual(self.changes("update prod", status=78), set())
+
+    def test_a_repeated_option_names_one_balancer_as_in_earlier_releases(self):
+        self.deploy("update prod --balancer 10.0.0.10,192.0.2.1")
+        self.assertEqual(self.changes("update prod --balancer 10.0.0.10 --balancer 192.0.2.1"), set())
+        self.assertIn("bind [::]:6379", self.files()["balancer/etc/haproxy/mailraft.cfg"])
+        self.assertEqual(self.changes("update prod --extra-balancer 10.0.0.12", status=64), set())
+
     def test_each_balancer_listens_on_its_own_address_and_is_scraped(self):
-        self.deploy("update prod --balancer 10.0.0.10 --balancer fd00::11 --balancer a.test,lb.test "
-                    "--balancer b.test,lb.test")
+        self.deploy("update prod --balancer 10.0.0.10 --extra-balancer fd00::11 --extra-balancer a.test,lb.test "
+                    "--extra-balancer b.test,lb.test")
         files = self.files()
         for bundle, address in ("balancer", "10.0.0.10"), ("balancer-2", "[fd00::11]"), ("balancer-3", "[::]"):
             binds = [line.split()[1] for line in files[f"{bundle}/etc/haproxy/mailraft.cfg"].splitlines()

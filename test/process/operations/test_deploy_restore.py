@@ -61,6 +61,8 @@ class Restore(operated_hosts.Operated):
         self.refused(restore, "repeat this command")
         self.refused(APPLY, "a restore is unfinished")
         self.refused(RESTORE, f"Finish it with: raftctl deploy restore . --through {time}")
+        self.refused(f"mv state/restore ..; {RESTORE} state/restore.snap", "move that file elsewhere")
+        self.admin("mv ../restore state")
         shell(self.hosts[3], "mv runuser /usr/sbin")
         self.hosts[3].reboot()
         shell(self.hosts[3], "systemctl start ssh; ! systemctl is-enabled mailraft@3")
@@ -68,6 +70,19 @@ class Restore(operated_hosts.Operated):
         self.assertIn("Resuming", self.admin(restore))
         self.assert_lost_only_between(before, after)
         self.assertEqual(shell(self.hosts[1], "ls /var/lib/mailraft | wc -l"), "2\n")
+
+    def test_an_unfinished_restore_of_an_open_state_needs_the_password(self):
+        self.prepare(1, 2, 3)
+        shell(self.workstation, "raftctl deploy create prod 10.0.0.{1,2,3}; raftctl deploy apply prod")
+        self.assertEqual(self.redis(1, "acl setuser default nopass"), "OK")
+        self.admin("raftctl backup ../open.snap")
+        shell(self.hosts[3], "cd /etc/systemd/system; mkdir mailraft@.service.d\n"
+              "printf '[Service]\\nRestart=no\\nExecStartPre=/bin/false\\n' >mailraft@.service.d/fail.conf\n"
+              "systemctl daemon-reload")
+        self.refused(RESTORE + " ../open.snap", "the restore is unfinished")
+        self.admin("raftctl status --wait=60s")
+        for number in (1, 2):
+            self.assertIn("NOAUTH", self.admin(f"redis-cli --tls --cacert ca.crt -h 10.0.0.{number} -p 6001 dbsize"))
 
     def test_fenced_and_new_hosts(self):
         self.start()

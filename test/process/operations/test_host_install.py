@@ -83,11 +83,21 @@ class Install(packaged_hosts.Hosts):
         self.refused("prometheus/install root@10.0.0.11", "has your own settings")
         self.assertEqual(shell(self.hosts[MONITOR], f"cat {own}; stat -c %G:%a /etc/prometheus/mailraft/token"),
                          "scrape_configs: []\nprometheus:640\n")
+        # The jobs of 0.5.0 are still enough for an install.
+        shell(self.hosts[MONITOR], f"cd /etc/prometheus; sed /mailraft-balancer/,+4d mailraft/prometheus.yml >{own}")
+        self.assertIn("warning: no balancer is scraped", self.admin("prometheus/install root@10.0.0.11"))
 
         self.refused("raftctl deploy add . 10.0.0.4 --replace 3; server-4/install root@10.0.0.4", "server 3")
         self.hosts[3].close()
         self.admin("server-4/install root@10.0.0.4; server-4/install root@10.0.0.4")
         self.assert_voters(1, 2, 4)
+
+    def test_a_named_server_behind_nat_needs_no_setting(self):
+        self.prepare(1)
+        shell(self.hosts[1], "echo 192.0.2.1 public.test >>/etc/hosts; ip route add default via 10.0.0.9")
+        shell(self.workstation, "echo 10.0.0.1 public.test >>/etc/hosts; raftctl deploy create prod public.test")
+        self.assertIn("works only behind NAT", self.admin(f"{FIRST}; raftctl status --wait=60s"))
+        self.assertEqual(self.redis(1, "set color red"), "OK")
 
     def test_names_and_ipv6(self):
         self.prepare(1, 2, 3, BALANCER, MONITOR)

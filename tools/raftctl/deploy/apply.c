@@ -155,7 +155,8 @@ static enum error_code check_cluster(struct rollout *rollout, bool *is_new_passw
         if (!package_supports_level(plan->version, level))
             return error_set(error, ERROR_MISMATCH,
                              "release %s cannot run at the cluster's feature level %" PRIu64
-                             ". To go back, restore a backup from before the upgrade",
+                             ". To go back, stop all servers, install that package on their hosts "
+                             "yourself, and then restore a backup from before the upgrade",
                              plan->version, level);
     }
     /* A cluster that is down cannot be backed up, and the package may be the cure. */

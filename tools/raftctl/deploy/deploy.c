@@ -20,6 +20,7 @@
 enum {
     OPTION_NAME = 256,
     OPTION_BALANCER,
+    OPTION_EXTRA_BALANCER,
     OPTION_ARCHIVER,
     OPTION_PROMETHEUS,
     OPTION_SSH,
@@ -339,8 +340,17 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         options.name = value;
         return 0;
     case OPTION_BALANCER:
-        if (roles_add_balancer(&options.roles, value, &error) != ERROR_NONE)
+        if (hosts_add(&options.roles.balancers[0], value, &error) != ERROR_NONE)
             argp_error(state, "--balancer: %s", error.text);
+        if (options.roles.balancer_count == 0)
+            options.roles.balancer_count = 1;
+        return 0;
+    case OPTION_EXTRA_BALANCER:
+        if (options.roles.balancer_count == 0)
+            argp_error(state, "give --balancer before --extra-balancer: together they replace "
+                              "the list of balancers");
+        if (roles_add_balancer(&options.roles, value, &error) != ERROR_NONE)
+            argp_error(state, "--extra-balancer: %s", error.text);
         return 0;
     case OPTION_ARCHIVER:
         if (host_parse(value, &options.roles.archiver, &error) != ERROR_NONE)
@@ -378,9 +388,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
 static const struct argp_option option_table[] = {
     {"name", OPTION_NAME, "NAME", 0, "create: the cluster's name (default: the name of DIR)", 0},
     {"balancer", OPTION_BALANCER, "HOST,...", 0,
-     "all names and addresses by which clients reach one load balancer; repeat it for each "
-     "balancer",
-     0},
+     "all names and addresses by which clients reach the load balancer", 0},
+    {"extra-balancer", OPTION_EXTRA_BALANCER, "HOST,...", 0,
+     "the names and addresses of another balancer; repeat it for each one", 0},
     {"prometheus", OPTION_PROMETHEUS, "HOST", 0, "the host of Prometheus", 0},
     {"ssh", OPTION_SSH, "OPTIONS", 0, "options for ssh, such as \"-l root -p 2222\"", 0},
     {"archiver", OPTION_ARCHIVER, "HOST", 0,
@@ -411,7 +421,7 @@ const struct subcommand deploy_command = {
             "Deploy a cluster with TLS, a password, a balancer, metrics and backups.\v"
             "create starts a deployment in an empty directory. add prepares a new server, remove "
             "drops one, and renew issues new certificates, valid for a year. These change only "
-            "DIR, which remembers --balancer, --prometheus, --archiver and --ssh.\n\n"
+            "DIR, which remembers the balancers, --prometheus, --archiver and --ssh.\n\n"
             "apply brings every host to the state of DIR through ssh, and checks the result. It "
             "restarts servers only if a change needs that, one at a time. With the file of a "
             "Debian PACKAGE, it also installs, upgrades or rolls back. If it fails or is "

@@ -46,6 +46,9 @@ enum error_code directory_load(struct deployment *to, struct error *error)
 {
     if (read_line("state/id", to->id, sizeof(to->id), error) != ERROR_NONE)
         return error_add(error, "not a directory of raftctl deploy create");
+    if (to->id[strspn(to->id, "0123456789abcdef")] != '\0') /* the hosts' shells read it */
+        return error_set(error, ERROR_CONFIG,
+                         "state/id is corrupt: copy /etc/mailraft/deployment-id from a server");
     if (settings_load(&to->settings, "cluster.conf", error) != ERROR_NONE ||
         config_read("cluster.conf", &to->config, error) != ERROR_NONE ||
         config_read("ca.crt", &to->ca.certificates, error) != ERROR_NONE ||

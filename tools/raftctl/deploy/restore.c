@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/clock.h"
@@ -125,7 +126,9 @@ static enum error_code resume(struct restore_job *job, struct error *error)
     if (job->seed == NULL)
         return error_set(error, ERROR_UNAVAILABLE,
                          "the unfinished restore needs server %" PRIu64
-                         ". Bring it back, or delete " RESTORE_RECORD " to start again without it",
+                         ". Bring it back. To go on without it, move " RESTORE_STATE
+                         " elsewhere, delete " RESTORE_RECORD ", and restore the moved file: the "
+                         "archive may lack its last writes",
                          record.seed);
     return restore_stop(job, error) == ERROR_NONE ? ERROR_NONE : error_add(error, UNFINISHED);
 }
@@ -379,9 +382,21 @@ static enum error_code converge(const struct restore_job *job, struct error *err
     return code;
 }
 
+/* A new restore replaces RESTORE_STATE, and may then have lost the only copy of that state. */
+static bool would_delete(const char *file)
+{
+    struct stat given;
+    struct stat kept;
+    return stat(file, &given) == 0 && lstat(RESTORE_STATE, &kept) == 0 &&
+           given.st_dev == kept.st_dev && given.st_ino == kept.st_ino && kept.st_nlink == 1;
+}
+
 static enum error_code run(struct restore_job *job, struct error *error)
 {
     struct error ignored;
+    if (!job->resumes && would_delete(job->options->restore.file))
+        return error_set(error, ERROR_USAGE,
+                         "a restore overwrites " RESTORE_STATE ": first move that file elsewhere");
     if (directory_load(job->deployment, error) != ERROR_NONE ||
         directory_update(job->deployment, &job->options->roles, error) != ERROR_NONE)
         return error->code;
