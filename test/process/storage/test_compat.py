@@ -11,8 +11,8 @@ import redis
 
 import interface
 from cluster import RAFTCTL, RAFTDUMP, TOP, Case, run, wait_until
-from fixtures import (FIXTURES, LEVEL_EXPIRY, LEVEL_GROUPS, LEVEL_RELEASED, LEVEL_USERS, contents, fixture_cluster,
-                      fixture_file, lua_fingerprint, newest_level, state)
+from fixtures import (FIXTURES, LEVEL_EXPIRY, LEVEL_GROUPS, LEVEL_RELEASED, LEVEL_USERS, SAME_LEVEL, contents,
+                      fixture_cluster, fixture_file, lua_fingerprint, newest_level, state)
 
 pytestmark = pytest.mark.extended
 
@@ -43,9 +43,9 @@ class StoredData(Case):
         code, text = run(*words)
         self.assertEqual(code, 0, text)
 
-    def check_level(self, level, scripts=True):
-        cluster = fixture_cluster(self.cluster(), level, scripts)
-        subprocess.run(["tar", "--no-same-owner", "-xf", fixture_file(level, scripts)],
+    def check_level(self, level, scripts=True, version=""):
+        cluster = fixture_cluster(self.cluster(), level, scripts, version)
+        subprocess.run(["tar", "--no-same-owner", "-xf", fixture_file(level, scripts, version)],
                        cwd=cluster.directory, check=True)
         expected = json.loads(Path(cluster.directory, "expected.json").read_text())
         for server in cluster.servers:
@@ -99,6 +99,9 @@ for number in range(max(newest_level(), LEVEL_RELEASED + 1)):
     if number >= LEVEL_GROUPS:
         setattr(StoredData, f"test_level_{number}_without_scripts",
                 lambda self, level=number: self.check_level(level, scripts=False))
+for release in SAME_LEVEL:
+    setattr(StoredData, "test_release_" + release.replace(".", "_"),
+            lambda self, version=release: self.check_level(SAME_LEVEL[version], version=version))
 
 
 class Interface(Case):

@@ -5,6 +5,7 @@
 creates test/compat/level-N.tar.xz: three data directories, a backup, and the contents that the earlier build
 reported for each. Every write command of that build appears both in a snapshot and in the log after it.
 From level 9 there is also an archive of the log, and a second fixture without scripts, for other builds of Lua.
+A release without a new level gives its version after N, and gets test/compat/level-N-VERSION.tar.xz.
 test_compat.py opens the fixtures with the current build."""
 import contextlib
 import datetime
@@ -32,7 +33,10 @@ LEVELS = {name: int(number) for name, number in
           re.findall(r"FEATURE_(\w+) = (\d+)", Path(TOP, "common", "feature.h").read_text())}
 LEVEL_EXPIRY, LEVEL_USERS, LEVEL_COLLECTIONS = LEVELS["LIVES"], LEVELS["USERS"], LEVELS["QUOTAS"]
 LEVEL_GROUPS, LEVEL_FIELDS, LEVEL_ACTIVITY = LEVELS["REFUSALS"], LEVELS["VOLUME"], LEVELS["VERSIONS"]
-LEVEL_RELEASED = int(Path(FIXTURES, "releases").read_text().splitlines()[-1].split()[0])
+RELEASES = [line.split() for line in Path(FIXTURES, "releases").read_text().splitlines() if line[0] != "#"]
+LEVEL_RELEASED = int(RELEASES[-1][0])
+# The level of each release that kept the level of the one before it, by version.
+SAME_LEVEL = {later[2]: int(later[0]) for earlier, later in zip(RELEASES, RELEASES[1:]) if earlier[0] == later[0]}
 # "@" stands for the key prefix.
 WRITES = """MSET @a 1 @b 2 @c 3 @d 4 @e 5 @f 6 @g 7 @h 8 @i 9 @watched 1; INCR @a; INCRBY @a 41; DECR @b; DECRBY @b 7;
     APPEND @c tail; CAS @d 4 10; CAS @d 4 11; DEL @1; GETDEL @2; SET @a 0 NX; SET @absent 0 XX; GETSET @e 9;
@@ -69,8 +73,8 @@ def newest_level():
     return max(LEVELS.values())
 
 
-def fixture_file(level, scripts=True):
-    return os.path.join(FIXTURES, f"level-{level}{'' if scripts else '-no-scripts'}.tar.xz")
+def fixture_file(level, scripts=True, version=""):
+    return os.path.join(FIXTURES, f"level-{level}{version and '-' + version}{'' if scripts else '-no-scripts'}.tar.xz")
 
 
 def lua_fingerprint():
@@ -78,12 +82,13 @@ def lua_fingerprint():
     return re.search(r"level 9: (\w+)", run(RAFTD, "--lua-fingerprint")[1])[1]
 
 
-def fixture_cluster(cluster, level, scripts=True):
+def fixture_cluster(cluster, level, scripts=True, version=""):
     """Gives the cluster the addresses that the fixture's log names. They are outside the range of free_ports."""
+    first = 32100 + 10 * list(SAME_LEVEL).index(version) if version else (31100 if scripts else 31600) + 10 * level
     with open(cluster.config, "w") as config:
         config.write("cluster-id test\n" + SETTINGS)
         for server in cluster.servers:
-            server.port = (31100 if scripts else 31600) + 10 * level + server.number
+            server.port = first + server.number
             server.peer_port = server.port + 5
             config.write(f"server {server.number} 127.0.0.1:{server.peer_port} client=127.0.0.1:{server.port}\n")
     return cluster
@@ -224,8 +229,8 @@ def quiet_moment():
     return moment.isoformat()
 
 
-def create(directory, level, scripts):
-    cluster = fixture_cluster(Cluster(directory), level, scripts)
+def create(directory, level, scripts, version=""):
+    cluster = fixture_cluster(Cluster(directory), level, scripts, version)
     files = ["1", "2", "3", "backup.snap", "expected.json"]
     expected = {}
     with contextlib.ExitStack() as stack:
@@ -264,11 +269,11 @@ def create(directory, level, scripts):
         next(server for server in cluster.servers if server is not leader).end(signal.SIGTERM)
     with open(os.path.join(directory, "expected.json"), "w") as file:
         json.dump(expected, file)
-    subprocess.run(["tar", "--owner=0", "--group=0", "-cJf", fixture_file(level, scripts), *files],
+    subprocess.run(["tar", "--owner=0", "--group=0", "-cJf", fixture_file(level, scripts, version), *files],
                    cwd=directory, check=True)
 
 
 if __name__ == "__main__":
-    for with_scripts in (True, False) if int(sys.argv[1]) >= LEVEL_GROUPS else (True,):
+    for with_scripts in (True, False) if int(sys.argv[1]) >= LEVEL_GROUPS and not sys.argv[2:] else (True,):
         with tempfile.TemporaryDirectory() as scratch:
-            create(scratch, int(sys.argv[1]), with_scripts)
+            create(scratch, int(sys.argv[1]), with_scripts, *sys.argv[2:])
