@@ -97,7 +97,7 @@ START_TEST(supervisor__says_that_it_is_ready_and_how_it_is)
     await("STATUS=leader in term ");
     supervisor_reloading(&supervisor);
     await("RELOADING=1\nMONOTONIC_USEC=");
-    supervisor_reloaded(&supervisor, true);
+    supervisor_reloaded(&supervisor, &(struct mailraft_error){.result = MAILRAFT_OK});
     await("READY=1");
     supervisor_stopping(&supervisor);
     await("STOPPING=1\nSTATUS=stopping");
