@@ -142,7 +142,9 @@ void conditions_sample(struct workload *workload)
         cluster_set others = cluster->members.all & ~cluster_set_of(id);
         if (port == NULL || !port->is_up)
             continue;
-        if (port->server->state == PROCESS_PAUSED || port->server->clock.rate_ppm > CLOCK_RATE_TRUE)
+        /* In the dispatch design, the port's thread waits for a long command. */
+        if (port->server->state == PROCESS_PAUSED || port->server->witness.is_executing ||
+            port->server->clock.rate_ppm > CLOCK_RATE_TRUE)
             port->unwell_ns = cluster->world.now_ns;
         if (port->server->clock.rate_ppm < CLOCK_RATE_TRUE)
             port->slowed_ns = cluster->world.now_ns;
