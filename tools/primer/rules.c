@@ -183,8 +183,9 @@ static void advance_commit_index(struct server *server, const struct progress *p
 {
     const struct storage *storage = &server->storage;
     for (uint64_t index = server->commit_index + 1; index <= storage->last_index; index++) {
-        bool is_current = storage->log[index].term == storage->current_term;
-        if (is_current && is_on_majority(server, progress, index))
+        if (storage->log[index].term != storage->current_term)
+            continue;
+        if (is_on_majority(server, progress, index))
             server->commit_index = index;
     }
 }

@@ -21,7 +21,8 @@ BREAKS = {
                    [("rules.c", "request->last_log_term != last_term", "false")]),
     "store again": (2, "late-append", "committed entries stay",
                     [("rules.c", "!has_entry(storage, index, request->entries[i].term)", "true")]),
-    "old term": (2, "figure-8", "leader completeness", [("rules.c", "is_current && ", "")]),
+    "old term": (2, "figure-8", "leader completeness",
+                 [("rules.c", "storage->log[index].term != storage->current_term", "false")]),
     "send first": (3, "voter-restarts", "commit needs a quorum",
                    [("server.c", SYNC, ""), ("server.c", SEND, SEND + SYNC)]),
 }

@@ -20,6 +20,8 @@ class PrimerVisit:
         self.load(url + "tour=basics&step=8")
         self.click("#continue")
         self.assertEqual(self.value("[lesson.name, state.primer]"), ["flows", True])
+        self.load(url + "tour=flows&design=dispatch-mailbox&step=2")
+        self.assertEqual((self.text("#note"), self.text("#progress")), ("", "2 of 9"))
         self.load(url + "tour=flows&step=5")
         self.assertIn("must test the state", self.text("#caption"))
         self.assertEqual((self.lit_cell(), self.text("article:not([hidden]) .file")),

@@ -124,6 +124,7 @@ async function openLesson({tour, mistake, strike, restored, design = "per-state"
     by("note").textContent = `There is no ${kind} named “${tour || strike || mistake}”. Choose one under Lessons.`;
     return;
   }
+  if (design === "dispatch-mailbox" && /^primer$/m.test(found.scenario)) design = "dispatch"; // the primer's only handler
   if (!await move("open", `design ${found.design ?? design}\n` + found.scenario, () => {
     lesson = {...found, link: mistake ? {mistake, design} : found.link};
     hasChosenCode = false;
