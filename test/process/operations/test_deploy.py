@@ -59,6 +59,11 @@ class Deploy(Case):
         self.assertEqual(list(self.top.glob("*/first-start")), [])
         self.assertTrue(self.verifies(3, "-verify_ip 10.0.0.10"))
 
+    def test_a_renewal_lets_an_added_server_join(self):
+        self.deploy("add prod 10.0.0.4")
+        self.deploy("renew prod")
+        self.assertEqual([path.parent.name for path in self.top.glob("*/first-start")], ["server-4"])
+
     def test_bad_input_changes_nothing(self):
         for arguments, status in (("create prod a b c", 73), ("add prod fd00::0:3", 73), ("add prod a --replace 9", 64),
                                   ("add prod a:6001", 64), ("add prod root@a", 64), ("add prod 10.0.0.256", 64),

@@ -87,7 +87,8 @@ class Install(packaged_hosts.Hosts):
         shell(self.hosts[MONITOR], f"cd /etc/prometheus; sed /mailraft-balancer/,+4d mailraft/prometheus.yml >{own}")
         self.assertIn("warning: no balancer is scraped", self.admin("prometheus/install root@10.0.0.11"))
 
-        self.refused("raftctl deploy add . 10.0.0.4 --replace 3; server-4/install root@10.0.0.4", "server 3")
+        self.admin("raftctl deploy add . 10.0.0.4 --replace 3; raftctl deploy renew .")
+        self.refused("server-4/install root@10.0.0.4", "server 3")
         self.hosts[3].close()
         self.admin("server-4/install root@10.0.0.4; server-4/install root@10.0.0.4")
         self.assert_voters(1, 2, 4)

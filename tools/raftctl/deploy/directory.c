@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/memory.h"
 #include "common/text_file.h"
@@ -84,7 +85,8 @@ enum error_code directory_compose(struct deployment *deployment, const struct ro
     return ERROR_NONE;
 }
 
-/* Removes the bundles of former members, and for a renewal every permission to initialise. */
+/* Removes the bundles of former members, and for a renewal every permission to create the cluster.
+ * An added server keeps its first start, which can only join. */
 static enum error_code prune(const struct configuration *members, bool renew, struct error *error)
 {
     glob_t found = {0};
@@ -96,10 +98,12 @@ static enum error_code prune(const struct configuration *members, bool renew, st
         u64 id;
         if (!quantity_parse_u64(bundle + strlen("server-"), &id) || id > UINT32_MAX)
             continue;
+        (void)snprintf(path, sizeof(path), "%s/join", bundle);
+        bool joins = access(path, F_OK) == 0;
         (void)snprintf(path, sizeof(path), "%s/first-start", bundle);
         if (configuration_member(members, (server_id)id) == NULL)
             code = files_remove(bundle, error);
-        else if (renew)
+        else if (renew && !joins)
             code = files_remove(path, error);
     }
     globfree(&found);
