@@ -1,7 +1,7 @@
 /* feature.h - the feature levels, which select stored formats and the effect of log entries.
  *
  * Consensus and the state machine share this one list. docs/formats.md describes each level, and
- * docs/CONTRIBUTING.md how to add one. The numbers are stored: append a level, never reuse one. */
+ * test/compat/README.md how to add one. The numbers are stored: append a level, never reuse one. */
 #ifndef MAILRAFT_COMMON_FEATURE_H
 #define MAILRAFT_COMMON_FEATURE_H
 

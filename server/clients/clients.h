@@ -8,7 +8,7 @@
  *
  * Order: a connection's answers have the order of its commands, and so have their effects: a write
  * that follows a read not yet answered waits in the port. What keeps it between servers stands in
- * docs/internals.md, "Command order".
+ * server/replica/README.md, "Command order".
  *
  * Bounds: connections, bytes of unparsed input and of unsent answers a connection, bytes of all
  * together. A client whose answers pile up is not read until it reads. One that for too long

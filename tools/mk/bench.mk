@@ -43,7 +43,7 @@ bench-release: all bound ## compare losses under faults, and speed, with the pre
 	tools/raftbench --build $(B) --only regression --rounds 15 --seconds 0.3 --changelog docs/CHANGELOG.md \
 	    --versus build/previous/$(lastword $(RELEASE))-optimised/build/release
 FIGURES ?=
-figures: all bound ## measure the results in docs/performance.md and README.md (35 minutes; root; tools/setup bench; FIGURES=--only PART|--resume|--smoke)
+figures: all bound ## measure the results that the manual and the README publish (35 minutes; root; tools/setup bench; FIGURES=--only PART|--resume|--smoke)
 	tools/mailraft/bench/figures.py --build $(B) $(FIGURES)
 BENCH ?= 4000000 256
 bench-kv: $(B)/test/unit/bench_kv ## measure pauses and speed of a large store (BENCH="4000000 256" needs 5 GB)

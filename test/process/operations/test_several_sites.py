@@ -76,8 +76,8 @@ class SeveralSites(WideArea):
             if code != 0:
                 return None
             times = [float(line) for line in text.split()[1:]]
-            print(f"latency of {what}: round trips {round_trips * 1000:.0f} ms, least {min(times) * 1000:.1f} ms, "
-                  f"median {statistics.median(times) * 1000:.1f} ms")
+            print(f"latency of {what}: round trips {round_trips * 1000:.0f} ms, "
+                  f"median {statistics.median(times) * 1000:.1f} ({min(times) * 1000:.1f}-{max(times) * 1000:.1f}) ms")
             return min(times) if min(times) < round_trips + NEAR else None
         self.assertGreater(wait_until(what + " takes no further round trip", fastest), round_trips)
 

@@ -1,4 +1,4 @@
-"""Turns the results of `make figures` into the generated blocks of docs/performance.md and README.md."""
+"""Turns the results of `make figures` into the generated blocks of the published pages."""
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple

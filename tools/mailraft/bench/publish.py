@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Writes saved benchmark results into docs/performance.md and README.md, without measuring.
+"""Writes saved benchmark results into the pages that show them, without measuring.
 
 The published results are kept in docs/figures/results.json, from which the pages can be generated again."""
 import argparse
@@ -13,7 +13,7 @@ sys.dont_write_bytecode = True
 from mailraft.bench import blocks  # noqa: E402
 from mailraft.harness import TOP, inputs  # noqa: E402
 
-PAGES = ("docs/performance.md", "README.md")
+PAGES = ("docs/performance.md", "tools/mailraft/bench/results.md", "README.md")
 RESULTS = "docs/figures/results.json"
 BLOCK = re.compile(r"^(<!-- make figures: (\S+) -->\n)(?:(?!<!--).)*(<!-- end -->)$", re.M | re.S)
 
@@ -30,7 +30,7 @@ def render(results: blocks.Results, top: Path) -> dict[str, str]:
     pages = {name: (top / name).read_text("utf-8") for name in PAGES}
     marked = [found[2] for page in pages.values() for found in BLOCK.finditer(page)]
     if sorted(marked) != sorted(texts):
-        raise inputs.BadInput(f"{' and '.join(PAGES)} must mark each of these blocks once: {', '.join(texts)}")
+        raise inputs.BadInput(f"{', '.join(PAGES)} must mark each of these blocks once: {', '.join(texts)}")
     return {name: BLOCK.sub(lambda found: f"{found[1]}{texts[found[2]]}\n{found[3]}", page)
             for name, page in pages.items()} | blocks.charts(results)
 
