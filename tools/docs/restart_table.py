@@ -68,10 +68,12 @@ def summary(results: dict[str, Any]) -> str:
             sentences.append(f"{enumeration(list(dict.fromkeys(label for _, label in found)))} {text}{where}.")
     lost_updates = sum(account.get("lost_updates", 0) for _, _, account in rows)
     sentences.append(f"WATCH lost {lost_updates or 'no'} update{'s' * (lost_updates > 1)}.")
+    raises = any(account.get(kind) for _, label, account in rows if label.startswith("Pub/sub") for kind in SUMMARY)
+    sentences.append(f"Subscribers miss messages while they reconnect{', and some raise an error' * raises}.")
     return (f"**Upgrades.** In [{sum(run['faults'] for run in runs.values())} graceful restarts]"
-            "(docs/failures.md#what-each-library-sees) under load, with TLS and round trips of up to 20 ms, "
-            + " ".join(sentences) + " Subscribers miss messages while they reconnect. "
-            "If its own server *crashes*, a library can write twice, and a worker can lose a job.\n")
+            "(docs/failures.md#what-each-library-sees) under load, with round trips of up to 20 ms, "
+            + " ".join(sentences)
+            + " If its own server *crashes*, a library can write twice, and a worker can lose a job.\n")
 
 
 def import_results(directory: Path) -> list[str]:
