@@ -25,6 +25,11 @@ static bool is_long_cut(const struct cluster *cluster, server_id from, server_id
     return cut_ns != 0 && cluster->world.now_ns >= cut_ns + noticed_ns;
 }
 
+bool placement_transfer_is_quick(const struct cluster *cluster)
+{
+    return 2 * cluster->config.latency.max_ns < cluster->config.election_timeout.min_ns;
+}
+
 void placement_ran(struct cluster *cluster, const struct sim_server *server)
 {
     struct placement *placement = &cluster->checks.placement;
@@ -37,6 +42,8 @@ void placement_ran(struct cluster *cluster, const struct sim_server *server)
     server_id target = lead->transfer.target;
     placement->transfers_to[target]++;
     placement->transfer_ns = cluster->world.now_ns;
+    if (!placement_transfer_is_quick(cluster))
+        healthy_disturb(cluster);
     for (u32 position = 0; position < raft->configuration.count; position++) {
         const struct progress *member = &lead->leadership.peers[position];
         server_id id = member->id;

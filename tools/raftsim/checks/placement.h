@@ -18,6 +18,8 @@ void placement_set_priority(struct cluster *cluster, server_id id, u32 priority)
 
 /* Links may have been cut or joined. */
 void placement_note_links(struct cluster *cluster);
+/* Where a round trip takes an election timeout, a transfer is like a crash. */
+bool placement_transfer_is_quick(const struct cluster *cluster);
 /* The server has run. Judges a transfer that it has begun because of a priority. */
 void placement_ran(struct cluster *cluster, const struct sim_server *server);
 

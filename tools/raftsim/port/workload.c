@@ -121,9 +121,7 @@ void port_workload_start(struct cluster *cluster, const struct chaos_options *op
 {
     struct workload *workload = cluster->ports->workload = workload_create(cluster->ports, options);
     cluster->checks.has_endless_reads = workload->has_local_reads;
-    /* Where a round trip takes an election timeout, a transfer is like a crash. */
-    if (plan->is_planned &&
-        2 * cluster->config.latency.max_ns < cluster->config.election_timeout.min_ns)
+    if (plan->is_planned && placement_transfer_is_quick(cluster))
         workload->planned_until_ns = plan->duration_ns;
     world_at(&cluster->world, 0, tick, workload, 0);
     if (options->load_per_second > 0)
