@@ -2,6 +2,7 @@
 import shutil
 from pathlib import Path
 
+import pytest
 from balancer import PAGE
 from cluster import RAFTCTL, Case, run
 from doc_shell import blocks
@@ -140,6 +141,7 @@ class Deploy(Case):
         self.assertIn("bind [::]:6379", self.files()["balancer/etc/haproxy/mailraft.cfg"])
         self.assertEqual(self.changes("update prod --extra-balancer 10.0.0.12", status=64), set())
 
+    @pytest.mark.extended
     def test_each_balancer_listens_on_its_own_address_and_is_scraped(self):
         self.deploy("update prod --balancer 10.0.0.10 --extra-balancer fd00::11 --extra-balancer a.test,lb.test "
                     "--extra-balancer b.test,lb.test")
