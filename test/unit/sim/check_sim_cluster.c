@@ -346,6 +346,27 @@ START_TEST(cluster_may_stray__not_while_a_directory_is_blank)
 }
 END_TEST
 
+/* Chaos zeroes the end of a log only after a clean stop, because a crash hides that loss. */
+START_TEST(cluster_own_disk__does_not_inherit_a_clean_stop)
+{
+    struct cluster_config config;
+    cluster_config_init(&config);
+    config.servers = 3;
+    struct error error = {0};
+    ck_assert_int_eq(cluster_create(&config, &cluster, &error), ERROR_NONE);
+    cluster_run(cluster, 2 * NS_PER_S);
+    cluster_empty_disk(cluster, 3);
+    cluster_restart(cluster, 3);
+    cluster_run(cluster, 1 * NS_PER_S);
+    cluster_stop(cluster, 3);
+    cluster_run(cluster, 2 * NS_PER_S);
+    ck_assert(cluster->servers[3].disk.stopped_cleanly);
+    ck_assert(cluster_own_disk(cluster, 3));
+    ck_assert(!cluster->servers[3].disk.stopped_cleanly);
+    end();
+}
+END_TEST
+
 START_TEST(founded_auto__survives_a_crash_at_every_write)
 {
     static const enum cluster_design designs[] = {CLUSTER_PER_STATE, CLUSTER_DISPATCH,

@@ -64,7 +64,7 @@ static void lose_log_end(void *context)
     struct rng rng;
     rng_init(&rng, fault->seed + 1);
     enum cluster_damage damage = rng_chance(&rng, 1, 2) ? CLUSTER_DELETE_END : CLUSTER_EMPTY_END;
-    if (cluster->servers[id].stopped_cleanly && rng_chance(&rng, 1, 2))
+    if (cluster->servers[id].disk.stopped_cleanly && rng_chance(&rng, 1, 2))
         damage = CLUSTER_ZERO_END;
     cluster_crash(cluster, id);
     u64 last = cluster_last_index(cluster, id);

@@ -106,6 +106,7 @@ struct disk {
     u64 apart_ns;                /* for so long a sync has that to itself */
     u64 size;                    /* bytes for all files; 0: unlimited. Healing does not change it */
     u32 log_corruptions;         /* injected into segments so far */
+    bool stopped_cleanly;        /* the last run on these files had no crash or error */
     bool planned;                /* it had this size before the first command */
     bool instant;                /* no time passes: while a world is prepared */
 

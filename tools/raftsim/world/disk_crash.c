@@ -240,6 +240,7 @@ void disk_power_cut(struct disk *disk)
 void disk_wipe(struct disk *disk)
 {
     disk_process_ended(disk);
+    disk->stopped_cleanly = false;
     while (disk->first != NULL) {
         struct directory_change *change = disk->first;
         disk->first = change->next;

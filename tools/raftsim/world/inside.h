@@ -163,7 +163,6 @@ struct sim_server {
     struct shortage shortages[RESOURCE_COUNT]; /* of this life, or of the next */
     bool starved;                              /* it died because it had no more memory */
     bool asked_to_stop;
-    bool stopped_cleanly;          /* its last run ended without a crash or an error */
     bool told_to_stop;             /* it has handed leadership over, or could not in time */
     bool upgraded;                 /* its next starts are of the newest build */
     u64 disks;                     /* wiped that often */

@@ -258,7 +258,7 @@ static void run_server(struct sim_server *server)
     if (code == ERROR_NONE)
         code = server_run(made, &server->transport, &server->stop_reason);
     struct error ignored = {0};
-    server->stopped_cleanly =
+    server->disk.stopped_cleanly =
         code == ERROR_NONE && storage_check(made->storage, &ignored) == ERROR_NONE;
     checks_no_error(cluster, server, code);
     sim_server_remember(server);
@@ -306,7 +306,7 @@ void server_boot(struct sim_server *server)
     ASSERT(server->process == NULL);
     server->incarnation++;
     server->asked_to_stop = false;
-    server->told_to_stop = server->stopped_cleanly = false;
+    server->told_to_stop = server->disk.stopped_cleanly = false;
     error_clear(&server->stop_reason);
     server->process = process_create(&cluster->world, server->id, &server->clock);
     server->starved = false;
