@@ -175,7 +175,7 @@ enum error_code supervisor_ready(struct supervisor *supervisor, struct mailraft 
     write_line(supervisor, "pending-restart", "");
     write_line(supervisor, "reload-result", "none");
     supervisor->server = server;
-    supervisor->ready = true;
+    wake(supervisor, true);
     uint64_t kinds = 1U << MAILRAFT_EVENT_STATE | 1U << MAILRAFT_EVENT_LEADER |
                      1U << MAILRAFT_EVENT_MEMBER_ADDED | 1U << MAILRAFT_EVENT_MEMBER_REMOVED;
     if (mailraft_listen(server, kinds, hear, supervisor, &supervisor->listener) != MAILRAFT_OK)
