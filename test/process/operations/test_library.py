@@ -52,8 +52,9 @@ class Library(Case):
         """A copy of it whose servers have ports of this test's own."""
         with open(os.path.join(EXAMPLES, name)) as file:
             text = file.read()
-        for old, new in zip(sorted(set(re.findall(r"127\.0\.0\.1:(\d+)", text))), free_ports(3)):
-            text = text.replace(old, str(new))
+        ports = dict(zip(sorted(set(re.findall(r"127\.0\.0\.1:(\d+)", text))), free_ports(3)))
+        # In one pass, because a new port can contain an old one, as 17212 contains 7212.
+        text = re.sub(r"\d+", lambda number: str(ports.get(number[0], number[0])), text)
         path = os.path.join(self.directory, name)
         with open(path, "w") as file:
             file.write(text)
