@@ -229,11 +229,14 @@ static void look_at_rest(struct cluster *cluster, const struct sim_server *serve
     const struct leader_pending *lead = lead_of(live);
     const struct snapshot_thread *snapshots = &live->snapshot.thread;
     bool reads_rest = !cluster->checks.has_endless_reads;
+    /* A server that missed its removal has no leader, and may resubmit its password every second
+     * (users_seed). */
+    bool is_member = cluster_set_has(cluster->members.all, server->id);
     struct {
         const char *what;
         u64 count;
     } waits[] = {
-        {"commands wait for a leader", reads_rest ? live->parked.count : 0},
+        {"commands wait for a leader", is_member && reads_rest ? live->parked.count : 0},
         {"bytes of a snapshot are to be written", snapshots->take_bytes},
         {"bytes of a received snapshot are to be written", snapshots->receive_bytes},
         {"messages wait for the disk", outbox_is_empty(&live->outbox) ? 0 : 1},
