@@ -225,8 +225,11 @@ static bool take_timeout(struct request *request)
 {
     const struct actor *actor = request->actor;
     u64 waited_ns = actor_now_ns(actor) - request->created_ns;
+    /* The server measures the timeout, and a healthy server's clock may be 10% fast. */
+    bool may_be_fast = actor->client.socket.port->unwell_ns >= request->created_ns;
+    u64 tolerance_ns = NS_PER_MS + (may_be_fast ? waited_ns / 10 : 0);
     if (request->timeout_ns == 0 ||
-        (actor_is_covered(actor) && waited_ns + NS_PER_MS < request->timeout_ns))
+        (actor_is_covered(actor) && waited_ns + tolerance_ns < request->timeout_ns))
         actor_fail(actor, request, "port: blocked clients wait",
                    "a blocking pop timed out after %" PRIu64 " ms", waited_ns / NS_PER_MS);
     request_ban(request, BAN_REJECTED);
