@@ -128,6 +128,7 @@ class DebiansRedis(AnyVersion, Source):
     def test_evictions_are_reported(self):
         self.source.mset({i: LARGE for i in range(20)})
         self.ours.set("kept", 1)
+        self.source.connection_pool.disconnect()  # or Redis frees its large query buffer later, which leaves room
         self.leave_headroom(-500000)
         self.source.config_set("latency-tracking", "yes")  # each new command now takes memory
         self.source.config_set("maxmemory", self.source.info()["used_memory"])
