@@ -111,6 +111,8 @@ static bool check_closed(const struct actor *actor, u64 healthy_ns)
     if (socket->closer == CLOSED_BY_NOBODY) {
         /* An orderly close is not seen behind input that waits for memory. */
         u64 since_ns = u64_max(actor->closed_ns, actor->is_light ? 0 : socket->port->short_ns);
+        /* As in check_wait, its last command may wait behind large ones. */
+        since_ns = u64_max(since_ns, socket->port->crowded_ns);
         if (healthy_ns != TIME_NEVER && now_ns > healthy_ns + RECOVERY_NS &&
             now_ns > since_ns + 2 * actor_patience_ns(actor))
             actor_fail(actor, NULL, freed,
