@@ -91,6 +91,7 @@ static void ask_target(const struct live *live, struct target *target, const cha
     if (ask_at(live, address, CONNECT_NS, info_words, &reply, &error) != ERROR_NONE) {
         (void)snprintf(target->trouble, sizeof(target->trouble), "%.*s", WORD_SIZE - 1, error.text);
     } else {
+        ASSERT(reply != NULL);
         target_take_info(target, reply->text);
         if (target->answered_id != target->id ||
             strcmp(info_value(target, "raft_cluster_id", cluster_id),

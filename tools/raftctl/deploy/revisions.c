@@ -53,7 +53,7 @@ struct buffer *revisions_begin(struct files *files)
     if (access(HISTORY, F_OK) != 0)
         (void)glob("{server-*,archiver}/parameters", GLOB_BRACE, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc; i++) {
-        *strchr(found.gl_pathv[i], '/') = '\0';
+        *strchrnul(found.gl_pathv[i], '/') = '\0';
         add_baseline(found.gl_pathv[i], files);
     }
     globfree(&found);

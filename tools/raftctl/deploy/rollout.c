@@ -407,8 +407,11 @@ static enum error_code restart_servers(struct rollout *rollout, struct error *er
     if (next_to_restart(rollout) != NULL && align_balancers(rollout, error) != ERROR_NONE)
         return error->code;
     while (next_to_restart(rollout) != NULL) {
-        if (live_await_leader(&rollout->live, error) != ERROR_NONE ||
-            restart(rollout, next_to_restart(rollout), error) != ERROR_NONE)
+        if (live_await_leader(&rollout->live, error) != ERROR_NONE)
+            return error->code;
+        struct task *next = next_to_restart(rollout); /* the order depends on the leader */
+        ASSERT(next != NULL);
+        if (restart(rollout, next, error) != ERROR_NONE)
             return error->code;
     }
     return ERROR_NONE;
