@@ -243,7 +243,7 @@ static bool has_loaded(const struct source *source)
 static bool names_missing_module(const char *line)
 {
     static const char unknown[] = "Unknown command '";
-    const char *command = strstr(line, unknown);
+    const char *command = strcasestr(line, unknown); /* Valkey 9.1 writes it in lower case */
     if (command == NULL)
         return strstr(line, "no matching module") != NULL;
     command += strlen(unknown);
