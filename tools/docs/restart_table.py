@@ -67,7 +67,8 @@ def summary(results: dict[str, Any]) -> str:
             where = " in Sentinel mode" * all("sentinel" in name for name, _ in found)
             sentences.append(f"{enumeration(list(dict.fromkeys(label for _, label in found)))} {text}{where}.")
     lost_updates = sum(account.get("lost_updates", 0) for _, _, account in rows)
-    sentences.append(f"WATCH lost {lost_updates or 'no'} update{'s' * (lost_updates > 1)}.")
+    sentences.append(f"WATCH lost {lost_updates or 'no'} update{'s' * (lost_updates > 1)}; ioredis and node-redis "
+                     "can [drop it](docs/failures.md#why-libraries-differ) when they reconnect.")
     raises = any(account.get(kind) for _, label, account in rows if label.startswith("Pub/sub") for kind in SUMMARY)
     sentences.append(f"Subscribers miss messages while they reconnect{', and some raise an error' * raises}.")
     return (f"**Upgrades.** In [{sum(run['faults'] for run in runs.values())} graceful restarts]"

@@ -135,7 +135,9 @@ class Long(Trial):
         accounts = self.measure(access, all_libraries(), signal.SIGTERM, FAULTS)
         uses_sentinel = access.mode == "sentinel"
         resenders = ["ioredis", "BullMQ", "Celery", *(["node-redis"] if uses_sentinel else ["redis-py", "RQ"])]
-        self.expect_none(accounts, "refusals unanswered lost lost_updates")
+        self.expect_none(accounts, "refusals unanswered lost")
+        # In Sentinel mode, node-redis resends a transaction without its WATCH.
+        self.expect_none(accounts, "lost_updates", but=["node-redis"] * uses_sentinel)
         self.expect_none(accounts, "written_twice", but=["go-redis"] * uses_sentinel)
         self.expect_none(accounts, "exits", but=["Pub/sub in redis-py"] * uses_sentinel)
         self.expect_none(accounts, "errors", among=resenders + ["Sidekiq"] * (not access.members.tls))
