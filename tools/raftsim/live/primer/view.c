@@ -330,8 +330,10 @@ void driver_write_scene(const struct driver *driver, struct trace_line *to)
     }
     trace_array_end(to);
     trace_array_begin(to, "links");
-    for (u32 i = 0; i < driver->count * driver->count; i++)
-        write_link(driver, 1 + i / driver->count, 1 + i % driver->count, to);
+    for (u32 sender = 1; sender <= driver->count; sender++) {
+        for (u32 receiver = 1; receiver <= driver->count; receiver++)
+            write_link(driver, sender, receiver, to);
+    }
     trace_array_end(to);
     trace_array_begin(to, "messages");
     write_packets(driver, NOBODY, to);
