@@ -18,6 +18,7 @@ enum {
     FEATURE_REFUSALS = 9,   /* a refused command undoes its transaction or script */
     FEATURE_VOLUME = 10,    /* charges for large values; order and expiry of hash fields */
     FEATURE_VERSIONS = 11,  /* versions of custom state machines; activity of consumers */
+    FEATURE_DUE_KEYS = 12,  /* a key does not exist once its expiry time has come */
     FEATURE_END,
     FEATURE_NEWEST = FEATURE_END - 1
 };

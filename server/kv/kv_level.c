@@ -79,6 +79,8 @@
     .orders_zscan = true, \
     .dates_first_save = true
 
+#define LEVEL_12 LEVEL_11
+
 const struct kv_level kv_levels[] = {
     [FEATURE_NONE] = {LEVEL_0},
     [FEATURE_IDENTITY] = {LEVEL_0},
@@ -92,6 +94,7 @@ const struct kv_level kv_levels[] = {
     [FEATURE_REFUSALS] = {LEVEL_9},
     [FEATURE_VOLUME] = {LEVEL_10},
     [FEATURE_VERSIONS] = {LEVEL_11},
+    [FEATURE_DUE_KEYS] = {LEVEL_12},
 };
 /* clang-format on */
 
