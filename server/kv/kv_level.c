@@ -79,7 +79,8 @@
     .orders_zscan = true, \
     .dates_first_save = true
 
-#define LEVEL_12 LEVEL_11
+#define LEVEL_12 LEVEL_11, \
+    .hides_due_keys = true
 
 const struct kv_level kv_levels[] = {
     [FEATURE_NONE] = {LEVEL_0},

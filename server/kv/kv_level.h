@@ -28,6 +28,7 @@ struct kv_level {
     bool watches_expiry;     /* a change of expiry aborts a WATCH */
     bool records_removals;   /* by name (kv_removals.h) */
     bool pages_setrange;     /* see kv_setrange_pages */
+    bool hides_due_keys;     /* and due fields and sessions, until they are deleted */
 
     /* Commands */
     bool has_set_session;        /* SET accepts SESSION */
