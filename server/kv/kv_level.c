@@ -80,7 +80,12 @@
     .dates_first_save = true
 
 #define LEVEL_12 LEVEL_11, \
-    .hides_due_keys = true
+    .hides_due_keys = true, \
+    .reports_unsure_watch = true, \
+    .has_atomic_keys = true, \
+    .counts_skipped_entries = true, \
+    .denies_new_channels = true, \
+    .renews_scripts = true
 
 const struct kv_level kv_levels[] = {
     [FEATURE_NONE] = {LEVEL_0},

@@ -39,15 +39,18 @@ struct kv_level {
     bool has_xread_last;         /* XREAD accepts the ID + */
     bool counts_stream_removals; /* for the lag of consumer groups */
     bool cuts_stream_replies;    /* XREAD and XAUTOCLAIM return the entries that fit */
+    bool counts_skipped_entries; /* a group's lag omits the entries that trimming removed */
     bool has_active_times;       /* of consumers, in XINFO */
     bool orders_zscan;           /* a small sorted set is scanned by score */
     bool dates_first_save;       /* LASTSAVE begins at the log's time, not at 0 */
+    bool has_atomic_keys;        /* a lone KEYS has no limit on keys or steps */
     bool has_logged_reads;       /* an entry may be a read-only command */
     bool rewords_errors;         /* see kv_wording.h */
 
     /* Users */
     bool skips_known_passwords; /* adding a hash that the user has changes nothing */
     bool has_command_rules;     /* and RAFT.USER LOAD */
+    bool denies_new_channels;   /* a new or reset user has no channels */
     bool follows_key_specs;     /* otherwise KV_ONCE_STRICTER reads need %R, and writes %RW */
 
     /* Quotas */
@@ -65,6 +68,7 @@ struct kv_level {
     bool checks_copies_early;  /* in scripts and XREADGROUP, before the command ends */
 
     /* Transactions */
+    bool reports_unsure_watch; /* see KV_WATCH_UNSURE */
     bool charges_padding;      /* of SETRANGE */
     bool charges_listings;     /* see kv_listing_cost.h */
     bool charges_exact_ranges; /* of GETRANGE, also with negative indexes */
@@ -77,6 +81,7 @@ struct kv_level {
     bool has_struct_library;
     bool has_script_usage;        /* scripts can call MEMORY USAGE */
     bool pages_script_scans;      /* SCAN returns pages, not all keys */
+    bool renews_scripts;          /* the cache evicts by last use, not by age */
     bool charges_reruns;          /* for the source of a script that an entry runs again */
     bool charges_partial_matches; /* of a plain string.find */
     bool charges_subnormals;      /* instructions cost more while a register holds one */
