@@ -103,6 +103,8 @@ struct term_leader {
     u64 elected_ns;  /* by the slowest monotonic clock */
     u64 clean_index; /* from which on no overdue date is left; 0: unknown */
     bool is_exempt;
+    cluster_set transferred_to; /* the servers that its leader's TimeoutNow has reached */
+    u64 transfer_date_ms;       /* the latest date in those messages */
 };
 
 struct checks {

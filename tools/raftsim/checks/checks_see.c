@@ -1,5 +1,6 @@
 /* checks_see.c - what the judge sees and remembers. */
 #include "tools/raftsim/checks/checks_see.h"
+#include "tools/raftsim/checks/overdue.h"
 #include "tools/raftsim/faults/diverge.h"
 
 #include "server/rules/membership/lineage.h"
@@ -310,6 +311,7 @@ void checks_received(struct cluster *cluster, struct sim_server *server,
                      const struct message *message)
 {
     causes_received(server, message);
+    overdue_see_message(server, message);
     const struct judged *sender = &cluster->checks.servers[message->from];
     if (sender->lost && !sender->renamed)
         return;

@@ -5,7 +5,7 @@
 #include "tools/raftsim/checks/checks_see.h"
 #include "tools/raftsim/checks/model_state.h"
 
-enum { ROUNDING_MS = 2 };
+enum { ROUNDING_MS = 2, TRANSFER_MS_MAX = 2000 };
 
 static struct term_leader *find_term(const struct checks *checks, u64 term)
 {
@@ -21,6 +21,24 @@ static bool lacks_space(const struct server *server)
     const struct leadership *leadership = &server->lead->leadership;
     return server->raft.room_bytes < ROOM_TO_LEAD || reserve_is_in_use(&server->raft, leadership) ||
            leadership_lacks_disks(&server->raft, leadership);
+}
+
+void overdue_see_message(const struct sim_server *server, const struct message *message)
+{
+    if (message->kind != MESSAGE_TIMEOUT_NOW)
+        return;
+    struct term_leader *term = find_term(&server->cluster->checks, message->term);
+    if (term == NULL || term->leader != message->from)
+        return;
+    term->transferred_to |= cluster_set_of(server->id);
+    term->transfer_date_ms = u64_max(term->transfer_date_ms, message->as.serving_date_ms);
+}
+
+/* By what the network has delivered, not by what the server concludes from it. */
+static bool was_handed_over(const struct sim_server *server, const struct term_leader *previous)
+{
+    return previous != NULL && cluster_set_has(previous->transferred_to, server->id) &&
+           server->server->raft.date_ms < previous->transfer_date_ms + TRANSFER_MS_MAX;
 }
 
 void overdue_see_leader(const struct sim_server *server, bool is_new)
@@ -39,7 +57,7 @@ void overdue_see_leader(const struct sim_server *server, bool is_new)
     }
     /* A transfer continues the service of the previous term. */
     const struct term_leader *previous = find_term(&cluster->checks, term->term - 1);
-    if (previous != NULL && server->server->lead->leadership.overdue.is_inherited) {
+    if (was_handed_over(server, previous)) {
         term->elected_ns = previous->elected_ns;
         term->is_exempt |= previous->is_exempt;
     }
