@@ -42,7 +42,7 @@ enum error_code package_inspect(const char *path, char version[PACKAGE_VERSION_S
 bool package_supports_level(const char *version, u64 level)
 {
     /* The first release of each level. */
-    static const char *const releases[] = {[7] = "0.2", "0.2", "0.3", "0.4", "0.5"};
+    static const char *const releases[] = {[7] = "0.2", "0.2", "0.3", "0.4", "0.5", "0.7"};
     _Static_assert(ARRAY_LENGTH(releases) == FEATURE_NEWEST + 1, "name the new level's release");
     if (level >= ARRAY_LENGTH(releases))
         return package_is_later_release(version);
