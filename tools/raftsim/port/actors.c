@@ -114,10 +114,11 @@ static server_id draw_server(struct workload *workload, enum role_id role)
                                             cluster_set_of(workload->favourite));
 }
 
+/* A server applies a new level before it tells its port, which refuses SELECT until then. */
 static bool has_all_features(const struct sim_port *port)
 {
     const struct raft *raft = &port->live->raft;
-    return !port->server->stray && raft->last_applied > 0 &&
+    return !port->server->stray && port->told_level == FEATURE_NEWEST && raft->last_applied > 0 &&
            lineage_at(raft, raft->last_applied)->feature == FEATURE_NEWEST;
 }
 

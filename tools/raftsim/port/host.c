@@ -93,8 +93,10 @@ static void follow_members(void *context, const struct configuration *configurat
 {
     struct sim_port *port = context;
     port->inner.follow_members(port->inner.follow_context, configuration);
-    if (port->clients != NULL)
-        clients_follow_members(port->clients, configuration);
+    if (port->clients == NULL)
+        return;
+    clients_follow_members(port->clients, configuration);
+    port->told_level = configuration->feature;
 }
 
 static void note_removed(void *context)
@@ -150,6 +152,7 @@ static bool open_port(struct sim_server *server)
     options.self = server->id;
     options.configuration =
         live->raft.configuration.count > 0 ? &live->raft.configuration : &server->initial_members;
+    port->told_level = options.configuration->feature;
     options.listen_address = "127.0.0.1:6379";
     options.history = port->history;
     options.logins.users = port->users;

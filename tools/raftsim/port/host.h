@@ -55,8 +55,10 @@ struct sim_port {
     struct watcher watcher;
     struct thread drainer;
     u64 grace_ends_ns; /* of its drain, in the world's time */
+    u32 told_level;    /* the feature level of the configuration that the port was last given */
     bool is_removed;
     bool is_draining;
+    bool has_raced;          /* see stops_race_with_cut */
     bool has_timed_out;      /* the drain has ended at stop-timeout */
     bool has_been_disturbed; /* its host has had a fault during the drain */
     bool is_stopping;        /* its input has ended */
@@ -182,6 +184,12 @@ static inline bool sim_port_is_remote(const struct sim_port *port)
 void conditions_note_faults(struct cluster *cluster);
 /* The port's thread begins a round. */
 void conditions_note_round(struct sim_port *port);
+
+/* ---- stops.c ---- */
+
+/* The port's thread has its events. If it is about to end the grace period of a drain, it is
+ * delayed while its idle clients send a command, which only a look at their sockets can find. */
+void stops_race_with_cut(struct sim_port *port);
 
 /* ---- meter.c ---- */
 

@@ -189,24 +189,63 @@ static void install_behind_clients(struct workload *workload)
     cluster_run(cluster, NS_PER_S);
 }
 
+/* ---- local reads after a timeout ---- */
+
+static void set_timeout(struct cluster *cluster, const char *value)
+{
+    struct error error;
+    for (server_id id = 1; id <= cluster->count; id++)
+        ASSERT(cluster_configure(cluster, id, "forward-timeout", value, &error) == ERROR_NONE);
+}
+
+/* Writes time out and commit later, while every server's state is recent enough for local reads. */
+static void time_out_local_readers(struct workload *workload)
+{
+    struct cluster *cluster = workload->ports->cluster;
+    cluster_set members = cluster->members.all;
+    story_note(cluster, SERVER_NONE, "timeouts with local readers");
+    for (cluster_set rest = members; rest != 0; rest &= rest - 1) {
+        start_some(workload, ROLE_LOCAL_READER, cluster_set_first(rest));
+        cluster_disk(cluster, cluster_set_first(rest), CLUSTER_DISK_SLOW, 80 * NS_PER_MS);
+    }
+    cluster_run(cluster, NS_PER_S / 2);
+    set_timeout(cluster, "10ms");
+    cluster_run(cluster, NS_PER_S / 2);
+    set_timeout(cluster, "2s");
+    for (cluster_set rest = members; rest != 0; rest &= rest - 1)
+        cluster_disk_end(cluster, cluster_set_first(rest), CLUSTER_DISK_SLOW);
+    cluster_run(cluster, NS_PER_S / 2);
+}
+
 /* ---- the choice ---- */
+
+static bool is_intact(struct cluster *cluster)
+{
+    server_id leader = cluster_leader(cluster);
+    return !cluster->failed && leader != SERVER_NONE && cluster_lost(cluster) == 0 &&
+           cluster_fewest_voters(cluster) >= 3 &&
+           cluster->servers[leader].server->raft.configuration.feature == FEATURE_NEWEST;
+}
 
 bool port_workload_add_last_fault(struct cluster *cluster)
 {
     struct workload *workload = cluster->ports->workload;
-    server_id leader = cluster_leader(cluster);
-    if (cluster->failed || leader == SERVER_NONE || cluster_lost(cluster) != 0 ||
-        cluster_fewest_voters(cluster) < 3 ||
-        cluster->servers[leader].server->raft.configuration.feature != FEATURE_NEWEST)
+    if (!is_intact(cluster))
         return false;
     u64 dice = rng_range(&workload->rng, 0, 7);
-    if (dice < 2 && can_expire(cluster))
+    if (dice > 4)
+        return false;
+    if (dice < 2 && can_expire(cluster)) {
         expire_many(workload);
-    else if (dice < 2)
+        return true;
+    }
+    if (dice < 2 || !cluster->config.has_large_values) /* large segments take long to fill */
         revoke_at_full_follower(workload);
-    else if (dice < 4)
+    if (dice == 2 || dice == 3)
         interrupt_workers(workload, dice == 2);
-    else if (dice == 4)
+    else if (dice == 4 && is_intact(cluster))
         install_behind_clients(workload);
-    return dice <= 4;
+    if (workload->has_local_reads)
+        time_out_local_readers(workload);
+    return true;
 }

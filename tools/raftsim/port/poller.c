@@ -148,7 +148,9 @@ int poller_wait(struct poller *poller, struct epoll_event *events, int capacity,
         coroutine_sleep(world, 5 * NS_PER_US); /* a busy port must not stop the time */
     }
     conditions_note_round(port);
-    return collect(port, poller, events, capacity);
+    int count = collect(port, poller, events, capacity);
+    stops_race_with_cut(port);
+    return count;
 }
 
 void poller_wake(const struct poller *poller)

@@ -321,7 +321,9 @@ bool sockets_cork(int fd, bool corked)
 {
     struct sim_socket *socket = sim_socket_of(fd);
     socket->is_corked = corked;
-    if (!corked)
+    if (corked)
+        socket->arrived_when_corked = socket->in.arrived;
+    else
         schedule(socket, &socket->out, socket->latency_ns, arrive_at_client);
     return true;
 }

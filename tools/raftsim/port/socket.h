@@ -42,6 +42,7 @@ struct sim_socket {
     /* The port's end. */
     bool is_accepted;
     bool is_corked;
+    u64 arrived_when_corked; /* `in.arrived` when the port last corked it */
     u32 interest;
     void *tag;             /* NULL: the poller does not watch it */
     u64 read_before_reset; /* `in.read` when the poller reported a reset; UINT64_MAX: it has not */

@@ -1,9 +1,12 @@
 /* stops.c - checks that a graceful stop is harmless to a client that reconnects, and resends the
  * commands that have no reply. */
-#include "tools/raftsim/port/workload.h"
+#include "tools/raftsim/port/commands.h"
+#include "tools/raftsim/port/roles.h"
 
 /* After the grace period, the port waits at least this long for a connection's input to run out. */
 #define LAST_RESORT_NS (200 * NS_PER_MS)
+/* Longer than a command takes to reach the port. */
+#define RACE_NS NS_PER_MS
 
 static const char replies_first[] = "port: a drain replies to all that it executes";
 
@@ -63,7 +66,34 @@ void stops_note_end(struct sim_socket *socket)
     if (may_be_dropped || deadlines_may_cut_off(actor))
         return;
     actor->drained_ns = actor_now_ns(actor);
-    actor->drained_input = socket->in.read;
+    /* The port corks a socket when it cuts, and ends the stream only after the last reply. */
+    actor->drained_input = u64_max(socket->in.read, socket->arrived_when_corked);
+}
+
+static void send_from_idle_clients(void *object, u64 unused)
+{
+    (void)unused;
+    const struct sim_port *port = object;
+    for (struct actor *each = port->ports->workload->active; each != NULL;
+         each = each->next_active) {
+        bool may_write = each->role == &roles[ROLE_WORKER] || each->role == &roles[ROLE_SLEEPER];
+        if (each->client.socket.port != port || !may_write || !each->is_served ||
+            each->pending != NULL || each->is_leaving || each->client.is_closed)
+            continue;
+        (void)send_set(each, 0, 0);
+        resp_client_wake(&each->client, 0);
+    }
+}
+
+void stops_race_with_cut(struct sim_port *port)
+{
+    struct world *world = &port->ports->cluster->world;
+    if (port->ports->workload == NULL || port->grace_ends_ns == 0 || port->has_raced ||
+        world->now_ns + RACE_NS < port->grace_ends_ns)
+        return;
+    port->has_raced = true;
+    world_at(world, world->now_ns, send_from_idle_clients, port, 0);
+    coroutine_sleep(world, RACE_NS);
 }
 
 /* Libraries that resend a whole pipeline or transaction rely on this. */

@@ -67,8 +67,10 @@ void users_note_change(const struct request *request)
     struct workload *workload = request->actor->workload;
     if (request->kind == REQUEST_CREATE_USER) {
         cluster_set members = workload->ports->cluster->members.all;
-        for (; request->user->awaits_lag && members != 0; members &= members - 1)
+        for (; request->user->awaits_lag && members != 0; members &= members - 1) {
             start(request, ROLE_LOGIN, cluster_set_first(members), 5 * NS_PER_S);
+            start(request, ROLE_LOGIN, cluster_set_first(members), 5 * NS_PER_S);
+        }
         start(request, ROLE_LOGIN, SERVER_NONE, NS_PER_S);
         start(request, ROLE_POOLED, SERVER_NONE, NS_PER_S);
         return;
@@ -117,7 +119,9 @@ void users_act(struct actor *actor)
         return;
     }
     u8 key = (u8)draw(actor, 0, 4); /* the last one is not the user's */
-    u64 kind = draw(actor, 0, 7);
+    /* Another command could be the first to fail, and would take long to do so. */
+    bool only_transacts = actor->client.socket.number % 2 == 0;
+    u64 kind = only_transacts ? 2 : draw(actor, 0, 7);
     struct request *multi = kind == 2 ? send_multi(actor) : NULL;
     struct request *request = kind == 0   ? send_publish(actor, TOPIC_SMALL, 0)
                               : kind == 1 ? send_swap(actor, key, 2 * KIB)
