@@ -2,7 +2,6 @@
 #include "common/text_file.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "common/permissions.h"
@@ -12,6 +11,14 @@ enum { FIRST_LINE_SIZE = 8192 };
 size_t text_file_bom_size(const char *text, size_t size)
 {
     return size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+}
+
+void text_file_skip_bom(FILE *file)
+{
+    char start[3];
+    size_t size = fread(start, 1, sizeof(start), file);
+    for (size_t kept = text_file_bom_size(start, size); size > kept; size--)
+        (void)ungetc((u8)start[size - 1], file); /* glibc does not limit this */
 }
 
 size_t text_file_trimmed_size(const char *line)

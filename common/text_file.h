@@ -2,11 +2,16 @@
 #ifndef MAILRAFT_COMMON_TEXT_FILE_H
 #define MAILRAFT_COMMON_TEXT_FILE_H
 
+#include <stdio.h>
+
 #include "common/error.h"
 #include "common/types.h"
 
 /* The size of the UTF-8 byte order mark at the start of the text, or 0. */
 size_t text_file_bom_size(const char *text, size_t size);
+
+/* Consumes the UTF-8 byte order mark at the start of a stream, if it has one. */
+void text_file_skip_bom(FILE *file);
 
 /* Rejects what a line-based reader would misread: UTF-16, and a CR that ends a line by itself,
  * which would extend a comment over the next line. Errors: ERROR_FORMAT, with name and line. */

@@ -16,6 +16,7 @@
 
 #include "common/clock.h"
 #include "common/process.h"
+#include "common/text_file.h"
 #include "server/include/mailraft.h"
 #include "tools/lib/history/history_edn.h"
 #include "tools/lib/history/history_json.h"
@@ -228,6 +229,7 @@ static enum error_code file_read(struct run *run, struct error *error)
     if (standard)
         name = "standard input";
     enum error_code code;
+    text_file_skip_bom(file);
     enum history_syntax syntax = history_edn_detect(file);
     struct history_edn_options jepsen = run->options->edn;
     jepsen.json |= syntax == HISTORY_JSON_ARRAY;

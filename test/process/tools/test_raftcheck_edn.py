@@ -107,6 +107,14 @@ class Edn(Case):
             self.check(text + read("2") + "]", 1, says="line 7")
         self.assertEqual(run(RAFTCHECK, "-", input="(" + call("write", 1) + read("2") + ")")[0], 1)
 
+    def test_utf_16_is_refused(self):
+        path = Path(self.directory, "history")
+        for encoding in ("utf-16", "utf-16-le", "utf-16-be"):
+            path.write_bytes(call("write", 1).encode(encoding))
+            for options in ((), ("--format", "edn")):
+                code, output = run(RAFTCHECK, *options, str(path))
+                self.assertEqual(code, 65, output)
+
     def test_one_json_array(self):
         def history(*calls):
             return [{"process": "nemesis", "type": "info", "f": "start", "value": {"n1": ["n2"], "ok": True}},

@@ -42,8 +42,6 @@ void edn_init(struct edn_parser *parser, FILE *file, size_t size_max)
     buffer_init(&parser->text);
     buffer_reserve(&parser->text, 1); /* so that empty strings have an address */
     take(parser);
-    for (const char *mark = "\xef\xbb\xbf"; *mark != '\0' && parser->next == (u8)*mark; mark++)
-        take(parser);
 }
 
 void edn_deinit(struct edn_parser *parser)

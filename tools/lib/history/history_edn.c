@@ -397,7 +397,7 @@ enum history_syntax history_edn_detect(FILE *file)
     do {
         character = seen[count++] = getc(file);
         in_array |= character == '[';
-    } while (count < PEEK_MAX && character > 0 && strchr("\xef\xbb\xbf \t\r\n([{", character));
+    } while (count < PEEK_MAX && character > 0 && strchr(" \t\r\n([{", character));
     int after = getc(file); /* "# text" is a comment in neither format */
     (void)ungetc(after, file);
     while (count > 0)

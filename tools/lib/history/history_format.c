@@ -3,46 +3,14 @@
 
 #include <inttypes.h>
 
+#include "common/text.h"
+
 enum { BYTE_CHARACTERS = 0xf700 };
 
-/* The size of the valid UTF-8 character at the start, or 0; `code` is its number. */
-static size_t character_size(const u8 *data, size_t size, u32 *code)
+/* Whether a valid character is one of U+F780 to U+F7FF, which represent single bytes. */
+static bool stands_for_byte(const u8 *character)
 {
-    static const u32 lowest[] = {0, 0, 0x80, 0x800, 0x10000};
-    u8 first = data[0];
-    size_t length = first < 0x80 ? 1 : first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
-    *code = length == 1 ? first : first & (0x7fU >> length);
-    if ((first >= 0x80 && first < 0xc2) || first > 0xf4 || size < length)
-        return 0;
-    for (size_t i = 1; i < length; i++) {
-        if ((data[i] & 0xc0) != 0x80)
-            return 0;
-        *code = *code << 6 | (data[i] & 0x3fU);
-    }
-    bool surrogate = *code >= 0xd800 && *code <= 0xdfff;
-    return *code < lowest[length] || *code > 0x10ffff || surrogate ? 0 : length;
-}
-
-/* Whether it is one of the characters U+F780 to U+F7FF, which stand for bytes. */
-static bool stands_for_byte(u32 code)
-{
-    return code >= BYTE_CHARACTERS + 0x80 && code <= BYTE_CHARACTERS + 0xff;
-}
-
-static void format_byte(struct buffer *to, u8 byte)
-{
-    if (byte == '"' || byte == '\\')
-        buffer_append_format(to, "\\%c", byte);
-    else if (byte == '\n')
-        buffer_append_string(to, "\\n");
-    else if (byte == '\t')
-        buffer_append_string(to, "\\t");
-    else if (byte == '\r')
-        buffer_append_string(to, "\\r");
-    else if (byte < 0x20 || byte == 0x7f)
-        buffer_append_format(to, "\\u%04x", byte);
-    else
-        buffer_append(to, &byte, 1);
+    return character[0] == 0xef && (character[1] == 0x9e || character[1] == 0x9f);
 }
 
 void format_text(struct buffer *to, const struct text *text, size_t shown)
@@ -50,17 +18,13 @@ void format_text(struct buffer *to, const struct text *text, size_t shown)
     size_t end = shown == 0 || text->size <= shown ? text->size : shown;
     buffer_append_string(to, "\"");
     for (size_t i = 0; i < end;) {
-        u32 code = 0;
-        size_t size = character_size(text->data + i, text->size - i, &code);
-        if (size == 1) {
-            format_byte(to, text->data[i++]);
-        } else if (size == 0 || stands_for_byte(code)) {
+        const u8 *character = text->data + i;
+        size_t size = text_utf8_length(character, text->size - i);
+        if (size == 0 || stands_for_byte(character)) {
             buffer_append_format(to, "\\u%04x", (unsigned)BYTE_CHARACTERS + text->data[i++]);
-        } else if (code <= 0x9f) { /* a C1 control character */
-            buffer_append_format(to, "\\u%04x", code);
-            i += size;
         } else {
-            buffer_append(to, text->data + i, size);
+            char *escaped = (char *)buffer_reserve(to, TEXT_ESCAPE_FACTOR * size);
+            to->size += text_escape(escaped, character, size);
             i += size;
         }
     }
