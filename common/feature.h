@@ -23,4 +23,7 @@ enum {
     FEATURE_NEWEST = FEATURE_END - 1
 };
 
+/* The handshake refuses a build that lacks this level. A cluster can still run at a lower one. */
+enum { FEATURE_OLDEST_PEER = FEATURE_VERSIONS };
+
 #endif

@@ -276,10 +276,6 @@ static enum error_code open_peers(struct mailraft *server, struct error *error)
     struct member_limits own;
     settings_limits(&server->settings, &own);
     limits_init(&server->limits, &own);
-    const struct member_limits old =
-        size_defaults_of_old_members(&server->settings.values.size_defaults);
-    if (!metadata->blank)
-        limits_assume(&server->limits, &old);
     options.limits = &server->limits;
     publications_init(&server->publications, PUBLICATIONS_BYTES);
     if (server->options.machine == NULL)

@@ -76,9 +76,6 @@ static void agree_locked(struct limits *limits)
 {
     for (u32 which = 0; which < LIMITS_AGREED; which++) {
         u64 smallest = limit_of(&limits->own, (enum limit)which);
-        u64 assumed = limit_of(&limits->assumed, (enum limit)which);
-        if (assumed != 0)
-            smallest = u64_min(smallest, assumed);
         for (u32 i = 0; i < limits->count; i++) {
             u64 told = limit_of(&limits->told[i], (enum limit)which);
             if (told != 0)
@@ -128,17 +125,8 @@ void limits_learn(struct limits *limits, server_id other, const struct member_li
                other);
 }
 
-void limits_assume(struct limits *limits, const struct member_limits *assumed)
-{
-    mutex_lock(&limits->lock);
-    limits->assumed = *assumed;
-    agree_locked(limits);
-    mutex_unlock(&limits->lock);
-}
-
 void limits_allow_wide(struct limits *limits)
 {
-    limits_assume(limits, &(struct member_limits){0});
     atomic_store_explicit(&limits->wide, true, memory_order_relaxed);
 }
 

@@ -5,7 +5,7 @@
  * when they connect, and of each the smallest holds for what clients of any of them may send. A
  * difference is said once, and again when it has changed.
  *
- * A member that was never met, or is older than this agreement, has no say. What was taken without
+ * A member that was never met has no say. What was taken without
  * it is none the less sent to it, as far as a frame of it may go: see frame_bytes.
  *
  * Thread: any. */
@@ -38,7 +38,6 @@ struct limits {
     struct mutex lock; /* a leaf */
     u32 count;         /* Guarded by lock, as all below. */
     struct member_limits own;
-    struct member_limits assumed; /* see limits_assume */
     server_id others[SERVERS_MAX];
     struct member_limits told[SERVERS_MAX]; /* by the others, when last met */
 };
@@ -52,10 +51,6 @@ void limits_set_own(struct limits *limits, const struct member_limits *own);
 /* Another member has told its limits. All 0 forgets that server. */
 void limits_learn(struct limits *limits, server_id other, const struct member_limits *told,
                   struct report *report);
-
-/* Until limits_allow_wide, a member may be too old to announce its limits: assume that it has
- * these. 0 assumes nothing. */
-void limits_assume(struct limits *limits, const struct member_limits *assumed);
 
 /* Every member has shown that it knows commands of more than LIMITS_ARGUMENTS_OLD arguments: an
  * older build would take one in the log for no command, and its machine would part from the

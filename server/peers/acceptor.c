@@ -180,7 +180,7 @@ static void judge_pending(struct peers *peers, struct pending *pending, const st
                    peer->id, pending->name, pending->tls != NULL ? " with TLS" : "", peer->id);
     peer_learn_limits(peer, hello);
     peer_note_address(peer, hello->address);
-    reader_give(peer, pending, hello, answer.version);
+    reader_give(peer, pending, hello);
     pending->socket = -1;
     pending->tls = NULL;
     nudge_writer(peer, hello);

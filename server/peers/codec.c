@@ -106,7 +106,7 @@ static mailraft_AppendRequest append_to_wire(const struct append_request *reques
         .lease_ns = request->lease_ns,
         .checkpoint = request->checkpoint,
         .verdict = request->verdict,
-        .checks_commit = request->checks_commit,
+        .checks_commit = true,
         .has_lacking = request->lacking.index != 0,
         .lacking = id_to_wire(request->lacking),
         .busy_ns = request->busy_ns,
@@ -234,7 +234,7 @@ static void body_to_wire(const struct message *message, mailraft_Message *wire)
         wire->body.install_reply =
             (mailraft_InstallReply){.result = message->as.install_reply.result,
                                     .next_offset = message->as.install_reply.next_offset,
-                                    .marks_copies = message->as.install_reply.marks_copies,
+                                    .marks_copies = true,
                                     .round = message->as.install_reply.round};
         break;
     case mailraft_Message_unrecognised_tag:
@@ -267,26 +267,18 @@ static void message_to_wire(const struct message *message, mailraft_Message *wir
 
 void message_encode(const struct message *message, struct frame_head *head)
 {
-    message_encode_for(message, PROTOCOL_VERSION_MAX, head);
-}
-
-void message_encode_for(const struct message *message, u32 protocol_version,
-                        struct frame_head *head)
-{
-    u32 version = frame_version_for(protocol_version);
-    u32 prefix_size = frame_prefix_size(version);
     ASSERT(message->kind > MESSAGE_NONE && message->kind < MESSAGE_KIND_END);
     mailraft_Message wire;
     message_to_wire(message, &wire);
-    pb_ostream_t stream = pb_ostream_from_buffer(head->bytes + prefix_size, FRAME_HEADER_MAX);
+    pb_ostream_t stream = pb_ostream_from_buffer(head->bytes + FRAME_PREFIX_SIZE, FRAME_HEADER_MAX);
     bool encoded = message_fields_encode(&stream, &wire);
     ASSERT(encoded);
     u64 payload_size = message_payload_size(message);
     ASSERT(payload_size <= UINT32_MAX);
-    u8 *mark = head->bytes + prefix_size + stream.bytes_written;
+    u8 *mark = head->bytes + FRAME_PREFIX_SIZE + stream.bytes_written;
     u32 mark_size = frame_payload_mark((u32)payload_size, mark);
-    frame_close(head, FRAME_MESSAGE, version, stream.bytes_written + mark_size, message->spans,
-                message->span_count, payload_size);
+    frame_close(head, FRAME_MESSAGE, FRAME_VERSION, stream.bytes_written + mark_size,
+                message->spans, message->span_count, payload_size);
 }
 
 /* ---- decoding messages ---- */
@@ -348,7 +340,6 @@ static enum error_code append_from_wire(const mailraft_AppendRequest *wire,
         .lease_ns = wire->lease_ns,
         .checkpoint = wire->checkpoint,
         .verdict = verdict_from_wire(wire->verdict),
-        .checks_commit = wire->checks_commit,
         .lacking = id_from_wire(&wire->lacking),
         .busy_ns = wire->busy_ns,
         .lacks_space = wire->lacks_space,
@@ -516,7 +507,6 @@ static enum error_code install_reply_from_wire(const mailraft_InstallReply *wire
         return refuse(error, message, "unknown result");
     message->as.install_reply = (struct install_reply){.result = (enum install_result)wire->result,
                                                        .next_offset = wire->next_offset,
-                                                       .marks_copies = wire->marks_copies,
                                                        .round = wire->round};
     if (wire->next_offset > MESSAGE_NUMBER_MAX || wire->round > MESSAGE_NUMBER_MAX)
         return refuse(error, message, "offset or round out of range");

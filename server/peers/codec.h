@@ -14,8 +14,8 @@
  * receiver that waited for too many bytes would take all further messages for a part of this one,
  * and be deaf for as long as that lasts.
  *
- * Hellos, and messages to a peer whose protocol version is 1, are frames of version 1: they have no
- * field at 12, and the message begins there.
+ * Hellos are frames of version 1, which every release can read: they have no field at 12, and the
+ * message begins there.
  *
  * The message is Message for type 1, Hello for types 2 and 3, and Publication for type 4, which has
  * a payload as a Message may have. When a Message has a payload, that is its last field: the head
@@ -63,9 +63,8 @@ enum {
     HELLO_FRAME_MAX = FRAME_HEAD_SIZE_MAX, /* the whole of a frame of type 2 or 3 */
     HELLO_REFUSAL_SIZE = 160,              /* with its NUL */
     CHALLENGE_SIZE = 16,
-    PROTOCOL_VERSION_MIN = 1,
-    PROTOCOL_VERSION_MAX = 3, /* from 2 on, messages are frames of version 2 */
-    PROTOCOL_PUBLICATIONS = 3 /* the version from which on publications are understood */
+    PROTOCOL_VERSION_MIN = 3,
+    PROTOCOL_VERSION_MAX = 3
 };
 
 /* No term, index, round or count is larger: room for every sum of two of them. */
@@ -81,13 +80,7 @@ struct frame_head {
  * checksum covers both. The message must be one that message_decode accepts. */
 void message_encode(const struct message *message, struct frame_head *head);
 
-/* The same for a peer with which this protocol version was agreed. */
-void message_encode_for(const struct message *message, u32 protocol_version,
-                        struct frame_head *head);
-
-/* The version of the frames that messages are with that protocol version, and the size of what
- * precedes the message in them. */
-u32 frame_version_for(u32 protocol_version);
+/* The size of what precedes the message in a frame of this version. */
 u32 frame_prefix_size(u32 frame_version);
 
 /* Decodes a whole frame, the first `size` bytes of `frame->data`. The payload becomes one span of

@@ -54,11 +54,6 @@ void frame_close(struct frame_head *head, enum frame_type type, u32 version, siz
     head->size = (u32)(prefix_size + head_size);
 }
 
-u32 frame_version_for(u32 protocol_version)
-{
-    return protocol_version >= 2 ? FRAME_VERSION : FRAME_VERSION_1;
-}
-
 u32 frame_prefix_size(u32 frame_version)
 {
     return frame_version == FRAME_VERSION_1 ? FRAME_PREFIX_SIZE_1 : FRAME_PREFIX_SIZE;
@@ -83,8 +78,9 @@ enum error_code frame_size(const u8 *prefix, u64 frame_bytes_max, u32 *size, enu
     bool greets = *type == FRAME_HELLO || *type == FRAME_HELLO_ANSWER;
     if (greets && version != FRAME_VERSION_1)
         return error_set(error, ERROR_FORMAT, "hello in a frame of format version %u", version);
-    if (*type == FRAME_PUBLICATION && version == FRAME_VERSION_1)
-        return error_set(error, ERROR_FORMAT, "publication in a frame of format version 1");
+    if (!greets && version == FRAME_VERSION_1)
+        return error_set(error, ERROR_FORMAT, "%s in a frame of format version 1",
+                         *type == FRAME_MESSAGE ? "message" : "publication");
     u64 max = !greets ? frame_bytes_max : u64_min(frame_bytes_max, HELLO_FRAME_MAX);
     if (whole > max)
         return error_set(error, ERROR_FORMAT, "frame of %llu bytes, more than the %llu allowed",

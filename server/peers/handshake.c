@@ -107,9 +107,6 @@ static struct introduction introduction_of(const struct peers *peers, const stru
                                 .named_directory = hello->to_directory_id,
                                 .same_members = hello->seed_crc == peers->options.identity.seed_crc,
                                 .addresses = hello->addresses};
-    if (from.addresses.count == 0 && hello->address[0] != '\0') /* an older release */
-        from.addresses =
-            (struct address_list){.count = 1, .crcs = {addresses_crc(hello->from, hello->address)}};
     if (dialled != NULL) {
         from.dialled_crc = addresses_crc(hello->from, dialled);
         from.dialled_ip = address_is_ip(dialled);
@@ -237,6 +234,17 @@ static enum error_code compare_clusters(struct peers *peers, const struct hello 
 
 /* ---- the judgement ---- */
 
+/* Both sides log the refusal, and either may be the old one. */
+static enum error_code check_release(const struct hello *hello, struct error *error)
+{
+    if (hello->feature >= FEATURE_OLDEST_PEER)
+        return ERROR_NONE;
+    return error_set(error, ERROR_MISMATCH,
+                     "server %" PRIu32 " runs release 0.4.0 or earlier: upgrade all servers to "
+                     "0.6.0 first, or stop all servers and start them on the new release",
+                     hello->from);
+}
+
 static enum error_code compare_lua(const struct peers *peers, const struct hello *hello,
                                    struct error *error)
 {
@@ -265,6 +273,8 @@ static enum error_code judge(struct peers *peers, const struct hello *hello, boo
     if (hello->to != own->from)
         return error_set(error, ERROR_MISMATCH, "this is server %" PRIu32 ", not %" PRIu32,
                          own->from, hello->to);
+    if (check_release(hello, error) != ERROR_NONE)
+        return error->code;
     /* Other members, too, are told apart as other clusters. */
     if (kinship_of(peers, hello) == KIN_OTHER_CLUSTER)
         return compare_clusters(peers, hello, NULL, joining, error);
@@ -323,8 +333,11 @@ enum error_code handshake_judge_answer(struct peer *peer, const struct hello *an
     bool same_id = strcmp(answer->cluster_id, peers->options.identity.cluster_id) == 0;
     enum error_code code = ERROR_NONE;
     peer->joining = false;
-    if (same_id && answer->from == peer->id)
-        code = compare_clusters(peers, answer, peer->called, &peer->joining, error);
+    if (same_id && answer->from == peer->id) {
+        code = check_release(answer, error);
+        if (code == ERROR_NONE)
+            code = compare_clusters(peers, answer, peer->called, &peer->joining, error);
+    }
     if (peer->joining || code != ERROR_NONE)
         return code;
     if (answer->version == 0)

@@ -129,7 +129,6 @@ struct peer {
     u64 outgoing_directory;       /* and the directory */
     u64 outgoing_since_ns;        /* when it was: that process lived then */
     u64 outgoing_lost_ns;         /* when the last one closed; 0: none has */
-    u32 outgoing_version;         /* the protocol version agreed on it */
     u64 outgoing_frame_bytes_max; /* what the other side takes */
     bool outgoing_broken;         /* nothing more can be sent on it; the writer will close it */
     struct frame_out *queue_first;
@@ -155,7 +154,6 @@ struct peer {
     struct tls_stream *incoming_tls; /* of `incoming`, the reader's; NULL: it is plain */
     struct tls_stream *incoming_next_tls;
     u64 incoming_start;                     /* start counter shown on it */
-    u32 incoming_next_version;              /* the protocol version agreed on that */
     struct identity incoming_next_identity; /* what was shown on that */
 
     u64 messages_sent;
@@ -249,8 +247,7 @@ void writer_run(void *argument);
 
 /* Hands a connection whose hello was accepted to the peer's reader; `version` is the protocol's.
  * Thread: the acceptor. */
-void reader_give(struct peer *peer, const struct pending *pending, const struct hello *hello,
-                 u32 version);
+void reader_give(struct peer *peer, const struct pending *pending, const struct hello *hello);
 
 /* Records the limits in the peer's hello. Thread: the acceptor. */
 void peer_learn_limits(struct peer *peer, const struct hello *hello);

@@ -32,10 +32,8 @@ struct reader {
     struct peer *peer;
     int socket;
     struct tls_stream *tls; /* NULL: it is plain */
-    u32 frame_version;      /* as agreed, and what precedes a message then */
-    u32 prefix_size;
-    u32 wanted;      /* the size of the frame that was begun, or of its prefix */
-    u64 patience_ns; /* for how long it may still be waited for; 0: none was begun */
+    u32 wanted;             /* the size of the frame that was begun, or of its prefix */
+    u64 patience_ns;        /* for how long it may still be waited for; 0: none was begun */
     struct said ended;
     struct pulse heard; /* the newest AppendEntries or reply on this connection */
     u32 silent_bytes;   /* received since that was last posted */
@@ -208,13 +206,10 @@ static enum error_code read_large(struct reader *reader, u32 size, struct error 
 /* Deals with all frames that are whole. What is left is the beginning of one. */
 static enum error_code read_frames(struct reader *reader, struct error *error)
 {
-    while (reader->have - reader->at >= reader->prefix_size) {
+    while (reader->have - reader->at >= FRAME_PREFIX_SIZE) {
         const u8 *frame = reader->buffer + reader->at;
         u32 size;
         enum frame_type type;
-        if (frame[5] != reader->frame_version)
-            return error_set(error, ERROR_FORMAT, "frame of format version %u where %u was agreed",
-                             (unsigned)frame[5], reader->frame_version);
         enum error_code code =
             frame_size(frame, reader->peer->peers->options.frame_bytes_max, &size, &type, error);
         if (code == ERROR_NONE && type != FRAME_MESSAGE && type != FRAME_PUBLICATION)
@@ -235,7 +230,7 @@ static enum error_code read_frames(struct reader *reader, struct error *error)
         reader->patience_ns = 0;
     }
     if (reader->have > reader->at)
-        begin_frame(reader, reader->prefix_size);
+        begin_frame(reader, FRAME_PREFIX_SIZE);
     return ERROR_NONE;
 }
 
@@ -285,8 +280,6 @@ static bool next_connection(struct reader *reader)
             (void)shutdown(peer->incoming, SHUT_RDWR);
         reader->socket = peer->incoming;
         reader->tls = peer->incoming_tls;
-        reader->frame_version = frame_version_for(peer->incoming_next_version);
-        reader->prefix_size = frame_prefix_size(reader->frame_version);
     }
     mutex_unlock(&peer->lock);
     if (go_on)
@@ -340,8 +333,7 @@ void reader_run(void *argument)
     memory_free(reader);
 }
 
-void reader_give(struct peer *peer, const struct pending *pending, const struct hello *hello,
-                 u32 version)
+void reader_give(struct peer *peer, const struct pending *pending, const struct hello *hello)
 {
     mutex_lock(&peer->lock);
     /* One that was never read from is not missed: nobody has heard the peer on it. */
@@ -349,7 +341,6 @@ void reader_give(struct peer *peer, const struct pending *pending, const struct 
     tls_stream_destroy(peer->incoming_next_tls);
     peer->incoming_next = pending->socket;
     peer->incoming_next_tls = pending->tls;
-    peer->incoming_next_version = version;
     peer->incoming_next_identity = hello_identity(hello);
     if (peer->incoming >= 0)
         (void)shutdown(peer->incoming, SHUT_RDWR);

@@ -294,7 +294,7 @@ static void send_spoiled_locked(struct peer *peer, struct message *message, u32 
     if (fate.lost)
         return;
     struct frame_head head;
-    message_encode_for(message, peer->outgoing_version, &head);
+    message_encode(message, &head);
     if (fate.damaged)
         head.bytes[rng_range(&peer->chance, 0, head.size - 1)] ^= 1;
     if (fate.twice)
@@ -334,7 +334,7 @@ static bool send_locked(struct peer *peer, struct message *message, u64 payload_
         return true;
     }
     struct frame_head head;
-    message_encode_for(message, peer->outgoing_version, &head);
+    message_encode(message, &head);
     u32 whole = head.size + (u32)payload_size;
     if (is_chunk(message) || (message->kind == MESSAGE_FORWARD_REPLY && peer->bulk_first != NULL)) {
         bulk_put_locked(peer, message, &head, whole);
@@ -501,8 +501,7 @@ bool peer_publish(struct peer *peer, const struct frame_head *head,
     u64 bytes_max = peer->peers->options.queue_bytes_max / PUBLICATION_PARTS;
     u64 whole = head->size + (u64)bytes->size;
     mutex_lock(&peer->lock);
-    if (peer->member && peer->outgoing >= 0 && !peer->outgoing_broken &&
-        peer->outgoing_version >= PROTOCOL_PUBLICATIONS) {
+    if (peer->member && peer->outgoing >= 0 && !peer->outgoing_broken) {
         accepted =
             whole <= peer->outgoing_frame_bytes_max && peer->stream.queued_bytes <= bytes_max;
         is_sent = accepted;

@@ -151,7 +151,6 @@ static void publish(struct peer *peer, int socket, const struct hello *answer)
     peer->outgoing = socket;
     peer->outgoing_start = answer->start_count;
     peer->outgoing_start_id = answer->starts[0];
-    peer->outgoing_version = answer->version;
     peer->outgoing_frame_bytes_max = u64_min(own_max, its_max);
     peer->outgoing_directory = answer->directory_id;
     peer->outgoing_since_ns = clock_monotonic_ns();

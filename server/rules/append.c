@@ -211,9 +211,9 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     if (lost != NULL) {
         answer->result = APPEND_REFUSED_CONFLICT;
         answer->conflict = (struct entry_id){0, raft->commit_index + 1};
-        /* A leader that compares gets this reply first, so that it can raise the alarm too. */
-        raft->ahead_of_leader = trust_is_intact(raft, request->from) &&
-                                (!append->checks_commit || lost_commit_is_confirmed(raft, append));
+        /* The leader gets this reply first, so that it can raise the alarm too. */
+        raft->ahead_of_leader =
+            trust_is_intact(raft, request->from) && lost_commit_is_confirmed(raft, append);
         *why = lost;
         return !raft->ahead_of_leader;
     }

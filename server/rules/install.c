@@ -35,7 +35,7 @@ bool install_receive_chunk(struct raft *raft, const struct message *request, u64
     struct install_reply *answer = &reply->as.install_reply;
     answer->round = install->round;
     answer->result = INSTALL_CONTINUE;
-    disputed_install_note(raft, install, answer);
+    disputed_install_note(raft, install);
     if (install_is_outdated(raft, install->last)) {
         if (disputed_install_awaits_newer(raft, install))
             return true;
@@ -191,26 +191,24 @@ void install_begin(struct raft *raft, struct progress *progress)
     turn(raft, progress);
 }
 
-bool install_withholds(const struct raft *raft, const struct progress *progress)
+bool install_withholds(const struct raft *raft)
 {
-    return raft->divergence.own.verdict == DIGEST_DIVERGED ||
-           (divergence_is_suspect(&raft->divergence) && progress->ignores_marks);
+    return raft->divergence.own.verdict == DIGEST_DIVERGED;
 }
 
 bool install_is_blocked(const struct raft *raft, const struct progress *progress)
 {
-    return progress->snapshot_no_space || raft->snapshot_unusable ||
-           install_withholds(raft, progress);
+    return progress->snapshot_no_space || raft->snapshot_unusable || install_withholds(raft);
 }
 
-static bool can_repair(const struct raft *raft, const struct progress *progress)
+static bool can_repair(const struct raft *raft)
 {
-    return !install_withholds(raft, progress) && !raft->divergence.cannot_snapshot;
+    return !install_withholds(raft) && !raft->divergence.cannot_snapshot;
 }
 
 void install_begin_repair(struct raft *raft, struct progress *progress)
 {
-    if (progress->mode == PROGRESS_SNAPSHOT || !can_repair(raft, progress))
+    if (progress->mode == PROGRESS_SNAPSHOT || !can_repair(raft))
         return;
     if (raft->snapshot.last.index == 0) {
         raft->snapshot_unusable = true; /* takes the first one; the peer keeps asking */
@@ -223,7 +221,7 @@ void install_begin_repair(struct raft *raft, struct progress *progress)
 
 void install_continue_repair(struct raft *raft, struct progress *progress)
 {
-    if (!can_repair(raft, progress) || progress->snapshot_no_space) {
+    if (!can_repair(raft) || progress->snapshot_no_space) {
         progress->reading = 0;
         replicate_restart(raft, progress);
     } else if (raft->snapshot.last.index < progress->repair_index) {
@@ -302,7 +300,7 @@ enum replicate_verdict install_replicate(struct raft *raft, struct leadership *l
     if (progress->snapshot_ready && progress->reading == 0 && !progress->probe_sent &&
         progress->snapshot_offset < progress->snapshot.size && window_is_open(raft, progress)) {
         progress_begin_wait(progress, now_ns);
-        if (!waits_for_another(raft, progress) && !install_withholds(raft, progress)) {
+        if (!waits_for_another(raft, progress) && !install_withholds(raft)) {
             progress->reading = raft_order(raft);
             return REPLICATE_READ_SNAPSHOT;
         }
@@ -335,7 +333,7 @@ bool install_read_done(struct raft *raft, struct leadership *leadership, struct 
     }
     if (offset != progress->snapshot_offset || !progress->snapshot_ready || progress->probe_sent)
         return false;
-    if (install_withholds(raft, progress))
+    if (install_withholds(raft))
         return false; /* since the read was ordered */
     begin_install(raft, leadership, progress, now_ns, message);
     note_piece(progress, message->call, piece->size);
@@ -381,7 +379,6 @@ void install_reply(struct raft *raft, struct progress *progress, const struct me
         return;
     progress_answered(progress, reply, now_ns);
     progress->round_acked = u64_max(progress->round_acked, answer->round);
-    progress->ignores_marks = !answer->marks_copies;
     progress->snapshot_no_space = answer->result == INSTALL_NO_SPACE;
     /* An answer leads on if what it answers was said since the last turn: heartbeats may follow one
      * another faster than answers come. None from before counts, nor one that another has

@@ -11,7 +11,6 @@
  * follower has no space for them. The leader keeps them, and returns to them if the transfer is
  * blocked. A follower that has space for neither is offered both in turn.
  *
- * A follower of an older build, which never saw two pieces at once, does the same with them.
  *
  * The follower's part of the file is named by the snapshot's last entry, size and checksum. Another
  * name begins another file; the same one goes on where it was, whoever leads by then.
@@ -73,9 +72,9 @@ void snapshot_taken(struct raft *raft, const struct snapshot_point *point);
 
 /* ---- the leader ---- */
 
-/* Whether the peer must not get this server's state. If the log lacks its entries, it then needs
+/* Whether no peer may get this server's state. One whose entries the log lacks then needs
  * another leader (supply.h). */
-bool install_withholds(const struct raft *raft, const struct progress *progress);
+bool install_withholds(const struct raft *raft);
 
 /* Whether the peer cannot get the newest snapshot now. No optional transfer begins or continues. */
 bool install_is_blocked(const struct raft *raft, const struct progress *progress);

@@ -77,13 +77,12 @@ struct append_request {
     u64 lease_ns;   /* for so long the receiver is to vote for no one else (read_lease.h); 0: as it
                        likes */
     u64 checkpoint; /* sample the state digest at this index (divergence.h); 0: none */
-    enum digest_verdict verdict; /* on the receiver's state */
-    bool checks_commit;          /* the sender compares append_reply.committed (lost_commit.h) */
-    bool lacks_space;            /* the sender refuses growing writes (reserve.h) */
-    enum command_hold hold;      /* the sender's */
-    struct entry_id lacking;     /* such an entry that its log lacks; {0, 0}: none */
-    u64 busy_ns;                 /* not 0: a keep-alive, or one relayed (keep_alive.h) */
-    struct clock_offset offset;  /* of the receiver's wall clock (dates.h) */
+    enum digest_verdict verdict;     /* on the receiver's state */
+    bool lacks_space;                /* the sender refuses growing writes (reserve.h) */
+    enum command_hold hold;          /* the sender's */
+    struct entry_id lacking;         /* such an entry that its log lacks; {0, 0}: none */
+    u64 busy_ns;                     /* not 0: a keep-alive, or one relayed (keep_alive.h) */
+    struct clock_offset offset;      /* of the receiver's wall clock (dates.h) */
     struct priority_report priority; /* the sender's (priority.h) */
 };
 
@@ -154,9 +153,8 @@ enum install_result {
 /* INSTALL_SNAPSHOT_REPLY. */
 struct install_reply {
     enum install_result result;
-    bool marks_copies; /* the sender honours install_request.disputed */
-    u64 next_offset;   /* the first byte that it lacks */
-    u64 round;         /* the request's; 0 if refused for its term */
+    u64 next_offset; /* the first byte that it lacks */
+    u64 round;       /* the request's; 0 if refused for its term */
 };
 
 /* FORWARD: a follower hands its clients' commands to the leader, writes or reads. The commands are
@@ -198,7 +196,7 @@ struct unrecognised {
     enum distrust why;
     u64 readmitted;    /* the newest readmission of it that the sender knows of: before another one
                           this says nothing */
-    u64 start_id;      /* random ID of that start; 0: not sent, by an older release */
+    u64 start_id;      /* random ID of that start */
     u64 configuration; /* index of the sender's committed configuration, of which it is a member;
                           0: not sent */
     struct directory_start

@@ -239,7 +239,6 @@ static void begin_append(struct raft *raft, struct leadership *leadership,
     append->prev = (struct entry_id){log_term_at(&raft->log, first - 1), first - 1};
     append->leader_commit = raft->commit_index;
     append->round = leadership->round;
-    append->checks_commit = true;
     append->lacks_space = leadership->lacks_space;
     append->hold = leadership->hold;
     append->priority = priority_report(raft);
@@ -661,7 +660,6 @@ void replicate_disconnected(struct progress *progress)
 void replicate_connected(struct raft *raft, struct progress *progress)
 {
     progress->timed_call = 0;
-    progress->ignores_marks = false;
     if (progress->mode == PROGRESS_SNAPSHOT) {
         install_ask_again(raft, progress);
         progress->sent_ns = 0;

@@ -136,7 +136,6 @@ struct progress {
     u64 snapshot_held;             /* how much of the file it said last that it has */
     u64 snapshot_call;             /* replies to calls before this one lead no further */
     bool snapshot_ready;           /* it has said where to go on */
-    bool ignores_marks;            /* it runs a release that would count a copy as a witness */
     bool snapshot_no_space;        /* it had no space for one, and has refused no entries since */
     struct piece_in_flight pieces[PIECES_IN_FLIGHT_MAX]; /* ring, oldest first */
     u32 piece_first;

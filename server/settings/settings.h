@@ -170,9 +170,6 @@ bool size_defaults_host_is_small(u64 memory_bytes, const char *directory);
 /* Chooses the sizes that were not set, from the other values. */
 void size_defaults_apply(struct settings_values *values);
 
-/* The smaller defaults, which earlier releases have, for the sizes that were not set; else 0. */
-struct member_limits size_defaults_of_old_members(const struct size_defaults *defaults);
-
 /* Records that other hosts can reach the peer port, and validates the settings (`context`) with
  * that, now and at every change. Errors: ERROR_CONFIG. */
 WARN_UNUSED enum error_code settings_allow_exposure(void *context, const char *address,

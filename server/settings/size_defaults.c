@@ -47,9 +47,3 @@ void size_defaults_apply(struct settings_values *values)
         clients->limits.value_bytes_max = fits && wants_large ? VALUE_LARGE : VALUE_SMALL;
     }
 }
-
-struct member_limits size_defaults_of_old_members(const struct size_defaults *defaults)
-{
-    return (struct member_limits){.command_bytes = defaults->for_input ? INPUT_SMALL : 0,
-                                  .value_bytes = defaults->for_value ? VALUE_SMALL : 0};
-}

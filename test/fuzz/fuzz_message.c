@@ -64,7 +64,6 @@ static bool bodies_equal(const struct message *a, const struct message *b)
         return installs_equal(&a->as.install_request, &b->as.install_request);
     case MESSAGE_INSTALL_SNAPSHOT_REPLY:
         return a->as.install_reply.result == b->as.install_reply.result &&
-               a->as.install_reply.marks_copies == b->as.install_reply.marks_copies &&
                a->as.install_reply.next_offset == b->as.install_reply.next_offset &&
                a->as.install_reply.round == b->as.install_reply.round;
     case MESSAGE_UNRECOGNISED:

@@ -23,7 +23,7 @@ static u32 level_of_all(const struct raft *raft)
 }
 
 /* Whether any member may be holding the feature level. Silence counts as a hold, because a rise
- * cannot be undone. Builds below level 10 do not report theirs. */
+ * cannot be undone. */
 static bool is_level_held(const struct raft *raft, const struct leadership *leadership)
 {
     /* Without membership changes, a member that has died would hold the level permanently. */
@@ -31,9 +31,7 @@ static bool is_level_held(const struct raft *raft, const struct leadership *lead
         return raft->holds_feature_level;
     for (u32 p = 0; p < raft->configuration.count; p++) {
         const struct progress *peer = &leadership->peers[p];
-        const struct peer_trust *met = trust_peer(raft, peer->id);
-        bool reports = met != NULL && met->shown.feature >= FEATURE_VOLUME;
-        if (reports && (peer->gone || !peer->allows_upgrade))
+        if (trust_peer(raft, peer->id) != NULL && (peer->gone || !peer->allows_upgrade))
             return true;
     }
     return raft->holds_feature_level;

@@ -96,7 +96,7 @@ enum distrust rollback_meet(struct trust *trust, const struct configuration *mem
         bool lacks_id = met->start_id != 0 && shown->starts[since] == 0;
         return lacks_id ? DISTRUST_SET_BACK : follow(met, shown, shown->starts[since], remember);
     }
-    if (met->start_id == 0 || shown->feature < FEATURE_VOTER_IDS) /* it cannot answer */
+    if (met->start_id == 0)
         return follow(met, shown, 0, remember);
     return DISTRUST_UNVERIFIED;
 }

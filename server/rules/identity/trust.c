@@ -325,22 +325,20 @@ void trust_tell_again(struct raft *raft, server_id id)
         peer->report_ns = 0;
 }
 
-/* A server without any configuration must believe an older release, which sends no index. */
 static bool is_from_intact_member(const struct raft *raft, const struct message *report)
 {
     const struct configuration *committed = committed_configuration(raft);
     if (!trust_is_intact(raft, report->from))
         return false;
-    return committed->index == 0 || report->as.unrecognised.configuration > committed->index ||
+    return report->as.unrecognised.configuration > committed->index ||
            configuration_member(committed, report->from) != NULL;
 }
 
-/* A report may be delayed, or meant for a copy. Older releases send no start ID. */
+/* A report may be delayed, or meant for a copy. */
 static bool is_about_this_start(const struct identity *own, const struct unrecognised *report)
 {
     return report->directory_id == own->directory_id && report->start_count == own->start_count &&
-           (report->start_id == 0 || report->start_id == own->starts[0]) &&
-           report->readmitted >= own->readmitted;
+           report->start_id == own->starts[0] && report->readmitted >= own->readmitted;
 }
 
 /* Whether the committed log names this very directory. Only a later readmission can name another.
@@ -357,7 +355,6 @@ bool trust_take_report(struct raft *raft, const struct message *message)
 {
     const struct unrecognised *report = &message->as.unrecognised;
     struct identity *own = &raft->trust.own;
-    /* Older releases also echo the server's own statement, as DISTRUST_TOLD. */
     bool is_evidence = report->why == DISTRUST_OTHER_DIRECTORY ||
                        report->why == DISTRUST_SET_BACK || report->why == DISTRUST_LOST_ENTRIES;
     if (own->non_voter || !is_evidence || !is_about_this_start(own, report) ||

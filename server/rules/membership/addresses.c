@@ -59,8 +59,7 @@ static bool answered_at_its_line(const struct address_book *book, const struct i
 bool addresses_allow_join(const struct address_book *book, const struct origin *own,
                           const struct introduction *from)
 {
-    /* Up to 0.2.0, a reply to an empty server carries no address. */
-    if (!own->automatic || from->addresses.count == 0)
+    if (!own->automatic)
         return true;
     for (u32 p = 0; p < book->lines->count; p++) {
         const struct member *line = &book->lines->members[p];

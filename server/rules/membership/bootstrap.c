@@ -87,8 +87,6 @@ bool bootstrap_is_unconfirmed(const struct raft *raft)
 bool bootstrap_is_superseded(const struct raft *raft, const struct introduction *from)
 {
     const struct identity *own = &raft->trust.own;
-    /* Older builds do not send the directory, but they dial only their members. */
-    bool is_named = from->named_directory != 0 || from->identity.feature < FEATURE_QUOTAS;
     return bootstrap_is_unconfirmed(raft) && !from->identity.blank &&
-           from->identity.incarnation != own->incarnation && is_named;
+           from->identity.incarnation != own->incarnation && from->named_directory != 0;
 }

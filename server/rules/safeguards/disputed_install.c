@@ -1,10 +1,8 @@
 /* disputed_install.c - see disputed_install.h. */
 #include "server/rules/safeguards/disputed_install.h"
 
-void disputed_install_note(struct raft *raft, const struct install_request *install,
-                           struct install_reply *reply)
+void disputed_install_note(struct raft *raft, const struct install_request *install)
 {
-    reply->marks_copies = true;
     if (install->disputed && install->last.index <= raft->log.durable_index &&
         log_holds(&raft->log, install->last))
         raft->commit_index = u64_max(raft->commit_index, install->last.index);

@@ -6,8 +6,7 @@
 
 /* Call this first for each chunk. A server that has the entries of a disputed snapshot commits
  * them, so that it applies them itself and its digest stays independent evidence. */
-void disputed_install_note(struct raft *raft, const struct install_request *install,
-                           struct install_reply *reply);
+void disputed_install_note(struct raft *raft, const struct install_request *install);
 
 /* For an outdated snapshot: whether this server is being repaired, and waits for a newer one. */
 bool disputed_install_awaits_newer(const struct raft *raft, const struct install_request *install);

@@ -6,8 +6,7 @@
  *
  * Each reply names the follower's last committed entry. A leader that lacks it ignores the
  * follower's replies and reports that in its requests. The follower then stops, with its log
- * unchanged. Under a leader of an older release, which does not compare, it stops on its own
- * evidence. It only refuses a leader that it knows to be a stale copy (trust.h): that one may have
+ * unchanged. It only refuses a leader that it knows to be a stale copy (trust.h): that one may have
  * elected itself under an old configuration, and proves nothing about the majority.
  *
  * Not detected: the leader's log has reached that index with the same term, or has been compacted

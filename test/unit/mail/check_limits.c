@@ -38,17 +38,4 @@ START_TEST(limits_arguments__wide_commands_wait_for_all_members)
 }
 END_TEST
 
-START_TEST(limits_assume__holds_until_all_members_announce_limits)
-{
-    struct limits limits;
-    limits_init(&limits, &own);
-    limits_assume(&limits, &(struct member_limits){.command_bytes = 600});
-    ck_assert_uint_eq(limits_command_bytes(&limits), 600);
-    ck_assert_uint_eq(limits_value_bytes(&limits), 500);
-    limits_allow_wide(&limits);
-    ck_assert_uint_eq(limits_command_bytes(&limits), 1000);
-    limits_deinit(&limits);
-}
-END_TEST
-
 UNIT_MAIN("limits")

@@ -212,7 +212,7 @@ START_TEST(peers_publish__no_more_than_a_part_of_the_queue)
     struct house *house = house_create(2);
     int listener = raw_listen(house->port[1]);
     node_start(house, 0);
-    int fd = raw_accept(listener, house, PROTOCOL_VERSION_MAX);
+    int fd = raw_accept(listener, house);
     node_await(&house->node[0], MAIL_CONNECTED, 2);
     char *message = memory_alloc_zero(1, SIZE + 1);
     memset(message, 'x', SIZE);
@@ -223,24 +223,6 @@ START_TEST(peers_publish__no_more_than_a_part_of_the_queue)
     ck_assert_uint_le(status.queue_bytes, house->options.queue_bytes_max / 2);
     ck_assert(send_numbered(&house->node[0], 2, 1, SIZE));
     memory_free(message);
-    close(fd);
-    close(listener);
-    house_destroy(house);
-}
-END_TEST
-
-START_TEST(peers_publish__not_to_a_server_from_before)
-{
-    struct house *house = house_create(2);
-    int listener = raw_listen(house->port[1]);
-    node_start(house, 0);
-    int fd = raw_accept(listener, house, PROTOCOL_PUBLICATIONS - 1);
-    node_await(&house->node[0], MAIL_CONNECTED, 2);
-    ck_assert_uint_eq(publish(&house->node[0], "news", "unheard"), 0);
-    ck_assert(send_numbered(&house->node[0], 2, 1, 10));
-    u8 prefix[FRAME_PREFIX_SIZE];
-    ck_assert_int_eq(recv(fd, prefix, sizeof(prefix), MSG_WAITALL), sizeof(prefix));
-    ck_assert_uint_eq(prefix[4], FRAME_MESSAGE);
     close(fd);
     close(listener);
     house_destroy(house);

@@ -140,37 +140,6 @@ static struct hello hello_sample(void)
     };
 }
 
-/* Offset by offset, as a server of before reads it. */
-START_TEST(message_encode_for__the_first_protocol_version)
-{
-    for (int kind = MESSAGE_NONE + 1; kind < MESSAGE_KIND_END; kind++) {
-        struct message sent = sample((enum message_kind)kind);
-        struct frame_head head;
-        message_encode_for(&sent, 1, &head);
-        u32 payload = (u32)message_payload_size(&sent);
-        struct block *frame = block_create(head.size + payload);
-        memcpy(frame->data, head.bytes, head.size);
-        u8 *to = frame->data + head.size;
-        for (u32 i = 0; i < sent.span_count; to += sent.spans[i++].size)
-            memcpy(to, sent.spans[i].data, sent.spans[i].size);
-        ck_assert_uint_eq(load_u32(frame->data), frame->size - 4);
-        ck_assert_uint_eq(frame->data[4], FRAME_MESSAGE);
-        ck_assert_uint_eq(frame->data[5], 1);
-        ck_assert_uint_eq(load_u16(frame->data + 6), head.size - 12);
-        u32 crc = crc32c(crc32c(0, frame->data, 8), frame->data + 12, frame->size - 12);
-        ck_assert_uint_eq(load_u32(frame->data + 8), crc);
-        struct message got;
-        struct error error;
-        ck_assert_int_eq(message_decode(frame, frame->size, &got, &error), ERROR_NONE);
-        ck_assert_int_eq(got.kind, sent.kind);
-        check_same_body(&sent, &got);
-        message_release(&got);
-        block_release(frame);
-        message_release(&sent);
-    }
-}
-END_TEST
-
 _Static_assert(ANSWER_IS_RESULT == 0x80000000, "frozen at level 11");
 
 START_TEST(message_encode__version_report_has_the_bytes_of_level_11)

@@ -22,7 +22,7 @@ START_TEST(handshake__every_refusal_says_why)
         "server 7 is not a member here",
         "server 1 is this server itself",
         "initialised with another configuration",
-        "no common protocol version: 1 to 3 here, 4 to 9 there",
+        "no common protocol version: 3 to 3 here, 4 to 9 there",
     };
     struct house *house = house_create(3);
     node_start(house, 0);
@@ -172,20 +172,11 @@ static void seal_prefix(struct frame_head *head)
     store_u32(head->bytes + 12, crc32c(0, head->bytes, 12));
 }
 
-/* A hello as servers say it that know only the first protocol version. */
-static struct hello hello_of_before(const struct house *house)
-{
-    struct hello hello = raw_identity(house, 2, 1);
-    hello.version_max = 1;
-    hello.limits = (struct member_limits){0};
-    return hello;
-}
-
-static u32 vote_frame(u32 protocol_version, u64 call, struct frame_head *head)
+static u32 vote_frame(u64 call, struct frame_head *head)
 {
     struct message message = {
         .kind = MESSAGE_REQUEST_VOTE, .from = 2, .to = 1, .term = 1, .call = call};
-    message_encode_for(&message, protocol_version, head);
+    message_encode(&message, head);
     return head->size;
 }
 
@@ -197,7 +188,7 @@ START_TEST(reader__one_flipped_bit_in_the_length_is_seen_at_once)
     for (u32 bit = 0; bit < 32; bit++) {
         int fd = raw_peer(house);
         struct frame_head head;
-        (void)vote_frame(PROTOCOL_VERSION_MAX, 1, &head);
+        (void)vote_frame(1, &head);
         head.bytes[bit / 8] ^= (u8)(1 << bit % 8);
         raw_send(fd, head.bytes, head.size);
         raw_await_end(fd);
@@ -212,13 +203,11 @@ START_TEST(reader__a_frame_that_does_not_go_on_ends_the_connection)
     struct house *house = house_create(2);
     node_start(house, 0);
     for (u32 large = 0; large < 2; large++) {
-        int fd = raw_connect(house->port[0]);
-        struct hello hello = hello_of_before(house);
-        ck_assert_uint_eq(raw_greet(fd, &hello).version, 1);
+        int fd = raw_peer(house);
         struct frame_head head;
-        (void)vote_frame(1, 1, &head);
-        /* Nothing covers these four bytes alone: too many bytes are waited for. */
-        head.bytes[large ? 2 : 1] ^= 1;
+        (void)vote_frame(1, &head);
+        head.bytes[large ? 2 : 1] ^= 1; /* announces more bytes than follow */
+        seal_prefix(&head);
         raw_send(fd, head.bytes, head.size);
         raw_await_end(fd);
         node_await(&house->node[0], MAIL_DISCONNECTED, 2);
@@ -236,38 +225,43 @@ START_TEST(reader__a_frame_that_does_not_go_on_ends_the_connection)
 }
 END_TEST
 
-START_TEST(handshake__with_a_server_from_before)
+START_TEST(handshake__refuses_a_build_below_the_oldest_level)
 {
+    static const char why[] =
+        "server 2 runs release 0.4.0 or earlier: upgrade all servers to 0.6.0 "
+        "first, or stop all servers and start them on the new release";
     struct house *house = house_create(2);
-    node_start(house, 0);
-    /* What it sends is read, and frames of the other version are not. */
-    int fd = raw_connect(house->port[0]);
-    struct hello hello = hello_of_before(house);
-    ck_assert_uint_eq(raw_greet(fd, &hello).version, 1);
-    struct frame_head head;
-    raw_send(fd, head.bytes, vote_frame(1, 9, &head));
-    struct mail *mail = node_take(&house->node[0], MAIL_REQUEST_VOTE);
-    ck_assert_uint_eq(mail->as.message.call, 9);
-    mail_destroy(mail);
-    raw_send(fd, head.bytes, vote_frame(2, 10, &head));
-    raw_await_end(fd);
-    node_await(&house->node[0], MAIL_DISCONNECTED, 2);
-    /* What is sent to it is a frame of the first version. */
     int listener = raw_listen(house->port[1]);
-    int other = raw_accept(listener, house, 1);
-    node_await(&house->node[0], MAIL_CONNECTED, 2);
-    struct message message = {
-        .kind = MESSAGE_REQUEST_VOTE, .from = 1, .to = 2, .term = 1, .call = 11};
-    ck_assert(peers_transport(house->node[0].peers)
-                  ->ops->send(peers_transport(house->node[0].peers), &message));
-    u8 frame[FRAME_HEAD_SIZE_MAX];
-    message.from = 1;
-    struct frame_head wanted;
-    message_encode_for(&message, 1, &wanted);
-    ck_assert_int_eq(recv(other, frame, wanted.size, MSG_WAITALL), (ssize_t)wanted.size);
-    ck_assert_mem_eq(frame, wanted.bytes, wanted.size);
-    close(other);
+    node_start(house, 0);
+    struct hello hello = raw_identity(house, 2, 1);
+    hello.feature = FEATURE_OLDEST_PEER - 1;
+
+    /* The old build accepts this server's call. */
+    int accepted = raw_await_hello(listener);
+    struct hello reply = hello;
+    reply.version = PROTOCOL_VERSION_MAX;
+    struct frame_head head;
+    hello_encode(&reply, true, &head);
+    raw_send(accepted, head.bytes, head.size);
+    raw_await_end(accepted);
+    node_await_line(&house->node[0], why);
     close(listener);
+
+    /* It calls, with this protocol version and with the first. */
+    for (u32 version = 1; version <= PROTOCOL_VERSION_MAX; version += 2) {
+        hello.version_min = 1;
+        hello.version_max = version;
+        int fd = raw_connect(house->port[0]);
+        struct hello answer = raw_greet(fd, &hello);
+        ck_assert_uint_eq(answer.version, 0);
+        ck_assert_str_eq(answer.refusal, why);
+        raw_await_end(fd);
+    }
+
+    hello.feature = FEATURE_OLDEST_PEER;
+    int fd = raw_connect(house->port[0]);
+    ck_assert_uint_eq(raw_greet(fd, &hello).version, PROTOCOL_VERSION_MAX);
+    close(fd);
     house_destroy(house);
 }
 END_TEST
@@ -296,20 +290,13 @@ START_TEST(handshake__limits_are_told_and_the_smaller_holds)
     ck_assert_uint_eq(limits_value_bytes(&limits), MIB);
     ck_assert_uint_eq(node_lines_with(&house->node[0], "the smaller limit applies"), 2);
     ck_assert_uint_eq(node_lines_with(&house->node[0], "max-value-bytes is 8388608 here"), 1);
-    /* It was given the same as the others; so was a third, which is from before and says nothing.
-     */
+    /* It was given the same as the others. */
     hello.limits.value_bytes = 8 * MIB;
     int fd = raw_connect(house->port[0]);
     (void)raw_greet(fd, &hello);
     close(fd);
     node_await(&house->node[0], MAIL_DISCONNECTED, 2);
     ck_assert_uint_eq(limits_value_bytes(&limits), 8 * MIB);
-    hello = hello_of_before(house);
-    fd = raw_connect(house->port[0]);
-    (void)raw_greet(fd, &hello);
-    close(fd);
-    node_await(&house->node[0], MAIL_DISCONNECTED, 2);
-    ck_assert_uint_eq(limits_command_bytes(&limits), 16 * MIB);
     house_destroy(house);
     limits_deinit(&limits);
 }

@@ -73,12 +73,12 @@ START_TEST(addresses_allow_join__believes_a_dialled_ip_address_but_no_name)
 }
 END_TEST
 
-START_TEST(addresses_allow_join__when_told_to_or_the_peer_is_older)
+START_TEST(addresses_allow_join__a_stranger_only_when_told_to)
 {
     struct introduction from = peer("ppp", "ppp", &automatic, NULL);
     ck_assert(addresses_allow_join(book("sss", ""), &(struct origin){0}, &from));
     from.addresses.count = 0;
-    ck_assert(addresses_allow_join(book("sss", ""), &automatic, &from));
+    ck_assert(!addresses_allow_join(book("sss", ""), &automatic, &from));
 }
 END_TEST
 

@@ -121,7 +121,7 @@ START_TEST(append_entries__overlap_appends_only_what_is_new)
 }
 END_TEST
 
-START_TEST(append_entries__a_conflict_with_a_committed_entry_is_a_bug_and_changes_nothing)
+START_TEST(append_entries__a_conflict_with_a_committed_entry_is_refused_and_changes_nothing)
 {
     raft_of(&raft, 3, 1, "1 2 2");
     raft.commit_index = 2;
@@ -129,6 +129,9 @@ START_TEST(append_entries__a_conflict_with_a_committed_entry_is_a_bug_and_change
     struct message message = append_of(2, 3, (struct entry_id){1, 1}, "3", 0);
     struct message reply;
     const char *why = "";
+    ck_assert(append_entries(&raft, &message, UINT64_MAX, T_MS, &reply, &why));
+    ck_assert_int_eq(reply.as.append_reply.result, APPEND_REFUSED_CONFLICT);
+    message.as.append_request.lacking = reply.as.append_reply.committed;
     ck_assert(!append_entries(&raft, &message, UINT64_MAX, T_MS, &reply, &why));
     ck_assert_ptr_nonnull(strstr(why, "committed"));
     ck_assert_str_eq(terms_of(&raft.log), "1 2 2");

@@ -347,6 +347,7 @@ START_TEST(trust_settle__draws_after_the_commit_and_campaigns_after_the_record)
     struct message told = {.kind = MESSAGE_UNRECOGNISED, .from = 3, .to = 2};
     told.as.unrecognised =
         (struct unrecognised){.directory_id = 999, .start_count = 1, .why = DISTRUST_SET_BACK};
+    told.as.unrecognised.start_id = raft.trust.own.starts[0];
     ck_assert(!trust_take_report(&raft, &told));
     told.as.unrecognised.readmitted = 3;
     ck_assert(trust_take_report(&raft, &told));

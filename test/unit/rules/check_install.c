@@ -265,7 +265,8 @@ START_TEST(append_entries__another_term_at_the_base_contradicts_what_is_committe
     struct message message = append_of(2, 4, (struct entry_id){4, 5}, "4", 5);
     struct message reply;
     const char *why = NULL;
-    ck_assert(!append_entries(&raft, &message, UINT64_MAX, T_MS, &reply, &why));
+    ck_assert(append_entries(&raft, &message, UINT64_MAX, T_MS, &reply, &why));
+    ck_assert_int_eq(reply.as.append_reply.result, APPEND_REFUSED_CONFLICT);
     ck_assert_ptr_nonnull(why);
     message_release(&message);
     release();

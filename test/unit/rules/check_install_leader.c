@@ -440,25 +440,12 @@ START_TEST(install_reply__after_an_install_the_peer_gets_even_slow_entries)
 }
 END_TEST
 
-START_TEST(install_read_done__sends_no_disputed_state_to_a_release_without_marks)
-{
-    begin_to_send();
-    struct message message = install_to(2, T_BEGIN);
-    answers(&message, INSTALL_CONTINUE, 0, T_BEGIN);
-    wants_piece(2, 0, T_BEGIN);
-    raft.divergence.own.verdict = DIGEST_DISPUTED;
-    ck_assert(!read_piece(2, 0, PIECE, T_BEGIN, &message));
-    release();
-}
-END_TEST
-
 START_TEST(install_read_done__marks_the_chunk_once_a_dispute_has_begun)
 {
     begin_to_send();
     struct message message = install_to(2, T_BEGIN);
     ck_assert(!message.as.install_request.disputed);
     answers(&message, INSTALL_CONTINUE, 0, T_BEGIN);
-    peer(2)->ignores_marks = false;
     wants_piece(2, 0, T_BEGIN);
     raft.divergence.own.verdict = DIGEST_DISPUTED;
     ck_assert(read_piece(2, 0, PIECE, T_BEGIN, &message));

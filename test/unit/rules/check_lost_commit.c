@@ -3,9 +3,8 @@
 #include "server/rules/safeguards/lost_commit.h"
 #include "test/unit/support/leader_unit.h"
 
-static const struct append_request older = {.checks_commit = false};
-static const struct append_request checking = {.checks_commit = true};
-static const struct append_request confirming = {.checks_commit = true, .lacking = {2, 5}};
+static const struct append_request checking = {0};
+static const struct append_request confirming = {.lacking = {2, 5}};
 
 /* A follower of term 3 that has committed and compacted five entries of term 2. */
 static void follow_with_compacted_log(void)
@@ -23,7 +22,6 @@ static bool receive(struct entry_id prev, const char *terms, struct append_reque
     struct message request = append_of(2, 3, prev, terms, 0);
     struct message reply;
     const char *why;
-    request.as.append_request.checks_commit = leader.checks_commit;
     request.as.append_request.lacking = leader.lacking;
     bool continues = append_entries(&raft, &request, UINT64_MAX, T_MS, &reply, &why);
     *answer = reply.as.append_reply;
@@ -47,14 +45,11 @@ START_TEST(append_entries__acknowledges_no_entry_that_its_snapshot_contradicts)
 }
 END_TEST
 
-START_TEST(append_entries__stops_on_the_word_of_the_leader_or_under_an_older_one)
+START_TEST(append_entries__stops_on_the_word_of_the_leader)
 {
     struct append_reply answer;
     follow_with_compacted_log();
     ck_assert(!receive((struct entry_id){2, 2}, "", confirming, &answer));
-    ck_assert(raft.ahead_of_leader);
-    raft.ahead_of_leader = false;
-    ck_assert(!receive((struct entry_id){2, 2}, "3", older, &answer));
     ck_assert(raft.ahead_of_leader);
     release();
 }
@@ -66,7 +61,7 @@ START_TEST(append_entries__does_not_stop_for_a_leader_that_is_a_stale_copy)
     follow_with_compacted_log();
     (void)trust_meet(&raft, 2, &(struct identity){.directory_id = 7, .start_count = 2});
     (void)trust_meet(&raft, 2, &(struct identity){.directory_id = 7, .start_count = 1});
-    ck_assert(receive((struct entry_id){2, 2}, "3", older, &answer));
+    ck_assert(receive((struct entry_id){2, 2}, "3", checking, &answer));
     ck_assert_int_eq(answer.result, APPEND_REFUSED_CONFLICT);
     ck_assert(receive((struct entry_id){2, 2}, "", confirming, &answer));
     ck_assert_int_eq(answer.result, APPEND_REFUSED_CONFLICT);

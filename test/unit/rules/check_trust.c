@@ -106,17 +106,6 @@ START_TEST(rollback__a_non_voter_shows_a_mismatch_before_it_has_answered)
 }
 END_TEST
 
-START_TEST(rollback__an_older_release_is_compared_by_the_number_of_starts)
-{
-    raft_of(&raft, 3, 1, "1");
-    (void)meet(2, start_of(7, 100, 5));
-    (void)meet(2, start_of(7, 100, 50));
-    ck_assert(trust_counts(&raft, 2));
-    ck_assert_int_eq(meet(2, start_of(7, 100, 30)).distrust, DISTRUST_SET_BACK);
-    release();
-}
-END_TEST
-
 /* ---- meeting ---- */
 
 START_TEST(trust_meet__who_is_new_is_believed_and_remembered)
@@ -386,17 +375,18 @@ START_TEST(trust_take_report__minded_by_the_one_it_is_about)
 {
     raft_of(&raft, 3, 1, "1");
     raft.trust.own = start_of(8, 500, 3);
+    u64 start_id = raft.trust.own.starts[0];
     struct message message = {.kind = MESSAGE_UNRECOGNISED, .from = 2, .to = 1, .term = 99};
-    message.as.unrecognised =
-        (struct unrecognised){.directory_id = 8, .start_count = 2, .why = DISTRUST_SET_BACK};
+    message.as.unrecognised = (struct unrecognised){
+        .directory_id = 8, .start_count = 2, .start_id = start_id, .why = DISTRUST_SET_BACK};
     ck_assert_int_eq(check_term(&raft, &message, true), TERM_CURRENT); /* whatever its term */
     ck_assert(!trust_take_report(&raft, &message));
-    message.as.unrecognised =
-        (struct unrecognised){.directory_id = 7, .start_count = 3, .why = DISTRUST_SET_BACK};
+    message.as.unrecognised = (struct unrecognised){
+        .directory_id = 7, .start_count = 3, .start_id = start_id, .why = DISTRUST_SET_BACK};
     ck_assert(!trust_take_report(&raft, &message));
     ck_assert(!raft.trust.own.non_voter);
-    message.as.unrecognised =
-        (struct unrecognised){.directory_id = 8, .start_count = 3, .why = DISTRUST_SET_BACK};
+    message.as.unrecognised = (struct unrecognised){
+        .directory_id = 8, .start_count = 3, .start_id = start_id, .why = DISTRUST_SET_BACK};
     /* The word of a stranger is none: of one that was wiped itself, or is no server of ours. */
     (void)meet(2, start_of(7, 100, 3));
     (void)meet(2, start_of(9, 700, 1));
@@ -416,14 +406,14 @@ static struct message report_from(server_id sender, enum distrust why)
     raft_of(&raft, 3, 1, "1");
     raft.trust.own = start_of(8, 500, 3);
     struct message report = {.kind = MESSAGE_UNRECOGNISED, .from = sender, .to = 1};
-    report.as.unrecognised = (struct unrecognised){.directory_id = 8, .start_count = 3, .why = why};
+    report.as.unrecognised = (struct unrecognised){
+        .directory_id = 8, .start_count = 3, .start_id = raft.trust.own.starts[0], .why = why};
     return report;
 }
 
 START_TEST(trust_take_report__needs_a_member_of_the_newer_configuration)
 {
     struct message report = report_from(4, DISTRUST_SET_BACK);
-    ck_assert(!trust_take_report(&raft, &report)); /* an older release sends no index */
     report.as.unrecognised.configuration = raft.configuration.index;
     ck_assert(!trust_take_report(&raft, &report));
     report.as.unrecognised.configuration++;

@@ -291,7 +291,8 @@ END_TEST
 static void identify(struct node *node, const struct configuration *configuration)
 {
     struct transport *transport = peers_transport(node->peers);
-    const struct identity own = {.directory_id = 1000, .start_count = 1, .starts = {1}};
+    const struct identity own = {
+        .directory_id = 1000, .start_count = 1, .starts = {1}, .feature = FEATURE_NEWEST};
     transport->ops->identify(transport, &own, configuration);
 }
 

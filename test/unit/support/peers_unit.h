@@ -184,6 +184,7 @@ UNIT_HELPER void node_start(struct house *house, u32 which)
     house->options.identity.from = which + 1;
     house->options.identity.directory_id = 1000 + which;
     house->options.identity.start_count++;
+    house->options.identity.feature = FEATURE_NEWEST;
     node->closed = false;
     struct error error;
     enum error_code code = ERROR_UNAVAILABLE;
@@ -417,14 +418,12 @@ UNIT_HELPER int raw_await_hello(int listener)
     }
 }
 
-/* Takes server 1's connection in server 2's place, and shakes hands as one of that protocol version
- * does. */
-UNIT_HELPER int raw_accept(int listener, const struct house *house, u32 version)
+/* Takes server 1's connection in server 2's place, and shakes hands. */
+UNIT_HELPER int raw_accept(int listener, const struct house *house)
 {
     int fd = raw_await_hello(listener);
     struct hello answer = raw_identity(house, 2, 1);
-    answer.version_max = version;
-    answer.version = version;
+    answer.version = PROTOCOL_VERSION_MAX;
     struct frame_head head;
     hello_encode(&answer, true, &head);
     raw_send(fd, head.bytes, head.size);
