@@ -28,6 +28,19 @@ void publication_destroy(struct publication *publication)
     memory_free(publication);
 }
 
+bool publication_address(const struct publication *publication, server_id to,
+                         struct publication *copy)
+{
+    *copy = *publication;
+    copy->addressees = NULL;
+    copy->addressee_count = 0;
+    for (u32 i = 0; i < publication->addressee_count; i++)
+        if (publication->addressees[i] == to)
+            return true;
+    copy->receipt = 0;
+    return publication->kind != PUBLICATION_RECEIPT;
+}
+
 void publications_init(struct publications *publications, u64 bytes_max)
 {
     *publications = (struct publications){.bytes_max = bytes_max};
@@ -73,7 +86,8 @@ static u64 weight(const struct publication *publication)
 static struct publication_queue *queue_of(struct publications *publications,
                                           const struct publication *publication)
 {
-    return publication->counts ? &publications->control : &publications->messages;
+    bool is_control = publication->counts || publication->kind == PUBLICATION_RECEIPT;
+    return is_control ? &publications->control : &publications->messages;
 }
 
 static bool await_space_locked(struct publications *publications,

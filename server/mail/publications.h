@@ -2,7 +2,8 @@
  *
  * Messages from peers and from applied entries wait here for the client port. If the queue is
  * full, the producer waits while the port makes progress. Otherwise a gap replaces the message.
- * Control messages, which have `counts` set, have deadlines and therefore a queue of their own.
+ * Control messages, which are receipts or have `counts` set, have deadlines and therefore a queue
+ * of their own.
  *
  * Thread: any. Locks: its own, a leaf. */
 #ifndef MAILRAFT_MAIL_PUBLICATIONS_H
@@ -12,11 +13,12 @@
 #include "common/sync.h"
 
 enum publication_kind {
-    PUBLICATION_SINGLE, /* the only kind that may be sent below FEATURE_VOLUME */
-    PUBLICATION_BATCH,  /* for each message: u8 sharded, u32 channel size, u32 size, both texts */
-    PUBLICATION_PAUSE,  /* the sender's port is behind: send no batch for PUBLICATION_PAUSE_NS */
-    PUBLICATION_RESUME, /* ends a pause */
-    PUBLICATION_GAP     /* messages were lost at this position; never sent */
+    PUBLICATION_SINGLE,  /* the only kind that may be sent below FEATURE_VOLUME */
+    PUBLICATION_BATCH,   /* for each message: u8 sharded, u32 channel size, u32 size, both texts */
+    PUBLICATION_PAUSE,   /* the sender's port is behind: send no batch for PUBLICATION_PAUSE_NS */
+    PUBLICATION_RESUME,  /* ends a pause */
+    PUBLICATION_RECEIPT, /* the batch that asked for it is delivered, as all before it */
+    PUBLICATION_GAP      /* messages were lost at this position; never sent */
 };
 
 enum { PUBLICATION_RECORD_HEAD = 9 };
@@ -34,7 +36,13 @@ struct publication {
     u64 stream;        /* these three number a batch: see proto/raft.proto */
     u64 sequence;
     u64 age_ns;
-    u64 lost_ns; /* of a gap: no lost message is newer, by the monotonic clock */
+    u64 lost_ns;    /* of a gap: no lost message is newer, by the monotonic clock */
+    u64 receipt;    /* the number that a batch asks for, or that a receipt confirms; 0: none */
+    server_id from; /* of one that was received */
+    /* Of one that is to be sent: the servers to which `receipt` applies. A batch also goes to all
+     * others, and a receipt does not. Borrowed. */
+    const server_id *addressees;
+    u32 addressee_count;
 };
 
 /* Takes the span over. */
@@ -42,6 +50,9 @@ struct publication *publication_create(struct span bytes, u32 channel_size);
 struct publication *publication_create_gap(u64 lost_ns);
 /* NULL is a no-op. */
 void publication_destroy(struct publication *publication);
+/* Copies what `to` is to be sent of an outgoing publication. Returns false if that is nothing. */
+bool publication_address(const struct publication *publication, server_id to,
+                         struct publication *copy);
 
 struct publication_queue {
     struct publication *first;

@@ -22,7 +22,8 @@ void publication_encode(const struct publication *publication, struct frame_head
                                  .kind = publication->kind,
                                  .stream = publication->stream,
                                  .sequence = publication->sequence,
-                                 .age_ns = publication->age_ns};
+                                 .age_ns = publication->age_ns,
+                                 .receipt = publication->receipt};
     u8 *to = head->bytes + FRAME_PREFIX_SIZE;
     pb_ostream_t stream = pb_ostream_from_buffer(to, FRAME_HEADER_MAX);
     bool encoded = pb_encode(&stream, mailraft_Publication_fields, &wire);
@@ -66,6 +67,7 @@ enum error_code publication_decode(struct block *block, const u8 *frame, u32 siz
     (*publication)->stream = wire.stream;
     (*publication)->sequence = wire.sequence;
     (*publication)->age_ns = wire.age_ns;
+    (*publication)->receipt = wire.receipt;
     return ERROR_NONE;
 }
 
@@ -87,12 +89,16 @@ u32 peers_publish(void *context, const struct publication *publication)
     u32 count = atomic_load_explicit(&peers->count, memory_order_acquire);
     for (u32 i = 0; i < count; i++) {
         struct peer *peer = peers->peer[i];
-        struct publication numbered = *publication;
+        struct publication numbered;
+        if (!publication_address(publication, peer->id, &numbered))
+            continue;
         if (publication->kind == PUBLICATION_BATCH) {
             mutex_lock(&peer->lock);
-            numbered = peer_next_batch_locked(peer);
+            const struct publication next = peer_next_batch_locked(peer);
             mutex_unlock(&peer->lock);
-            numbered.bytes = publication->bytes;
+            numbered.stream = next.stream;
+            numbered.sequence = next.sequence;
+            numbered.age_ns = next.age_ns;
         }
         struct frame_head head;
         publication_encode(&numbered, &head);
@@ -129,11 +135,11 @@ bool peers_are_congested(void *context)
     return any;
 }
 
-/* Returns whether the publication has messages to deliver. Sets `*is_after_gap`. */
+/* Returns whether the publication has messages or a receipt to deliver. Sets `*is_after_gap`. */
 static bool follow_stream(struct peer_stream *stream, const struct publication *publication,
                           bool *is_after_gap)
 {
-    if (publication->kind == PUBLICATION_SINGLE)
+    if (publication->kind == PUBLICATION_SINGLE || publication->kind == PUBLICATION_RECEIPT)
         return true;
     if (publication->kind != PUBLICATION_BATCH) {
         stream->paused_until_ns = publication->kind == PUBLICATION_PAUSE
@@ -154,6 +160,7 @@ void peer_take_publication(struct peer *peer, struct publication *publication)
 {
     struct publications *publications = peer->peers->options.publications;
     bool is_after_gap = false;
+    publication->from = peer->id;
     mutex_lock(&peer->lock);
     bool delivers = publications != NULL && peer->member &&
                     follow_stream(&peer->stream, publication, &is_after_gap);

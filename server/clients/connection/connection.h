@@ -96,6 +96,7 @@ struct delivery_state {
     bool is_too_slow;        /* a message did not fit, so it is disconnected */
     bool has_gap;            /* it may have missed a message, so it is disconnected */
     bool is_throttled;       /* it is in publishing.throttled */
+    bool is_unconfirmed;     /* it is in publishing.unconfirmed */
     bool has_published;
 };
 

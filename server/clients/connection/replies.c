@@ -1,6 +1,7 @@
 /* replies.c - gives slots, and moves their replies to the output. See replies.h. */
 #include "common/memory.h"
 #include "common/sockets.h"
+#include "common/value.h"
 #include "server/clients/connection/replies_inside.h"
 
 /* Smaller replies are cheap to copy. Larger ones would occupy the server thread for too long. */
@@ -247,11 +248,31 @@ void replies_put_publish(struct replies *replies, const struct buffer *message, 
     replies_unlock(replies);
 }
 
+/* The first slot that holds up later messages, or the end. */
+static u64 find_unfinished_locked(const struct replies *replies)
+{
+    u64 number = u64_max(replies->first, replies->published_end);
+    for (; number != replies->end; number++) {
+        const struct slot *slot = slot_at(replies, number);
+        if (slot->state != SLOT_REPLIED || slot->refused || slot->revision != 0)
+            break;
+    }
+    return number;
+}
+
+bool replies_may_publish(struct replies *replies)
+{
+    mutex_lock(&replies->lock);
+    bool may = replies->publishes == 0 && find_unfinished_locked(replies) == replies->end;
+    mutex_unlock(&replies->lock);
+    return may;
+}
+
 bool replies_take_publish(struct replies *replies, u64 *number, struct slot *slot)
 {
     mutex_lock(&replies->lock);
-    *number = replies->first;
-    bool found = replies->publishes > 0 && slot_at(replies, *number)->state == SLOT_PUBLISH;
+    *number = find_unfinished_locked(replies);
+    bool found = *number != replies->end && slot_at(replies, *number)->state == SLOT_PUBLISH;
     if (found) {
         hand_to_port_locked(replies, *number, slot);
         replies->publishes--;
@@ -265,6 +286,71 @@ void replies_settle(struct replies *replies, u64 number, const struct slot_reply
     mutex_lock(&replies->lock);
     replies_settle_locked(replies, number, reply);
     replies_unlock(replies);
+}
+
+/* ---- replies that wait for receipts (publishing.h) ---- */
+
+static void await_receipts_locked(struct replies *replies, u64 number, struct published published)
+{
+    struct slot *slot = slot_at(replies, number);
+    ASSERT(slot->state == SLOT_TAKEN);
+    slot->state = SLOT_PUBLISHED;
+    slot->batch = published.batch;
+    slot->peers = published.peers;
+    slot->argument = published.receivers;
+    slot->repeats = 0;
+    replies->published_end = number + 1;
+}
+
+void replies_await_receipts(struct replies *replies, u64 number, struct published published)
+{
+    mutex_lock(&replies->lock);
+    await_receipts_locked(replies, number, published);
+    replies_unlock(replies);
+}
+
+void replies_put_published(struct replies *replies, struct published published, bool muted)
+{
+    mutex_lock(&replies->lock);
+    struct slot *last = replies->first != replies->end ? slot_at(replies, replies->end - 1) : NULL;
+    if (last != NULL && last->state == SLOT_PUBLISHED && last->batch == published.batch &&
+        last->peers == published.peers && last->argument == published.receivers &&
+        last->muted == muted && last->repeats < REPEATS_MAX)
+        last->repeats++;
+    else
+        await_receipts_locked(replies, give_local_slot_locked(replies, SLOT_TAKEN, muted),
+                              published);
+    replies_unlock(replies);
+}
+
+/* All slots before `published_end` have their replies or wait for receipts. So while the first is
+ * among them, it waits. */
+bool replies_confirm_publishes(struct replies *replies,
+                               bool (*is_complete)(const void *context, u64 batch, u32 peers),
+                               const void *context, bool *waits)
+{
+    bool any = false;
+    mutex_lock(&replies->lock);
+    for (; replies->first < replies->published_end; any = true) {
+        struct slot *slot = slot_at(replies, replies->first);
+        ASSERT(slot->state == SLOT_PUBLISHED);
+        if (!is_complete(context, slot->batch, slot->peers))
+            break;
+        u8 text[(REPEATS_MAX + 1) * (1 + VALUE_NUMBER_SIZE + 2)];
+        text[0] = ':';
+        size_t size = 1 + value_format_number(slot->argument, text + 1);
+        text[size++] = '\r';
+        text[size++] = '\n';
+        for (u32 i = 1; i <= slot->repeats; i++)
+            memcpy(text + i * size, text, size);
+        size *= slot->repeats + 1;
+        *slot = (struct slot){.state = SLOT_TAKEN, .muted = slot->muted};
+        replies_settle_locked(replies, replies->first,
+                              &(struct slot_reply){.value = text, .size = size});
+    }
+    *waits = replies->first < replies->published_end;
+    replies_unlock(replies);
+    return any;
 }
 
 /* ---- deferred reads ---- */

@@ -11,8 +11,11 @@
  *       |  |  +--------------------------------+                |
  *       |  |  it has a continuation     replies_take_completed  v
  *       |  +--------------------> COMPLETED ----------------> TAKEN
- *       |  any other reply                                      | replies_settle
- *       +---------------------------> REPLIED <-----------------+
+ *       |  any other reply                       replies_settle | | replies_await_receipts
+ *       +---------------------------> REPLIED <-----------------+ v
+ *                                        |  ^--------------- PUBLISHED
+ *                                        |     replies_confirm_publishes
+ *                                        |
  *                                        |  it is the first, and neither refused nor held
  *                                        v
  *                                     output
@@ -50,6 +53,7 @@ struct tls_stream;
 enum {
     SLOTS_BUILT_IN = 2, /* that need no allocation */
     SLOTS_MAX = 1024,   /* of one connection; a power of two */
+    REPEATS_MAX = 63,   /* of a slot that waits for receipts */
     GUESS_DIVISOR = 16  /* the first replies are guessed to take this part of the output limit */
 };
 
@@ -57,19 +61,30 @@ enum slot_state {
     SLOT_IN_FLIGHT, /* the server has the command */
     SLOT_DEFERRED,  /* a read to be submitted again; `bytes` is its body */
     SLOT_COMPLETED, /* the port has to resume its continuation with `bytes` */
-    SLOT_PUBLISH,   /* `bytes` is a message that leaves when the slot is the first */
+    SLOT_PUBLISH,   /* `bytes` is a message that leaves when the earlier commands are done */
+    SLOT_PUBLISHED, /* the message has left, and its reply waits for receipts */
     SLOT_TAKEN,     /* the port is writing the reply */
     SLOT_REPLIED    /* `bytes` is the reply, in the client's protocol */
+};
+
+/* What the reply to a PUBLISH waits for (push/receipts.h). */
+struct published {
+    u64 batch;
+    u32 peers;
+    u32 receivers; /* the reply */
 };
 
 struct slot {
     u8 *bytes; /* NULL if `size` is 0 */
     size_t size;
-    const struct continuation *then; /* NULL: none */
-    u32 argument;                    /* for the continuation */
-    u8 state;                        /* enum slot_state */
-    u8 class;                        /* enum command_class; COMMAND_READ for a logged read */
-    u8 reply_kind;                   /* enum reply_kind */
+    union {
+        const struct continuation *then; /* NULL: none */
+        u64 batch;                       /* while SLOT_PUBLISHED, as in struct published */
+    };
+    u32 argument;  /* for the continuation; while SLOT_PUBLISHED, the reply */
+    u8 state;      /* enum slot_state */
+    u8 class;      /* enum command_class; COMMAND_READ for a logged read */
+    u8 reply_kind; /* enum reply_kind */
     bool logged_read : 1;
     bool local_read : 1;  /* while it is in flight for the first time */
     bool after_write : 1; /* of a deferred read */
@@ -78,9 +93,15 @@ struct slot {
     bool refused : 1;     /* holds a -CLUSTERDOWN that the port has not released */
 
     struct command_outcome outcome; /* while SLOT_COMPLETED */
-    u32 expected_bytes;             /* of the reply */
-    u32 command_bytes;              /* 0: the port replies by itself */
-    u32 given_ms;                   /* when the command was taken; it wraps around */
+    union {
+        u32 expected_bytes; /* of the reply */
+        u32 peers;          /* while SLOT_PUBLISHED */
+    };
+    u32 command_bytes; /* 0: the port replies by itself */
+    union {
+        u32 given_ms; /* when the command was taken; it wraps around */
+        u32 repeats;  /* while SLOT_PUBLISHED: further messages that share the slot */
+    };
     u64 revision; /* the reply is held for the invalidations through this; 0: it is not */
 };
 
@@ -170,6 +191,7 @@ struct replies {
     /* Only the port changes the rest, so it reads them without the lock. They begin a new word,
      * because the compiler may read neighbouring flags with one load. */
     _Alignas(u64) u64 end;  /* the next slot to be given */
+    u64 published_end;      /* 1 + the newest slot that was SLOT_PUBLISHED; 0: none was */
     u64 input_bytes;        /* that the port holds for the connection besides slots and output */
     struct tls_stream *tls; /* NULL: plaintext. Only the port uses it, and so sends everything */
     char *name;             /* of CLIENT SETNAME; NULL: none */
@@ -202,8 +224,19 @@ void replies_put_local(struct replies *replies, const struct slot_reply *reply, 
 bool replies_take_completed(struct replies *replies, u64 *number, struct slot *slot);
 /* Gives the next slot to a copy of an encoded message (publishing.h). */
 void replies_put_publish(struct replies *replies, const struct buffer *message, bool muted);
-/* As replies_take_completed, if the first slot holds a message. */
+/* Whether a message may leave at once: each slot so far has its reply, or waits for receipts. */
+bool replies_may_publish(struct replies *replies);
+/* As replies_take_completed, for a message before which that holds. */
 bool replies_take_publish(struct replies *replies, u64 *number, struct slot *slot);
+/* Makes a taken slot wait for receipts. */
+void replies_await_receipts(struct replies *replies, u64 number, struct published published);
+/* The same for the next slot, or for the previous one if it waits for the same. */
+void replies_put_published(struct replies *replies, struct published published, bool muted);
+/* Gives the messages their replies, oldest first, while `is_complete`, which must not block, allows
+ * it. Returns whether there were any, and stores whether one still waits. */
+bool replies_confirm_publishes(struct replies *replies,
+                               bool (*is_complete)(const void *context, u64 batch, u32 peers),
+                               const void *context, bool *waits);
 /* Fills a taken slot with a reply in the client's protocol. */
 void replies_settle(struct replies *replies, u64 number, const struct slot_reply *reply);
 

@@ -45,6 +45,9 @@ void replies_audit_locked(const struct replies *replies)
         const struct slot *slot = slot_at(replies, n);
         count_slot(&tally, slot);
         ASSERT(slot->state != SLOT_DEFERRED || n >= replies->deferrals.from);
+        ASSERT(n < replies->published_end
+                   ? slot->state == SLOT_PUBLISHED || slot->state == SLOT_REPLIED
+                   : slot->state != SLOT_PUBLISHED);
         /* A reply that could leave has left. */
         ASSERT(n != replies->first || slot->state != SLOT_REPLIED || slot->refused ||
                slot->revision != 0);

@@ -312,11 +312,12 @@ u32 replies_deliver_status(struct replies *replies, u64 number, const struct ser
 
 static bool has_timed_out(const struct slot *slot, const struct stall_replies *stall)
 {
+    if (slot->state != SLOT_IN_FLIGHT)
+        return false;
     u64 timeout_ns =
         continuation_is_internal(slot->then) ? stall->internal_timeout_ns : stall->timeout_ns;
     u32 waited_ms = (u32)(stall->now_ns / NS_PER_MS) - slot->given_ms;
-    return slot->state == SLOT_IN_FLIGHT &&
-           (slot->class == COMMAND_STATUS || !stall->status_only) &&
+    return (slot->class == COMMAND_STATUS || !stall->status_only) &&
            waited_ms >= timeout_ns / NS_PER_MS;
 }
 

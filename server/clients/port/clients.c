@@ -6,6 +6,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "common/seed.h"
 #include "common/text.h"
 #include "server/clients/commands/client_ids.h"
 #include "server/clients/commands/commands.h"
@@ -173,6 +174,7 @@ static void init_push(struct clients *clients)
                                             .send_context = options->peers.publish_context,
                                             .incoming = options->peers.publications};
     subscribers_init(&clients->feeds.pubsub.subscribers);
+    receipts_init(&clients->feeds.pubsub.receipts, seed_draw());
     clients->feeds.sentinel_pubsub = (struct pubsub){
         .push = &clients->feeds.push, .may_deliver = login_has_caught_up, .clients = clients};
     subscribers_init(&clients->feeds.sentinel_pubsub.subscribers);
@@ -274,6 +276,7 @@ void clients_tell_keyspace(struct clients *clients, u32 classes)
 void clients_tell_event(struct clients *clients, const struct mailraft_event *event)
 {
     bool wake = sentinel_note_event(&clients->sentinel, event);
+    wake |= publishing_note_event(clients, event);
     if (raft_events_put(&clients->feeds.events, event) || wake)
         clients_wake(clients);
 }

@@ -78,12 +78,11 @@ void pushes_count_subscribers(struct clients *clients)
     const struct clients_options *options = &clients->options;
     struct census *census = &clients->feeds.census;
     if (clients->sentinel.in_use && options->mode == REDIS_MODE_ALL)
-        census->is_wanted = true;
-    if (!census->is_wanted)
-        return;
-    if (clients->configuration.feature < FEATURE_QUOTAS)
+        census_want(census);
+    u32 level = census->is_wanted ? FEATURE_QUOTAS : FEATURE_DUE_KEYS;
+    if (clients->configuration.feature < level)
         dispatch_take_members(clients);
-    if (clients->configuration.feature >= FEATURE_QUOTAS)
+    if (clients->configuration.feature >= level)
         census_work(census, clients->now_ns, clients->stopping ? NULL : options->peers.is_connected,
                     options->peers.judge_context);
 }

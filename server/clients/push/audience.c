@@ -17,7 +17,7 @@ struct survey {
 u32 audience_count(const struct census *census, const struct kv_argument *channel, bool sharded)
 {
     return pubsub_count(census->pubsub, channel, sharded) +
-           census_receivers(census, channel, sharded);
+           census_match(census, channel, sharded).count;
 }
 
 static void add_channel(void *context, const struct kv_argument *name)
@@ -33,7 +33,8 @@ static void add_channel(void *context, const struct kv_argument *name)
 /* A topic with subscribers both here and elsewhere counts twice. */
 static u64 count_topics(const struct census *census, enum topic_kind kind)
 {
-    return (u64)subscribers_topics(&census->pubsub->subscribers, kind) + census->topics[kind].count;
+    return (u64)subscribers_topics(&census->pubsub->subscribers, kind) +
+           census_topics(census, kind);
 }
 
 static void add_kind(struct survey *survey, const struct kv_argument *arguments, u32 count)

@@ -14,10 +14,15 @@
 enum { SILENT_TICKS_MAX = 3 };
 enum { HEADER_SIZE = 14, TOPIC_HEADER_SIZE = 9 };
 enum census_type { CENSUS_CHANGES, CENSUS_ALL, CENSUS_REQUEST };
+enum census_flag {
+    CENSUS_CLUSTER_CLIENTS = 1,
+    CENSUS_UNWANTED = 2 /* the counts serve only receipts; never set below FEATURE_DUE_KEYS */
+};
 
 struct remote_topic {
     struct topic_link link;
     u32 total;
+    u32 slots;               /* a bit for each count that is not 0 */
     u32 counts[SERVERS_MAX]; /* by position in census->peers */
     u32 size;
     u8 name[];
@@ -35,7 +40,8 @@ static void send_message(struct census *census, enum census_type type, server_id
                          struct buffer *message)
 {
     message->data[0] = (u8)type;
-    message->data[1] = census->has_cluster_clients;
+    message->data[1] = (u8)((census->has_cluster_clients ? CENSUS_CLUSTER_CLIENTS : 0) |
+                            (census->is_wanted ? 0 : CENSUS_UNWANTED));
     store_u32(message->data + 2, server);
     store_u64(message->data + 6, census->digest);
     pubsub_send_counts(census->pubsub, &(struct kv_argument){message->data, (u32)message->size});
@@ -103,12 +109,16 @@ static void send_all(struct census *census)
     census->all_are_due = false;
 }
 
-static void request_all(struct census *census, server_id server)
+/* At most once per tick. */
+static void request_all(struct census *census, struct census_peer *peer)
 {
+    if (peer->requested)
+        return;
+    peer->requested = true;
     struct buffer request;
     buffer_init(&request);
     begin_message(&request);
-    send_message(census, CENSUS_REQUEST, server, &request);
+    send_message(census, CENSUS_REQUEST, peer->id, &request);
 }
 
 void census_note_cluster_client(struct census *census)
@@ -116,6 +126,13 @@ void census_note_cluster_client(struct census *census)
     if (census->is_sending && !census->has_cluster_clients)
         begin_message(&census->message);
     census->has_cluster_clients = true;
+}
+
+void census_want(struct census *census)
+{
+    if (census->is_sending && !census->is_wanted)
+        begin_message(&census->message);
+    census->is_wanted = true;
 }
 
 /* ---- the copy of the other servers' counts ---- */
@@ -151,6 +168,7 @@ static void set_count(struct census *census, u32 slot, enum topic_kind kind,
     census->peers[slot].digest += ((u64)count - topic->counts[slot]) * digest_term(kind, &name);
     topic->total += count - topic->counts[slot];
     topic->counts[slot] = count;
+    topic->slots = (topic->slots & ~(1U << slot)) | (u32)(count > 0) << slot;
     if (topic->total > 0)
         return;
     topic_table_remove(&census->topics[kind], &topic->link);
@@ -202,6 +220,17 @@ static u32 find_slot(const struct census *census, server_id id)
     return slot;
 }
 
+/* The server's slot, which may be a new one. SERVERS_MAX if none is free. */
+static u32 take_slot(struct census *census, server_id id)
+{
+    u32 slot = find_slot(census, id);
+    if (slot == SERVERS_MAX)
+        slot = find_slot(census, SERVER_NONE);
+    if (slot < SERVERS_MAX)
+        census->peers[slot].id = id;
+    return slot;
+}
+
 static void take_message(void *context, const struct kv_argument *message)
 {
     struct census *census = context;
@@ -209,24 +238,22 @@ static void take_message(void *context, const struct kv_argument *message)
     if (message->size < HEADER_SIZE || header[0] > CENSUS_REQUEST)
         return;
     server_id id = load_u32(header + 2);
-    census->is_wanted = true;
-    census->has_cluster_clients |= header[1] != 0;
+    census->is_wanted |= (header[1] & CENSUS_UNWANTED) == 0;
+    census->has_cluster_clients |= (header[1] & CENSUS_CLUSTER_CLIENTS) != 0;
     census->all_are_due |= header[0] == CENSUS_REQUEST && id == census->self;
-    u32 slot = find_slot(census, id);
+    if (header[0] == CENSUS_REQUEST || id == SERVER_NONE)
+        return;
+    u32 slot = take_slot(census, id);
     if (slot == SERVERS_MAX)
-        slot = find_slot(census, SERVER_NONE);
-    if (header[0] == CENSUS_REQUEST || id == SERVER_NONE || slot == SERVERS_MAX)
         return;
     struct census_peer *peer = &census->peers[slot];
-    peer->id = id;
     peer->silent_ticks = 0;
     if (header[0] == CENSUS_ALL)
         clear_counts(census, slot);
     take_topics(census, slot, header + HEADER_SIZE, message->size - HEADER_SIZE);
-    if (peer->digest != load_u64(header + 6) && !peer->requested) {
-        peer->requested = true;
-        request_all(census, id);
-    }
+    peer->is_exact = peer->digest == load_u64(header + 6);
+    if (!peer->is_exact)
+        request_all(census, peer);
 }
 
 /* ---- the port's rounds ---- */
@@ -250,6 +277,12 @@ void census_deinit(struct census *census)
     buffer_deinit(&census->message);
 }
 
+/* A server without subscribers sends nothing, and its empty copy stays valid. */
+static bool is_known_empty(const struct census_peer *peer)
+{
+    return peer->is_exact && peer->digest == 0;
+}
+
 static void expire_peers(struct census *census, bool (*is_connected)(void *context, server_id peer),
                          void *context)
 {
@@ -257,7 +290,7 @@ static void expire_peers(struct census *census, bool (*is_connected)(void *conte
         struct census_peer *peer = &census->peers[slot];
         peer->requested = false;
         if (peer->id != SERVER_NONE &&
-            (++peer->silent_ticks > SILENT_TICKS_MAX ||
+            ((!is_known_empty(peer) && ++peer->silent_ticks > SILENT_TICKS_MAX) ||
              (is_connected != NULL && !is_connected(context, peer->id)))) {
             clear_counts(census, slot);
             *peer = (struct census_peer){0};
@@ -267,8 +300,11 @@ static void expire_peers(struct census *census, bool (*is_connected)(void *conte
 
 static bool needs_ticks(const struct census *census)
 {
+    if (find_slot(census, SERVER_NONE) == SERVERS_MAX) /* former members may still have slots */
+        return true;
     for (u32 slot = 0; census->digest == 0 && slot < SERVERS_MAX; slot++)
-        if (census->peers[slot].id != SERVER_NONE)
+        if (census->peers[slot].id != SERVER_NONE &&
+            (!is_known_empty(&census->peers[slot]) || census->peers[slot].requested))
             return true;
     return census->digest != 0;
 }
@@ -299,7 +335,7 @@ int census_timeout_ms(const struct census *census, u64 now_ns)
 static bool counts_all_servers(const struct census *census)
 {
     return census->mode == REDIS_MODE_STANDALONE ||
-           (census->mode == REDIS_MODE_ALL && !census->has_cluster_clients);
+           (census->mode == REDIS_MODE_ALL && census->is_wanted && !census->has_cluster_clients);
 }
 
 u32 census_count(const struct census *census, enum topic_kind kind, const struct kv_argument *name)
@@ -310,22 +346,51 @@ u32 census_count(const struct census *census, enum topic_kind kind, const struct
     return topic != NULL ? topic->total : 0;
 }
 
-u32 census_receivers(const struct census *census, const struct kv_argument *channel, bool sharded)
+u32 census_topics(const struct census *census, enum topic_kind kind)
 {
-    u32 count = census_count(census, sharded ? TOPIC_SHARD : TOPIC_CHANNEL, channel);
-    if (sharded || !counts_all_servers(census))
-        return count;
+    return counts_all_servers(census) ? census->topics[kind].count : 0;
+}
+
+static void match_patterns(const struct census *census, const struct kv_argument *channel,
+                           struct census_match *match)
+{
     const struct topic_table *table = &census->topics[TOPIC_PATTERN];
     u64 steps = TOPIC_STEPS_MAX;
     for (u32 i = 0; i < table->capacity; i++) {
         for (struct topic_link *link = table->buckets[i]; link != NULL; link = link->next) {
             const struct remote_topic *topic = CONTAINER_OF(link, struct remote_topic, link);
             const struct kv_argument pattern = name_of(topic);
-            if (kv_glob_match(&pattern, channel, &steps) && steps > 0)
-                count += topic->total;
+            bool matches = kv_glob_match(&pattern, channel, &steps);
+            match->count += matches && steps > 0 ? topic->total : 0;
+            match->slots |= matches || steps == 0 ? topic->slots : 0;
         }
     }
-    return count;
+}
+
+struct census_match census_match(const struct census *census, const struct kv_argument *channel,
+                                 bool sharded)
+{
+    enum topic_kind kind = sharded ? TOPIC_SHARD : TOPIC_CHANNEL;
+    const struct remote_topic *topic =
+        census->topics[kind].count > 0 ? find_topic(census, kind, channel) : NULL;
+    struct census_match match = {0};
+    if (topic != NULL)
+        match = (struct census_match){topic->total, topic->slots};
+    if (!sharded)
+        match_patterns(census, channel, &match);
+    if (!counts_all_servers(census))
+        match.count = 0;
+    return match;
+}
+
+bool census_may_listen(struct census *census, struct census_match match, server_id id)
+{
+    u32 slot = take_slot(census, id);
+    if (slot == SERVERS_MAX)
+        return true;
+    if (!census->peers[slot].is_exact)
+        request_all(census, &census->peers[slot]);
+    return !census->peers[slot].is_exact || (match.slots >> slot & 1) != 0;
 }
 
 void census_each_remote_only(const struct census *census, enum topic_kind kind,

@@ -195,8 +195,12 @@ void pubsub_flush(struct pubsub *pubsub)
     if (pubsub->batch_count == 0)
         return;
     struct block *block = block_create_copy(pubsub->batch.data, (u32)pubsub->batch.size);
-    const struct publication batch = {.kind = PUBLICATION_BATCH,
-                                      .bytes = {block, block->data, block->size}};
+    server_id asked[SERVERS_MAX];
+    struct publication batch = {.kind = PUBLICATION_BATCH,
+                                .bytes = {block, block->data, block->size},
+                                .receipt = pubsub->receipts.batch,
+                                .addressees = asked};
+    batch.addressee_count = receipts_end_batch(&pubsub->receipts, asked);
     pubsub->lost += (u64)pubsub->send(pubsub->send_context, &batch) * pubsub->batch_count;
     block_release(block);
     if (pubsub->batch.capacity > PUSH_CAPACITY_KEPT)
@@ -250,17 +254,38 @@ static void deliver_received(struct pubsub *pubsub, const struct pubsub_message 
         pubsub_note_gap(pubsub, &message->channel, UINT64_MAX);
 }
 
-static void deliver_batch(struct pubsub *pubsub, const struct span *batch)
+/* The next batch's receipt will cover this one, if it is from the same server. */
+static void send_receipt(struct pubsub *pubsub, const struct publication *batch)
 {
+    const struct publication *next = batch->next;
+    if (batch->receipt == 0 || pubsub->send == NULL ||
+        (next != NULL && next->from == batch->from && next->receipt != 0))
+        return;
+    (void)pubsub->send(pubsub->send_context, &(struct publication){.kind = PUBLICATION_RECEIPT,
+                                                                   .receipt = batch->receipt,
+                                                                   .addressees = &batch->from,
+                                                                   .addressee_count = 1});
+}
+
+static void deliver_batch(struct pubsub *pubsub, const struct publication *publication)
+{
+    const struct span *batch = &publication->bytes;
     struct pubsub_message message;
     for (size_t at = 0, size = 0; pubsub->has_subscribers && at < batch->size; at += size) {
         size = pubsub_decode(batch->data + at, batch->size - at, &message);
         if (size == 0) {
             pubsub_note_gap(pubsub, &(struct kv_argument){0}, UINT64_MAX);
-            return;
+            break;
         }
         deliver_received(pubsub, &message);
     }
+    send_receipt(pubsub, publication);
+}
+
+static void take_receipt(struct pubsub *pubsub, const struct publication *receipt)
+{
+    receipts_take(&pubsub->receipts, receipt->from, receipt->receipt, clock_monotonic_ns());
+    pubsub->has_new_receipts = true;
 }
 
 /* Consumes the list. */
@@ -281,7 +306,9 @@ static bool receive_list(struct pubsub *pubsub, struct publication *first,
         const struct kv_argument message = {bytes + channel.size,
                                             publication->bytes.size - channel.size};
         if (publication->kind == PUBLICATION_BATCH)
-            deliver_batch(pubsub, &publication->bytes);
+            deliver_batch(pubsub, publication);
+        else if (publication->kind == PUBLICATION_RECEIPT)
+            take_receipt(pubsub, publication);
         else if (publication->counts && pubsub->take_counts != NULL)
             pubsub->take_counts(pubsub->counts_context, &message);
         else if (message.size == 0 && kv_word_is(&channel, signal_channel))

@@ -6,6 +6,7 @@
 #define MAILRAFT_CLIENTS_PUBSUB_H
 
 #include "server/clients/push/push.h"
+#include "server/clients/push/receipts.h"
 #include "server/clients/push/subscribers.h"
 #include "server/mail/publications.h"
 
@@ -33,6 +34,8 @@ struct pubsub {
     u32 batch_count;
     bool has_credit; /* the peers were not congested after the last send */
     u64 paused_ns;   /* when the peers were last asked to pause; 0: they need not */
+    struct receipts receipts;
+    bool has_new_receipts; /* the caller of pubsub_receive clears it */
 };
 
 struct pubsub_message {

@@ -5,23 +5,139 @@
 
 enum {
     CONGESTION_CHECK_MS = 1,
+    PEER_CHECK_MS = 10,
     WAITERS_LINGER_MS = 1000 /* a worker blocks again soon after each job */
 };
 
-/* Writes clients->reply. */
-static struct command_outcome publish(struct clients *clients, const struct connection *connection,
-                                      const struct pubsub_message *message)
+/* ---- lists of connections, each with a reference ---- */
+
+static void list_append(struct buffer *list, struct connection *connection)
 {
+    connection_hold(connection, 1);
+    buffer_append(list, &connection, sizeof(struct connection *));
+}
+
+static void list_deinit(struct buffer *list)
+{
+    struct connection **connections = (void *)list->data;
+    for (size_t i = 0; i < list->size / sizeof(struct connection *); i++)
+        connection_release(connections[i], 1);
+    buffer_deinit(list);
+}
+
+/* ---- receipts ---- */
+
+static void follow_peers(struct clients *clients)
+{
+    const struct peer_hooks *hooks = &clients->options.peers;
+    const struct configuration *members = &clients->configuration;
+    server_id connected[SERVERS_MAX];
+    u32 count = 0;
+    dispatch_take_members(clients);
+    bool has_receipts =
+        members->feature >= FEATURE_DUE_KEYS && hooks->publish != NULL && !clients->stopping;
+    for (u32 i = 0; has_receipts && i < members->count; i++) {
+        server_id id = members->members[i].id;
+        if (id != clients->options.self &&
+            (hooks->is_connected == NULL || hooks->is_connected(hooks->judge_context, id)))
+            connected[count++] = id;
+    }
+    receipts_follow(&clients->feeds.pubsub.receipts, connected, count);
+    clients->publishing.peers_ns = clients->now_ns;
+}
+
+/* Returns the peers to wait for. */
+static u32 ask_for_receipts(struct clients *clients, struct census_match match)
+{
+    struct receipts *receipts = &clients->feeds.pubsub.receipts;
+    u32 listeners = 0;
+    for (u32 left = receipts->connected, i = 0; left != 0; left >>= 1, i++)
+        if ((left & 1) != 0 &&
+            census_may_listen(&clients->feeds.census, match, receipts->peers[i].id))
+            listeners |= 1U << i;
+    return receipts_ask(receipts, listeners, clients->now_ns);
+}
+
+static void note_unconfirmed(struct clients *clients, struct connection *connection)
+{
+    struct publishing *publishing = &clients->publishing;
+    if (publishing->unconfirmed.size == 0)
+        publishing->check_ns = clients->now_ns + PEER_CHECK_MS * NS_PER_MS;
+    if (!connection->delivery.is_unconfirmed)
+        list_append(&publishing->unconfirmed, connection);
+    connection->delivery.is_unconfirmed = true;
+}
+
+static bool is_confirmed(const void *context, u64 batch, u32 peers)
+{
+    return receipts_are_complete(context, batch, peers);
+}
+
+static void confirm_publishers(struct clients *clients)
+{
+    struct buffer *list = &clients->publishing.unconfirmed;
+    struct connection **connections = (void *)list->data;
+    size_t kept = 0;
+    for (size_t i = 0; i < list->size / sizeof(struct connection *); i++) {
+        struct connection *connection = connections[i];
+        bool waits = false;
+        if (!connection->replies.closed &&
+            replies_confirm_publishes(&connection->replies, is_confirmed,
+                                      &clients->feeds.pubsub.receipts, &waits))
+            push_schedule(&clients->feeds.push, connection);
+        connection->delivery.is_unconfirmed = waits;
+        if (waits)
+            connections[kept++] = connection;
+        else
+            connection_release(connection, 1);
+    }
+    list->size = kept * sizeof(struct connection *);
+}
+
+/* No event announces that a peer has fallen silent, or that its link has closed. */
+static void take_receipts(struct clients *clients)
+{
+    struct publishing *publishing = &clients->publishing;
+    struct pubsub *pubsub = &clients->feeds.pubsub;
+    bool checks_peers = publishing->unconfirmed.size > 0 &&
+                        (clients->now_ns >= publishing->check_ns || clients->stopping);
+    if (checks_peers) {
+        publishing->check_ns = clients->now_ns + PEER_CHECK_MS * NS_PER_MS;
+        follow_peers(clients);
+        receipts_expire(&pubsub->receipts, clients->now_ns, clients->tunables.election_ns);
+    }
+    if (checks_peers || pubsub->has_new_receipts)
+        confirm_publishers(clients);
+    pubsub->has_new_receipts = false;
+}
+
+/* ---- publishing ---- */
+
+/* Returns true if the reply must wait for `published`. Otherwise writes it to clients->reply. */
+static bool publish(struct clients *clients, const struct connection *connection,
+                    const struct pubsub_message *message, struct published *published,
+                    struct command_outcome *outcome)
+{
+    struct pubsub *pubsub = &clients->feeds.pubsub;
     enum command_failure why = COMMAND_STOPPING;
-    if (replies_refuse_pipeline(&connection->replies, &why) || clients->stopping)
-        return slot_reply_of_failure(&clients->reply, why).outcome;
+    *outcome = (struct command_outcome){0};
+    if (replies_refuse_pipeline(&connection->replies, &why) || clients->stopping) {
+        *outcome = slot_reply_of_failure(&clients->reply, why).outcome;
+        return false;
+    }
+    if (clients->publishing.peers_ns != clients->now_ns)
+        follow_peers(clients);
+    pubsub->sends_batches |= clients->configuration.feature >= FEATURE_VOLUME;
+    const struct census_match match =
+        census_match(&clients->feeds.census, &message->channel, message->sharded);
+    published->batch = pubsub->receipts.batch;
+    published->peers = ask_for_receipts(clients, match);
+    published->receivers = pubsub_publish(pubsub, message) + match.count;
     buffer_clear(&clients->reply);
-    clients->feeds.pubsub.sends_batches |= clients->configuration.feature >= FEATURE_VOLUME;
-    reply_integer(
-        &(struct reply){&clients->reply, connection->replies.protocol},
-        (i64)pubsub_publish(&clients->feeds.pubsub, message) +
-            census_receivers(&clients->feeds.census, &message->channel, message->sharded));
-    return (struct command_outcome){0};
+    if (published->peers == 0)
+        reply_integer(&(struct reply){&clients->reply, connection->replies.protocol},
+                      published->receivers);
+    return published->peers != 0;
 }
 
 bool publishing_begin(struct call *call, const struct pubsub_message *message)
@@ -29,10 +145,13 @@ bool publishing_begin(struct call *call, const struct pubsub_message *message)
     struct clients *clients = call->clients;
     struct connection *connection = call->connection;
     dispatch_row_ends(clients);
-    if (replies_measure(&connection->replies).slots == 0 &&
-        pubsub_may_publish(&clients->feeds.pubsub)) {
-        call->outcome = publish(clients, connection, message);
-        return true;
+    if (replies_may_publish(&connection->replies) && pubsub_may_publish(&clients->feeds.pubsub)) {
+        struct published published;
+        if (!publish(clients, connection, message, &published, &call->outcome))
+            return true;
+        replies_put_published(&connection->replies, published, connection_is_muted(connection));
+        note_unconfirmed(clients, connection);
+        return false;
     }
     buffer_clear(&clients->reply);
     pubsub_encode(message, &clients->reply);
@@ -46,8 +165,7 @@ bool publishing_begin(struct call *call, const struct pubsub_message *message)
 static void throttle(struct publishing *publishing, struct connection *connection)
 {
     connection->delivery.is_throttled = true;
-    connection_hold(connection, 1);
-    buffer_append(&publishing->throttled, &connection, sizeof(struct connection *));
+    list_append(&publishing->throttled, connection);
 }
 
 bool publishing_release(struct clients *clients, struct connection *connection)
@@ -64,9 +182,15 @@ bool publishing_release(struct clients *clients, struct connection *connection)
             break;
         size_t size = pubsub_decode(slot.bytes, slot.size, &message);
         ASSERT(size != 0);
-        struct command_outcome outcome = publish(clients, connection, &message);
-        const struct slot_reply reply = slot_reply_of(&clients->reply, outcome);
-        replies_settle(&connection->replies, number, &reply);
+        struct published published;
+        struct command_outcome outcome;
+        if (publish(clients, connection, &message, &published, &outcome)) {
+            replies_await_receipts(&connection->replies, number, published);
+            note_unconfirmed(clients, connection);
+        } else {
+            const struct slot_reply reply = slot_reply_of(&clients->reply, outcome);
+            replies_settle(&connection->replies, number, &reply);
+        }
         memory_free(slot.bytes);
     }
     return connection->replies.publishes != before;
@@ -92,7 +216,37 @@ void publishing_resume(struct clients *clients)
         buffer_drop_front(list, at);
 }
 
-void publishing_receive(struct clients *clients, bool takes_all)
+/* ---- receiving ---- */
+
+bool publishing_note_event(struct clients *clients, const struct mailraft_event *event)
+{
+    if (event->kind != MAILRAFT_EVENT_DISK_FULL)
+        return false;
+    clients->publishing.disk_is_full = event->now != 0;
+    return true;
+}
+
+/* With publish-path log, a server that cannot store entries delivers nothing. Its subscribers are
+ * disconnected once its state is stale, and SUBSCRIBE then fails until it has caught up. A server
+ * that only lags keeps them, because they lose nothing. UINT64_MAX: this is not to be expected. */
+static u64 deaf_from_ns(const struct clients *clients)
+{
+    if (clients->options.publish_path != PUBLISH_LOG || !clients->publishing.disk_is_full)
+        return UINT64_MAX;
+    u64 stale_ns = stall_stale_from_ns(clients);
+    return stale_ns != clients->publishing.deaf_since_ns ? stale_ns : UINT64_MAX;
+}
+
+static void disconnect_deaf_subscribers(struct clients *clients)
+{
+    u64 deaf_ns = deaf_from_ns(clients);
+    if (clients->now_ns < deaf_ns)
+        return;
+    clients->publishing.deaf_since_ns = deaf_ns;
+    pubsub_note_gap(&clients->feeds.pubsub, &(struct kv_argument){0}, UINT64_MAX);
+}
+
+static void receive(struct clients *clients, bool takes_all)
 {
     struct pubsub *pubsub = &clients->feeds.pubsub;
     if (!pubsub_has_incoming(pubsub))
@@ -102,6 +256,15 @@ void publishing_receive(struct clients *clients, bool takes_all)
     pubsub->sends_batches |= clients->configuration.feature >= FEATURE_VOLUME;
     if (pubsub_receive(pubsub, SENTINEL_HELLO, takes_all))
         clients->sentinel.in_use = true;
+}
+
+void publishing_receive(struct clients *clients, bool takes_all)
+{
+    receive(clients, takes_all);
+    if (takes_all)
+        return;
+    take_receipts(clients);
+    disconnect_deaf_subscribers(clients);
 }
 
 void publishing_end_round(struct clients *clients)
@@ -132,14 +295,16 @@ int publishing_timeout_ms(struct clients *clients)
         return 0;
     if (clients->publishing.throttled.size > 0)
         return CONGESTION_CHECK_MS;
+    if (clients->publishing.unconfirmed.size > 0)
+        return poller_timeout_ms(clients->publishing.check_ns, clients->now_ns);
+    u64 deaf_ns = deaf_from_ns(clients);
+    if (deaf_ns != UINT64_MAX)
+        return (int)u64_min(WAITERS_LINGER_MS, (u64)poller_timeout_ms(deaf_ns, clients->now_ns));
     return until_ns != 0 && until_ns != UINT64_MAX ? WAITERS_LINGER_MS : -1;
 }
 
 void publishing_deinit(struct clients *clients)
 {
-    struct buffer *list = &clients->publishing.throttled;
-    struct connection **throttled = (void *)list->data;
-    for (size_t i = 0; i < list->size / sizeof(struct connection *); i++)
-        connection_release(throttled[i], 1);
-    buffer_deinit(list);
+    list_deinit(&clients->publishing.throttled);
+    list_deinit(&clients->publishing.unconfirmed);
 }

@@ -77,8 +77,13 @@ struct clients_shared {
 
 /* publishing.c */
 struct publishing {
-    struct buffer throttled; /* connections that wait for the peers, each with a reference */
-    u64 waiters_until_ns;    /* liveness.has_waiters stays set until then */
+    struct buffer throttled;   /* connections that wait for the peers, each with a reference */
+    struct buffer unconfirmed; /* the same for those that wait for receipts */
+    u64 peers_ns;              /* when the receipts last followed the peers' links */
+    u64 check_ns; /* when silent peers are looked for next, while `unconfirmed` is not empty */
+    _Atomic bool disk_is_full; /* set by the server thread */
+    u64 deaf_since_ns;    /* the liveness.stale_ns for which subscribers were last disconnected */
+    u64 waiters_until_ns; /* liveness.has_waiters stays set until then */
 };
 
 /* drain.c */

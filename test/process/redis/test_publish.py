@@ -1,10 +1,12 @@
 """Both paths of PUBLISH: order, backpressure, gaps and counts; and the cluster's notify-keyspace-events."""
+import select
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from cluster import CALM, Case, wait_until
+from small_disks import MIB, SETTINGS, SmallDisks
 from wire import Wire
 
 pytestmark = pytest.mark.extended
@@ -55,6 +57,38 @@ class Direct(Publishing):
             self.assertLessEqual(set(replies.result()), {0, 1})
         wire("EVAL", "local x = ('x'):rep(1e5) for n = 0, 399 do redis.call('publish', 'news', n .. ' ' .. x) end", 0)
         self.expect(subscriber, range(400))
+
+    def publish_through_a_pool(self, mode, subscribe, publish):
+        cluster = self.cluster(settings=CALM + f"redis-mode {mode}\n").start("--allow-faults")
+        near, far, other = cluster.wait_for_leader(), *cluster.followers()
+        subscriber, pool = self.subscribe(near, verb=subscribe), [Wire(self, each) for each in (far, near, other)]
+        for wire in pool:
+            wire("RAFT.BARRIER")  # the leader's counts precede its reply
+        self.set_fault(far, f"{near.number} delay=20ms")
+        counts = [pool[n % 3](publish, "news", n) for n in range(15)]
+        self.assertEqual([int(subscriber.read()[-1]) for _ in range(15)], list(range(15)))
+        return counts[-3:]
+
+    def test_a_pool_keeps_its_order(self):
+        self.assertEqual(self.publish_through_a_pool("standalone", "SUBSCRIBE", "PUBLISH"), [1, 1, 1])
+
+    def test_a_pool_keeps_its_order_for_a_pattern_that_is_not_counted(self):
+        self.assertEqual(self.publish_through_a_pool("all", "PSUBSCRIBE", "PUBLISH"), [0, 1, 0])
+
+    def test_a_pool_keeps_its_order_on_a_shard_channel(self):
+        self.assertEqual(self.publish_through_a_pool("cluster", "SSUBSCRIBE", "SPUBLISH"), [0, 1, 0])
+
+    def test_only_servers_with_a_subscriber_are_awaited(self):
+        leader, stopped, other = self.start()
+        here, _, wire = self.subscribe(other), self.subscribe(stopped, "elsewhere"), Wire(self, leader)
+        wait_until("both are counted", lambda: wire("PUBSUB NUMSUB news elsewhere")[1::2] == [1, 1])
+        stopped.signal(signal.SIGSTOP)
+        waiting = Wire(self, leader)
+        waiting.send("PUBLISH elsewhere 0", "PUBLISH news 0")
+        self.expect(here, [0])
+        self.assertEqual(wire("PUBLISH news 1"), 1)
+        self.assertEqual(select.select([waiting.socket], [], [], 0)[0], [])
+        self.assertEqual([waiting.read(), waiting.read()], [1, 1], "after an election timeout")
 
     def test_messages_between_writes_survive_their_client(self):
         leader, follower, _ = self.start()
@@ -152,6 +186,24 @@ class Logged(Publishing):
         follower.start()
         self.assertEqual(len(set(self.three.wait_until_equal())), 1)
         self.assertEqual(follower.client().get("count"), "3")
+
+
+class FullDisk(SmallDisks):
+    def test_a_full_follower_disconnects_the_subscribers_of_logged_messages(self):
+        cluster = self.cluster_on_small_disks(64 * MIB, settings=SETTINGS + CALM + "publish-path log\n")
+        leader, full, other = cluster.start().wait_for_leader(), *cluster.followers()
+        deaf, hearing, admin = Wire(self, full), Wire(self, other), leader.client()
+        for wire in deaf, hearing:
+            self.assertEqual(wire("SUBSCRIBE news")[0], "subscribe")
+        self.fill(full)
+
+        def is_behind():
+            admin.set("filler", "x" * 60000)
+            return full.info()["raft_last_applied"] + 60 < leader.info()["raft_last_applied"]
+        wait_until("it applies nothing", is_behind)
+        admin.publish("news", "late")
+        self.assertEqual(hearing.read(), ["message", "news", "late"])
+        self.assertEqual(deaf.read(), "")
 
 
 class Notifications(Publishing):

@@ -23,6 +23,11 @@ bool port_links_are_connected(void *context, server_id peer)
     return link->connected && !link->cut;
 }
 
+static bool has_messages(const struct publication *publication)
+{
+    return !publication->counts && publication->kind != PUBLICATION_RECEIPT;
+}
+
 static void hand_over(struct sim_port *to, struct port_link *link, const struct parcel *parcel)
 {
     struct world *world = &to->ports->cluster->world;
@@ -37,6 +42,8 @@ static void hand_over(struct sim_port *to, struct port_link *link, const struct 
     publication->kind = parcel->head.kind;
     publication->sharded = parcel->head.sharded;
     publication->counts = parcel->head.counts;
+    publication->receipt = parcel->head.receipt;
+    publication->from = parcel->head.from;
     publications_put(&to->publications, publication);
     (void)process_enter(world, before);
     sim_poller_probe_soon(to);
@@ -53,7 +60,7 @@ static void arrive(void *object, u64 receiver)
     link->bytes -= parcel->head.bytes.size;
     enum publication_kind kind = parcel->head.kind;
     if (to == NULL || !to->is_up || to->clients == NULL || to->is_stopping)
-        link->lost_ns = now_ns;
+        link->lost_ns = has_messages(&parcel->head) ? now_ns : link->lost_ns;
     else if (kind == PUBLICATION_PAUSE || kind == PUBLICATION_RESUME)
         to->links[from->server->id].paused_until_ns =
             kind == PUBLICATION_PAUSE ? now_ns + PUBLICATION_PAUSE_NS : 0;
@@ -70,6 +77,7 @@ static void send_to(struct sim_port *port, server_id id, const struct publicatio
     struct parcel *parcel = sim_alloc(sizeof(*parcel) + size);
     parcel->next = NULL;
     parcel->head = *publication;
+    parcel->head.from = port->server->id;
     parcel->due_ns =
         cluster->world.now_ns +
         range_draw(&port->ports->rng, &cluster_link(cluster, port->server->id, id)->latency);
@@ -89,9 +97,12 @@ u32 port_links_publish(void *context, const struct publication *publication)
     cluster_set peers = port->ports->cluster->members.all & ~cluster_set_of(port->server->id);
     for (; peers != 0; peers &= peers - 1) {
         server_id id = cluster_set_first(peers);
+        struct publication addressed;
+        if (!publication_address(publication, id, &addressed))
+            continue;
         if (port_links_are_connected(port, id))
-            send_to(port, id, publication);
-        else if (!publication->counts)
+            send_to(port, id, &addressed);
+        else if (has_messages(publication))
             port->links[id].lost_ns = ports_now_ns(port->ports);
     }
     return 0;

@@ -19,6 +19,23 @@ static const struct request *deciding(const struct request *request)
 
 /* ---- messages ---- */
 
+/* A direct message must not arrive after one that was sent after its reply. That holds once the
+ * publisher's server can know of the subscription. */
+static void check_order_across_publishers(struct actor *actor, const struct request *request)
+{
+    const struct request *newest = actor->newest_direct;
+    if (newest == NULL || request->created_ns > newest->created_ns)
+        actor->newest_direct = request;
+    if (newest == NULL || !request->has_succeeded || request->is_muted ||
+        request->settled_ns >= newest->created_ns)
+        return;
+    if (actor_is_covered(actor) && request->actor->has_all_features &&
+        actor_is_covered(request->actor) &&
+        request->created_ns > actor->subscribed_ns + actor_patience_ns(actor) / 2)
+        actor_fail(actor, request, in_order,
+                   "a message arrived after one that was published after its reply");
+}
+
 static void check_message_order(struct actor *actor, struct request *request)
 {
     if (request->index != 0) {
@@ -33,6 +50,7 @@ static void check_message_order(struct actor *actor, struct request *request)
     if (request->id < actor->last_message[publisher])
         actor_fail(actor, request, in_order, "a message arrived after its publisher's next one");
     actor->last_message[publisher] = request->id;
+    check_order_across_publishers(actor, request);
     if (request->guard != NULL && request->guard->index == 0)
         request->guard->is_overtaken = true;
 }

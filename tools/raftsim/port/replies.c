@@ -252,6 +252,7 @@ static bool take_subscription(struct request *request, struct resp_cursor reply)
     struct resp_value head = resp_next(&reply);
     struct resp_value kind = resp_next(&reply);
     actor->is_subscribed = request->kind == REQUEST_SUBSCRIBE;
+    actor->subscribed_ns = actor_now_ns(actor);
     actor->checked_id = actor->workload->request_count;
     if (!actor->is_subscribed)
         actor->topics = 0;

@@ -164,12 +164,14 @@ struct actor {
 
     u8 topics;          /* subscribed to, from when the request is sent */
     bool is_subscribed; /* confirmed */
+    u64 subscribed_ns;  /* when it was confirmed */
     u32 checked_id;     /* messages of later requests have yet to be checked */
     u8 *received;       /* by request ID */
     u64 received_capacity;
     u32 *last_message; /* by publisher: the ID of its latest message */
     u64 last_message_capacity;
     u64 last_event_index;
+    const struct request *newest_direct; /* of the direct messages that it has received */
 
     const struct request *tracking; /* turns tracking on */
     bool is_readonly;
