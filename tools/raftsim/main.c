@@ -384,9 +384,10 @@ static int chaos_of_design(struct arguments *arguments, bool *interrupted)
                  result.interrupted ? count : result.seeds, result.failures,
                  result.virtual_ns / NS_PER_S, result.operations, result.events,
                  result.events * 1000 / u64_max(1, result.wall_ns / NS_PER_MS));
-    if (result.lost_jobs > 0)
-        (void)printf("; jobs lost by blocking pops: %" PRIu64, result.lost_jobs);
+    if (result.tally.lost_jobs > 0)
+        (void)printf("; jobs lost by blocking pops: %" PRIu64, result.tally.lost_jobs);
     (void)printf("\n");
+    port_tally_print(&result.tally, stdout);
     (void)fflush(stdout);
     return result.failures == 0 ? 0 : 1;
 }

@@ -357,6 +357,18 @@ static void leader_holds_what_is_acknowledged(struct cluster *cluster,
 
 /* ---- after every step of a server ---- */
 
+static void tell_port_of_entries(struct cluster *cluster, const struct sim_server *server,
+                                 u64 first)
+{
+    const struct log *log = &server->server->raft.log;
+    for (u64 index = first; cluster->ports != NULL && index <= log->last_index; index++) {
+        if (!log_in_memory(log, index))
+            continue;
+        const struct entry entry = log_entry(log, index);
+        cluster->config.port->passed_on(cluster, entry.payload, entry.payload_size);
+    }
+}
+
 static void look_at_log(struct cluster *cluster, struct sim_server *server, struct judged *judged)
 {
     const struct raft *raft = &server->server->raft;
@@ -377,6 +389,7 @@ static void look_at_log(struct cluster *cluster, struct sim_server *server, stru
         log_matching(cluster, server, index, seen_term(cluster, judged, index),
                      index == 1 ? 0 : seen_term(cluster, judged, index - 1));
     checks_tell_log(cluster, server, common);
+    tell_port_of_entries(cluster, server, u64_max(common, raft->log.base.index) + 1);
 }
 
 static void look_at_commit(struct cluster *cluster, struct sim_server *server,
@@ -477,6 +490,16 @@ void checks_ran(struct cluster *cluster, struct sim_server *server)
         checks_counters(cluster, server);
 }
 
+static void note_forward(struct cluster *cluster, const struct sim_server *server,
+                         const struct message *message)
+{
+    healthy_forwarded(cluster, server->id, &message->as.forward_request);
+    if (cluster->ports == NULL || message->as.forward_request.first_write == 0)
+        return;
+    for (u32 i = 0; i < message->span_count; i++)
+        cluster->config.port->passed_on(cluster, message->spans[i].data, message->spans[i].size);
+}
+
 void checks_sent(struct cluster *cluster, struct sim_server *server, const struct message *message)
 {
     struct judged *judged = &cluster->checks.servers[server->id];
@@ -486,7 +509,7 @@ void checks_sent(struct cluster *cluster, struct sim_server *server, const struc
         return;
     causes_sent(server, message);
     if (message->kind == MESSAGE_FORWARD)
-        healthy_forwarded(cluster, server->id, &message->as.forward_request);
+        note_forward(cluster, server, message);
     if (message->kind == MESSAGE_INSTALL_SNAPSHOT && message->span_count > 0)
         diverge_sent_snapshot(cluster, server->id, message);
     checks_note_saved(server, judged);

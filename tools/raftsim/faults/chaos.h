@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "common/rng.h"
+#include "tools/raftsim/port/tally.h"
 #include "tools/raftsim/world/cluster.h"
 
 /* X(NAME, name in printed plans, weight, family). Kinds of weight 0 are scheduled separately. */
@@ -188,8 +189,8 @@ struct chaos_result {
     u64 events;
     u64 virtual_ns;
     u64 operations; /* of clients */
-    u64 lost_jobs;  /* elements that blocking pops took, and that reached no client */
-    u64 digest;     /* of a guest: changes with all that its machines were told and have answered */
+    struct port_tally tally;
+    u64 digest; /* of a guest: changes with all that its machines were told and have answered */
 };
 
 void chaos_run(const struct chaos_options *options, struct chaos_result *result);

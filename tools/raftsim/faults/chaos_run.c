@@ -354,7 +354,7 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
                                     .events = cluster_event_count(cluster),
                                     .virtual_ns = cluster_now_ns(cluster),
                                     .operations = operations,
-                                    .lost_jobs = port_workload_lost_jobs(cluster),
+                                    .tally = port_workload_tally(cluster),
                                     .digest = cluster_guest_digest(cluster)};
     if (cluster->failed && options->complaints != NULL)
         tell_failure(options, cluster, &plan);

@@ -24,7 +24,7 @@ struct told {
     u64 events;
     u64 virtual_ns;
     u64 operations;
-    u64 lost_jobs;
+    struct port_tally tally;
     u64 digest;
     char property[SWEEP_CHECK_SIZE];
     char text[200]; /* the start of the message */
@@ -106,7 +106,7 @@ static _Noreturn void work(const struct sweep_options *options, u32 number, int 
         told.events = result.events;
         told.virtual_ns = result.virtual_ns;
         told.operations = result.operations;
-        told.lost_jobs = result.lost_jobs;
+        told.tally = result.tally;
         told.digest = result.digest;
         if (!result.held) {
             (void)snprintf(told.property, sizeof(told.property), "%s", result.failure.property);
@@ -281,7 +281,7 @@ static void take(const struct sweep_options *options, struct job *job, const str
     result->events += told->events;
     result->virtual_ns += told->virtual_ns;
     result->operations += told->operations;
-    result->lost_jobs += told->lost_jobs;
+    port_tally_add(&result->tally, &told->tally);
     if (!told->held)
         failed(options, result, told->seed, told->faults, told->property, told->text);
     else if (options->played != NULL)

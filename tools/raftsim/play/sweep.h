@@ -31,7 +31,7 @@ struct sweep_result {
     u64 events;
     u64 virtual_ns;
     u64 operations;
-    u64 lost_jobs; /* as in struct chaos_result */
+    struct port_tally tally;
     u64 wall_ns;
     struct sweep_check {
         char name[SWEEP_CHECK_SIZE];

@@ -118,7 +118,8 @@ static server_id draw_server(struct workload *workload, enum role_id role)
 static bool has_all_features(const struct sim_port *port)
 {
     const struct raft *raft = &port->live->raft;
-    return !port->server->stray && port->told_level == FEATURE_NEWEST && raft->last_applied > 0 &&
+    return !port->server->stray && port->members.feature == FEATURE_NEWEST &&
+           raft->last_applied > 0 &&
            lineage_at(raft, raft->last_applied)->feature == FEATURE_NEWEST;
 }
 

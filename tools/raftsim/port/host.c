@@ -4,7 +4,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/kv/acl/kv_users.h"
-#include "tools/raftsim/port/client.h"
+#include "tools/raftsim/port/app.h"
 
 /* ---- settings ---- */
 
@@ -44,17 +44,35 @@ static void load_settings(const struct cluster_config *config, struct settings *
     }
 }
 
+static void note_values(struct ports *ports)
+{
+    struct settings settings;
+    load_settings(&ports->cluster->config, &settings);
+    ports->values = settings.values;
+    settings_deinit(&settings);
+}
+
+void host_use_defaults(struct ports *ports)
+{
+    struct cluster_config *config = &ports->cluster->config;
+    u32 kept = 0;
+    for (u32 i = 0; i < config->option_count; i++) {
+        const char *key = config->options[i].key;
+        if (!is_setting(config_find(settings_table(), key)) || strcmp(key, "requirepass") == 0)
+            config->options[kept++] = config->options[i];
+    }
+    config->option_count = kept;
+    note_values(ports);
+}
+
 /* ---- the cluster ---- */
 
 static void create(struct cluster *cluster)
 {
     struct ports *ports = cluster->ports = sim_alloc_zero(1, sizeof(*ports));
-    struct settings settings;
     ports->cluster = cluster;
     rng_init(&ports->rng, world_stream(&cluster->world, "ports", 0));
-    load_settings(&cluster->config, &settings);
-    ports->values = settings.values;
-    settings_deinit(&settings);
+    note_values(ports);
 }
 
 static void destroy(struct cluster *cluster)
@@ -62,6 +80,7 @@ static void destroy(struct cluster *cluster)
     struct ports *ports = cluster->ports;
     resp_clients_destroy(ports);
     workload_destroy(ports->workload);
+    apps_destroy(ports->apps);
     for (struct sim_port *port = ports->newest, *older; port != NULL; port = older) {
         older = port->older;
         port_links_deinit(port);
@@ -89,14 +108,24 @@ static void tell_event(void *context, const struct mailraft_event *event)
         clients_tell_event(port->clients, event);
 }
 
+/* Sentinel names only a member that has a client address. The result is valid until the next call.
+ */
+static const struct configuration *with_addresses(struct sim_port *port,
+                                                  const struct configuration *configuration)
+{
+    port->members = *configuration;
+    for (u32 i = 0; i < configuration->count; i++)
+        (void)snprintf(port->members.members[i].client_address, ADDRESS_SIZE, "sim-%u:6379",
+                       configuration->members[i].id);
+    return &port->members;
+}
+
 static void follow_members(void *context, const struct configuration *configuration)
 {
     struct sim_port *port = context;
     port->inner.follow_members(port->inner.follow_context, configuration);
-    if (port->clients == NULL)
-        return;
-    clients_follow_members(port->clients, configuration);
-    port->told_level = configuration->feature;
+    if (port->clients != NULL)
+        clients_follow_members(port->clients, with_addresses(port, configuration));
 }
 
 static void note_removed(void *context)
@@ -151,8 +180,9 @@ static bool open_port(struct sim_server *server)
     settings_clients_options(port->settings, &options);
     options.self = server->id;
     options.configuration =
-        live->raft.configuration.count > 0 ? &live->raft.configuration : &server->initial_members;
-    port->told_level = options.configuration->feature;
+        with_addresses(port, live->raft.configuration.count > 0 ? &live->raft.configuration
+                                                                : &server->initial_members);
+    (void)snprintf(options.sentinel.name, sizeof(options.sentinel.name), APP_MASTER_NAME);
     options.listen_address = "127.0.0.1:6379";
     options.history = port->history;
     options.logins.users = port->users;
@@ -198,6 +228,7 @@ static void run_drain(void *argument)
                                     .deadline_ns = now_ns + values->stop_timeout,
                                     .refuses = port->is_removed};
     port->grace_ends_ns = ports_now_ns(port->ports) + plan.grace_ns;
+    port->drain_ends_ns = ports_now_ns(port->ports) + values->stop_timeout;
     port->has_timed_out = !clients_drain(port->clients, plan);
     if (port->ports->workload != NULL)
         deadlines_check_drained(port);
@@ -253,6 +284,14 @@ static void down(struct sim_server *server, bool closed)
     sim_sockets_drop(port, closed);
 }
 
+static void applied(struct cluster *cluster, u64 index, const u8 *command, size_t size,
+                    const struct buffer *reply)
+{
+    witness_port_applied(cluster, index, command, size, reply);
+    if (cluster->ports->apps != NULL)
+        resends_note_applied(cluster->ports->apps, command, size, reply);
+}
+
 const struct port_ops port_ops = {.check_setting = check_setting,
                                   .create = create,
                                   .destroy = destroy,
@@ -262,7 +301,8 @@ const struct port_ops port_ops = {.check_setting = check_setting,
                                   .detach = detach,
                                   .drain = drain,
                                   .down = down,
-                                  .applied = witness_port_applied,
+                                  .applied = applied,
+                                  .passed_on = resends_note_passed_on,
                                   .faults_changed = conditions_note_faults,
                                   .act = script_client_act,
                                   .look = script_client_look};

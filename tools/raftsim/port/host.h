@@ -13,6 +13,7 @@
 #include "tools/raftsim/port/socket.h"
 #include "tools/raftsim/world/inside.h"
 
+struct apps;
 struct resp_client;
 struct workload;
 
@@ -51,11 +52,12 @@ struct sim_port {
     struct kv_users_board *users;
     struct kv_quota_view quota;
     struct kv_view store;
+    struct configuration members; /* as the port was last given them */
     struct publications publications;
     struct watcher watcher;
     struct thread drainer;
     u64 grace_ends_ns; /* of its drain, in the world's time */
-    u32 told_level;    /* the feature level of the configuration that the port was last given */
+    u64 drain_ends_ns; /* and when stop-timeout passes */
     bool is_removed;
     bool is_draining;
     bool has_raced;          /* see stops_race_with_cut */
@@ -128,6 +130,9 @@ struct ports {
     bool is_delaying;            /* some link delivers late */
     u64 delayed_ns;              /* when one last did */
     struct workload *workload;   /* NULL: a scenario scripts the clients */
+    struct apps *apps;           /* NULL: no applications have started */
+    /* Called on a port's thread when it has its events. May be NULL. */
+    void (*note_events)(struct sim_port *port);
 };
 
 static inline u64 ports_now_ns(const struct ports *ports)
@@ -178,6 +183,12 @@ static inline bool sim_port_is_remote(const struct sim_port *port)
 #define PORT_FAIL(port, property, ...) \
     cluster_fail((port)->ports->cluster, property, cluster_set_of((port)->server->id), __VA_ARGS__)
 
+/* ---- host.c ---- */
+
+/* Ports that start from now on have default settings, apart from requirepass. None may be running.
+ */
+void host_use_defaults(struct ports *ports);
+
 /* ---- conditions.c ---- */
 
 /* As port_ops.faults_changed. */
@@ -187,7 +198,7 @@ void conditions_note_round(struct sim_port *port);
 
 /* ---- stops.c ---- */
 
-/* The port's thread has its events. If it is about to end the grace period of a drain, it is
+/* For ports.note_events. If the port is about to end the grace period of a drain, its thread is
  * delayed while its idle clients send a command, which only a look at their sockets can find. */
 void stops_race_with_cut(struct sim_port *port);
 

@@ -1,5 +1,6 @@
 /* last_faults.c - faults that need a preparation, and so follow the plan in some seeds. */
 #include "tools/raftsim/faults/chaos_fault.h"
+#include "tools/raftsim/port/app.h"
 #include "tools/raftsim/port/commands.h"
 #include "tools/raftsim/port/roles.h"
 

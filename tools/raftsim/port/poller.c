@@ -149,7 +149,8 @@ int poller_wait(struct poller *poller, struct epoll_event *events, int capacity,
     }
     conditions_note_round(port);
     int count = collect(port, poller, events, capacity);
-    stops_race_with_cut(port);
+    if (port->ports->note_events != NULL)
+        port->ports->note_events(port);
     return count;
 }
 

@@ -5,6 +5,7 @@
 #ifndef MAILRAFT_SIM_PORT_H
 #define MAILRAFT_SIM_PORT_H
 
+#include "tools/raftsim/port/tally.h"
 #include "tools/raftsim/world/cluster.h"
 
 #define PORT_PASSWORD "secret" /* of chaos runs with requirepass */
@@ -46,6 +47,8 @@ struct port_ops {
     /* The first server has applied a command that a port has submitted. */
     void (*applied)(struct cluster *cluster, u64 index, const u8 *command, size_t size,
                     const struct buffer *reply);
+    /* A server has forwarded or logged these bytes, which hold writes. */
+    void (*passed_on)(struct cluster *cluster, const u8 *commands, size_t size);
     /* A fault has begun or ended. */
     void (*faults_changed)(struct cluster *cluster);
 
@@ -70,12 +73,13 @@ void port_workload_start(struct cluster *cluster, const struct chaos_options *op
  * the ports free what they held. Lets time pass. */
 void port_workload_finish(struct cluster *cluster);
 /* In some seeds, replaces the leader while many keys expire, revokes a user while a follower's disk
- * is full, interrupts busy workers, or installs a snapshot behind waiting clients. Returns whether
- * in this one. Call after cluster_finish. Lets time pass. */
+ * is full, interrupts busy workers, or installs a snapshot behind waiting clients. Then
+ * applications (app.h) may follow. Returns whether in this one. Call after cluster_finish. Lets
+ * time pass. */
 bool port_workload_add_last_fault(struct cluster *cluster);
 /* Stops all servers, which must free everything. Returns the number of commands sent. */
 u64 port_workload_end(struct cluster *cluster);
-/* As in struct chaos_result; 0 without a port. */
-u64 port_workload_lost_jobs(const struct cluster *cluster);
+/* All 0 without a port. */
+struct port_tally port_workload_tally(const struct cluster *cluster);
 
 #endif

@@ -53,6 +53,11 @@ void users_change_login(struct actor *actor);
 /* The creation or revocation of a user has been acknowledged. */
 void users_note_change(const struct request *request);
 
+/* ---- workload.c ---- */
+
+/* Lets time pass until all actors have left. */
+void workload_await_departure(struct workload *workload);
+
 /* ---- actors.c ---- */
 
 /* Connects an actor; `server` SERVER_NONE: to any. Returns NULL if that server does not listen. */

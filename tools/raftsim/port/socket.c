@@ -41,10 +41,15 @@ static size_t stream_take(struct sim_stream *stream, u8 *to, size_t room)
     return size;
 }
 
+static u64 departure_ns(const struct sim_socket *socket)
+{
+    return u64_max(world_of(socket)->now_ns, socket->severed_until_ns);
+}
+
 static void schedule(struct sim_socket *socket, struct sim_stream *stream, u64 delay_ns,
                      void (*arrive)(void *socket, u64 unused))
 {
-    u64 due_ns = world_of(socket)->now_ns + delay_ns;
+    u64 due_ns = departure_ns(socket) + delay_ns;
     if (stream->due_ns != 0 && stream->due_ns <= due_ns)
         return;
     stream->due_ns = due_ns;
@@ -96,7 +101,7 @@ static void reset_port(void *object, u64 unused)
 
 static void send_reset(struct sim_socket *socket, void (*reset)(void *socket, u64 unused))
 {
-    world_at(world_of(socket), world_of(socket)->now_ns + socket->latency_ns, reset, socket, 0);
+    world_at(world_of(socket), departure_ns(socket) + socket->latency_ns, reset, socket, 0);
 }
 
 static void arrive_at_port(void *object, u64 unused)

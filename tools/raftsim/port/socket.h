@@ -36,6 +36,7 @@ struct sim_socket {
     void (*notify)(struct sim_socket *socket);
     /* Called before the port shuts the socket's output, or closes it. May be NULL. */
     void (*note_end)(struct sim_socket *socket);
+    u64 severed_until_ns; /* what is sent before then, in either direction, arrives only then */
     bool is_notified;
     bool client_has_closed;
 

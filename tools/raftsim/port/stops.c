@@ -88,7 +88,7 @@ static void send_from_idle_clients(void *object, u64 unused)
 void stops_race_with_cut(struct sim_port *port)
 {
     struct world *world = &port->ports->cluster->world;
-    if (port->ports->workload == NULL || port->grace_ends_ns == 0 || port->has_raced ||
+    if (port->grace_ends_ns == 0 || port->has_raced ||
         world->now_ns + RACE_NS < port->grace_ends_ns)
         return;
     port->has_raced = true;

@@ -1,6 +1,7 @@
 /* workload.c - the start and the end of the port's clients in a chaos run. See port.h. */
 #include "tools/raftsim/faults/chaos.h"
 
+#include "tools/raftsim/port/app.h"
 #include "tools/raftsim/port/commands.h"
 #include "tools/raftsim/port/roles.h"
 
@@ -120,6 +121,7 @@ void port_workload_start(struct cluster *cluster, const struct chaos_options *op
                          const struct chaos_plan *plan)
 {
     struct workload *workload = cluster->ports->workload = workload_create(cluster->ports, options);
+    cluster->ports->note_events = stops_race_with_cut;
     cluster->checks.has_endless_reads = workload->has_local_reads;
     if (plan->is_planned && placement_transfer_is_quick(cluster))
         workload->planned_until_ns = plan->duration_ns;
@@ -149,6 +151,11 @@ static void await(struct ports *ports, bool (*holds)(void *ports), const char *w
         cluster_fail(cluster, "progress", 0, "after all faults were healed, %s", what);
 }
 
+void workload_await_departure(struct workload *workload)
+{
+    await(workload->ports, is_deserted, "some clients did not finish");
+}
+
 void port_workload_finish(struct cluster *cluster)
 {
     struct ports *ports = cluster->ports;
@@ -163,7 +170,7 @@ void port_workload_finish(struct cluster *cluster)
         if (actor != NULL)
             actor->leaves_ns = cluster->world.now_ns + NS_PER_S / 4;
     }
-    await(ports, is_deserted, "some clients did not finish");
+    workload_await_departure(ports->workload);
     for (server_id id = 1; id <= cluster->count && !cluster->failed; id++) {
         const struct sim_port *port = ports->current[id];
         if (port != NULL && port->clients != NULL && clients_memory(port->clients) != 0)
@@ -184,7 +191,11 @@ u64 port_workload_end(struct cluster *cluster)
     return cluster->ports->workload->request_count;
 }
 
-u64 port_workload_lost_jobs(const struct cluster *cluster)
+struct port_tally port_workload_tally(const struct cluster *cluster)
 {
-    return cluster->ports != NULL ? cluster->ports->workload->lost_jobs : 0;
+    const struct ports *ports = cluster->ports;
+    struct port_tally tally = {.lost_jobs = ports != NULL ? ports->workload->lost_jobs : 0};
+    if (ports != NULL && ports->apps != NULL)
+        port_tally_add(&tally, &ports->apps->tally);
+    return tally;
 }

@@ -1,0 +1,186 @@
+/* resends.c - checks that no application writes twice, is overtaken by its own earlier write, or
+ * loses a job.
+ *
+ * Each of these has one copy to blame, which took effect although the application had given up on
+ * it. That copy needs one of the excuses in tally.h. They rest on what the simulator has injected
+ * and seen on the wire, never on what a server reports. */
+#include <stdlib.h>
+
+#include "tools/raftsim/port/app.h"
+
+/* The documented bounds, less the time that a server keeps for its last replies. */
+#define STOP_RESERVE_NS (300 * NS_PER_MS)
+#define RELEASE_NS      (1200 * NS_PER_MS)
+#define POP_WAIT_NS     (59 * NS_PER_S)
+
+/* ---- tokens ---- */
+
+/* The copy of the next token, which the cursor then follows; NULL: there is none. */
+static struct copy *next_copy(const struct apps *apps, struct resp_cursor *cursor)
+{
+    for (; cursor->end - cursor->at >= APP_TOKEN_SIZE; cursor->at++) {
+        const u8 *at = cursor->at;
+        if (at[0] != '~' || at[1] != '@' || at[APP_TOKEN_SIZE - 1] != '@')
+            continue;
+        unsigned long id = strtoul((const char *)at + 2, NULL, 16);
+        if (id >= 1 && id <= apps->copy_count) {
+            cursor->at += APP_TOKEN_SIZE;
+            return apps->copies[id];
+        }
+    }
+    return NULL;
+}
+
+static struct copy *first_copy(const struct apps *apps, const u8 *bytes, size_t size)
+{
+    return next_copy(apps, &(struct resp_cursor){bytes, bytes + size});
+}
+
+void resends_note_passed_on(struct cluster *cluster, const u8 *commands, size_t size)
+{
+    const struct apps *apps = cluster->ports->apps;
+    if (apps == NULL || size == 0)
+        return;
+    struct resp_cursor cursor = {commands, commands + size};
+    for (struct copy *copy; (copy = next_copy(apps, &cursor)) != NULL;) {
+        if (copy->passed_ns == 0)
+            copy->passed_ns = cluster->world.now_ns;
+    }
+}
+
+/* ---- excuses ---- */
+
+/* Sentinels wait for the old master for a bounded time, and only while they are linked to it. */
+static bool is_beyond_release(const struct app_connection *connection)
+{
+    struct cluster *cluster = connection->app->apps->ports->cluster;
+    struct sim_port *sentinel = connection->app->sentinel->client.socket.port;
+    server_id master = connection->client.socket.port->server->id;
+    server_id leader = cluster_leader(cluster);
+    if (sentinel->server->id != master && !port_links_are_connected(sentinel, master))
+        return true;
+    return leader != SERVER_NONE &&
+           cluster->world.now_ns >= cluster->checks.servers[leader].led_since_ns + RELEASE_NS;
+}
+
+void resends_note_parting(struct app_connection *connection)
+{
+    const struct sim_port *port = connection->client.socket.port;
+    connection->failed_ns = connection->app->apps->failed_ns[port->server->id];
+    connection->is_beyond_stop =
+        port->is_draining && connection->parted_ns + STOP_RESERVE_NS >= port->drain_ends_ns;
+    connection->is_beyond_release =
+        connection->parting == PARTING_SWITCH && is_beyond_release(connection);
+}
+
+static enum port_excuse excuse_for_close(const struct copy *copy)
+{
+    const struct app_connection *connection = copy->connection;
+    if (connection->client.socket.port->is_draining &&
+        (connection->is_beyond_stop || copy->has_pause))
+        return EXCUSE_SLOW_PIPELINE;
+    bool has_waited = connection->parted_ns >= copy->sent_ns + POP_WAIT_NS;
+    return connection->app->is_worker && has_waited ? EXCUSE_POP_BOUND : EXCUSE_NONE;
+}
+
+static enum port_excuse excuse_of(const struct copy *copy)
+{
+    const struct app_connection *connection = copy->connection;
+    if (copy->reply == COPY_TIMED_OUT && !connection->app->is_worker)
+        return EXCUSE_TIMEOUT_REPLY;
+    if (connection->parting == PARTING_NONE || copy->passed_ns == 0 ||
+        copy->reply == COPY_REFUSED || copy->reply == COPY_TIMED_OUT)
+        return EXCUSE_NONE;
+    if (copy->passed_ns <= connection->failed_ns)
+        return EXCUSE_SERVER_FAILED;
+    /* The server cannot know of the close while that is on its way. */
+    bool was_in_time = copy->passed_ns <= connection->parted_ns + connection->app->latency_ns;
+    switch (connection->parting) {
+    case PARTING_CLOSED:
+        return excuse_for_close(copy);
+    case PARTING_TIMEOUT:
+    case PARTING_NO_ANSWER:
+        return was_in_time ? EXCUSE_CLIENT_TIMEOUT : EXCUSE_NONE;
+    case PARTING_SWITCH:
+        return was_in_time && connection->is_beyond_release ? EXCUSE_SENTINEL_BOUND : EXCUSE_NONE;
+    case PARTING_UNREADY:
+    case PARTING_NONE:
+        return EXCUSE_NONE;
+    }
+    UNREACHABLE();
+}
+
+static void blame(struct copy *copy, const char *property, const char *what)
+{
+    static const char *const partings[] = {[PARTING_NONE] = "stayed open",
+                                           [PARTING_CLOSED] = "was closed by the server",
+                                           [PARTING_TIMEOUT] = "timed out",
+                                           [PARTING_NO_ANSWER] = "was cut at a silent server",
+                                           [PARTING_UNREADY] = "was cut at an unready server",
+                                           [PARTING_SWITCH] = "was dropped for a new master"};
+    static const char *const replies[] = {[COPY_UNANSWERED] = "no reply",
+                                          [COPY_SUCCEEDED] = "its reply",
+                                          [COPY_TIMED_OUT] = "-TIMEOUT",
+                                          [COPY_REFUSED] = "a refusal"};
+    const struct app_connection *connection = copy->connection;
+    const struct sim_port *port = connection->client.socket.port;
+    struct apps *apps = connection->app->apps;
+    enum port_excuse excuse = excuse_of(copy);
+    if (copy->is_judged)
+        return;
+    copy->is_judged = true;
+    if (excuse != EXCUSE_NONE) {
+        apps->tally.excused[excuse]++;
+        return;
+    }
+    PORT_FAIL(port, property,
+              "after %s, %s: it got %s, and its connection %s (application %u at server %u; sent "
+              "at %" PRIu64 " ms, forwarded or logged at %" PRIu64 ", left at %" PRIu64 ")",
+              apps->incident, what, replies[copy->reply], partings[connection->parting],
+              connection->app->number, port->server->id, copy->sent_ns / NS_PER_MS,
+              copy->passed_ns / NS_PER_MS, connection->parted_ns / NS_PER_MS);
+}
+
+/* ---- effects ---- */
+
+static bool has_ended(const struct copy *copy)
+{
+    return copy->reply != COPY_UNANSWERED || copy->connection->parting != PARTING_NONE;
+}
+
+void resends_note_end(struct copy *copy)
+{
+    if (copy->has_job && copy->reply != COPY_SUCCEEDED)
+        blame(copy, "port: no application loses a job", "a pop took a job");
+}
+
+static void note_write(struct app *app, struct copy *copy)
+{
+    app->executed = sim_grow(app->executed, &app->executed_capacity, copy->command, sizeof(copy));
+    struct copy *other = app->executed[copy->command];
+    struct copy *earlier = other != NULL && other->id < copy->id ? other : copy;
+    if (copy->command < app->newest_executed && earlier == copy && has_ended(copy))
+        blame(copy, "port: no write follows its successor", "a write ran after a later one");
+    else if (other != NULL)
+        blame(earlier, "port: no application writes twice", "a write ran twice");
+    if (other == NULL || earlier == other)
+        app->executed[copy->command] = copy;
+    app->newest_executed = (u32)u64_max(app->newest_executed, copy->command);
+}
+
+void resends_note_applied(struct apps *apps, const u8 *command, size_t size,
+                          const struct buffer *reply)
+{
+    struct copy *copy = first_copy(apps, command, size);
+    if (copy == NULL || reply->data[0] == '-')
+        return;
+    if (!copy->connection->app->is_worker) {
+        note_write(copy->connection->app, copy);
+    } else if (first_copy(apps, reply->data, reply->size) == NULL) {
+        copy->passed_ns = 0; /* the queue was empty, so the port may try again */
+    } else {
+        copy->has_job = true;
+        if (has_ended(copy))
+            resends_note_end(copy);
+    }
+}
