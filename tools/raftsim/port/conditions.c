@@ -120,7 +120,11 @@ void conditions_note_round(struct sim_port *port)
 static void settle(struct sim_port *port)
 {
     u64 now_ns = ports_now_ns(port->ports);
-    if (!runs_well(port) || port->server->stray) {
+    if (!runs_well(port))
+        port->faulty_ns = now_ns;
+    /* The port holds commands until the watchdog's next look shows that a stall is over. */
+    u64 hold_ns = port->has_stalled ? port->ports->cluster->config.election_timeout.max_ns : 0;
+    if (now_ns <= port->faulty_ns + hold_ns || port->server->stray) {
         port->settled_index = port->settling_ns = 0;
         return;
     }

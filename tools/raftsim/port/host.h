@@ -102,6 +102,7 @@ struct sim_port {
     u64 isolated_ns;    /* since when it has no link; 0: it has */
     u64 cut_off_ns;     /* since when no quorum can reach it, although it runs well; 0: one may */
     u64 unwell_ns;      /* when it was last seen paused, or with a fast clock */
+    u64 faulty_ns;      /* when it was last seen with any fault of its host */
     u64 slowed_ns;      /* when it was last seen with a slow clock */
     u64 round_ns;       /* when its thread last returned from the poller */
     u64 applied_index;  /* its server's, when last sampled */

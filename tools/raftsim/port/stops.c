@@ -39,6 +39,13 @@ void stops_check_wait(const struct actor *actor)
                    "a client has waited %" PRIu64 " ms for a reply", waited_ns / NS_PER_MS);
 }
 
+/* A server that has met a fatal error may wait long for its disk before it exits. */
+static bool has_failed(const struct sim_server *server)
+{
+    return server->stop_reason.code != ERROR_NONE ||
+           (server->server != NULL && server->server->failure.code != ERROR_NONE);
+}
+
 void stops_check_error(const struct request *request, const struct resp_value *error)
 {
     const struct actor *actor = request->actor;
@@ -48,7 +55,7 @@ void stops_check_error(const struct request *request, const struct resp_value *e
         actor_fail(actor, request, "port: planned operations delay no command",
                    "the reply is -%.*s", (int)u64_min(error->size, 100), (const char *)error->text);
     if (port->is_draining && !port->has_timed_out && !port->is_removed &&
-        port->server->stop_reason.code == ERROR_NONE &&
+        !has_failed(port->server) &&
         (is_undisturbed(actor) || resp_begins(error, "CLUSTERDOWN this server is stopping")))
         actor_fail(actor, request, "port: a healthy stopping server never refuses",
                    "the reply is -%.*s", (int)u64_min(error->size, 100), (const char *)error->text);
