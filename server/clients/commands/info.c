@@ -215,7 +215,7 @@ static void write_memory(struct clients *clients, const struct server_status *st
     u64 peak = u64_max(memory_resident_peak_bytes(), resident);
     u64 dataset =
         clients->options.quota != NULL ? atomic_load(&clients->options.quota->used_bytes) : 0;
-    put_bytes(to, "used_memory", resident);
+    put_bytes(to, "used_memory", dataset); /* alerts compare it with maxmemory */
     put_bytes(to, "used_memory_rss", resident);
     put_number(to, "client_input_bytes", input);
     put_number(to, "client_output_bytes", output);
@@ -228,7 +228,7 @@ static void write_memory(struct clients *clients, const struct server_status *st
     put_bytes(to, "used_memory_peak", peak);
     put_percent(to, "used_memory_peak_perc", resident, peak);
     put_bytes(to, "total_system_memory", (u64)sysconf(_SC_PHYS_PAGES) * (u64)sysconf(_SC_PAGESIZE));
-    /* Redis derives these from used_memory_rss and used_memory, which are the same number here. */
+    /* Fragmentation is not measured. The ratio of the two sizes would raise false alerts. */
     buffer_append_string(to, "mem_fragmentation_ratio:1.00\r\nmem_fragmentation_bytes:0\r\n");
     buffer_append_string(to, "mem_allocator:libc\r\n");
     put_number(to, "mem_clients_normal", clients->account.memory);

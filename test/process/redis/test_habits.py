@@ -114,7 +114,8 @@ class OneServer(Case):
     def test_memory_fields(self):
         self.root("SETRANGE k 1000000 x")
         memory = self.server.client().info("memory")
-        self.assertEqual(memory["used_memory_overhead"] + memory["used_memory_dataset"], memory["used_memory"])
+        self.assertEqual(memory["used_memory_overhead"] + memory["used_memory"], memory["used_memory_rss"])
+        self.assertEqual((memory["used_memory"], memory["used_memory_dataset"]), (1000001 + 1 + 80,) * 2)
         self.assertEqual(memory["used_memory_peak_human"], f"{memory['used_memory_peak'] / 2 ** 20:.2f}M")
         self.assertEqual(memory["total_system_memory"], os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE"))
 
