@@ -156,7 +156,7 @@ void making_initial_users(const void *context, struct machine *machine,
     const struct settings_values *values = context;
     machine->ops->pass_time(machine, entry);
     const struct password password = settings_password(values);
-    kv_give_users(machine, written_users_salt(values->users, &password, entry->id.index));
+    kv_give_users(machine, written_users_salt(values->users, &password, entry));
 }
 
 /* A snapshot takes the place of entry 1, so that there is no moment with only some of the users. */

@@ -112,7 +112,7 @@ void written_users_add_default(struct kv_users **written, const struct password 
 }
 
 struct kv_users *written_users_salt(const struct kv_users *written, const struct password *password,
-                                    u64 revision)
+                                    const struct machine_context *entry)
 {
     const struct kv_argument name = argument_of("default");
     struct kv_users *users = access_make_administrator(&name, password);
@@ -120,14 +120,18 @@ struct kv_users *written_users_salt(const struct kv_users *written, const struct
         struct kv_user user = *kv_users_at(written, i);
         for (u32 n = 0; n < user.password_count; n++)
             user.passwords[n] = access_salt(&user.passwords[n].digest);
-        put(&users, &user, revision);
+        user.has_channel_rules |= kv_level_at(entry->level)->denies_new_channels;
+        put(&users, &user, entry->id.index);
     }
     return users;
 }
 
 bool written_user_matches(const struct kv_user *written, const struct kv_user *actual)
 {
-    bool same = actual != NULL && kv_user_is_alike(written, actual) &&
+    struct kv_user closed = *written;
+    closed.has_channel_rules = true;
+    bool same = actual != NULL &&
+                (kv_user_is_alike(written, actual) || kv_user_is_alike(&closed, actual)) &&
                 written->is_on == actual->is_on &&
                 written->needs_no_password == actual->needs_no_password &&
                 written->password_count == actual->password_count;

@@ -23,12 +23,13 @@ WARN_UNUSED enum error_code written_users_add_redis(struct kv_users **written, c
 /* Adds "default" with `password` and Redis' categories, unless the table has it. */
 void written_users_add_default(struct kv_users **written, const struct password *password);
 
-/* The table to found a cluster with: these users and, unless it is among them, "default" with
- * `password`. Ownership: the caller's. */
+/* The table to found a cluster with at this entry: these users and, unless it is among them,
+ * "default" with `password`. Ownership: the caller's. */
 struct kv_users *written_users_salt(const struct kv_users *written, const struct password *password,
-                                    u64 revision);
+                                    const struct machine_context *entry);
 
-/* Whether `actual`, which may be NULL, is as the line says. */
+/* Whether `actual`, which may be NULL, is as the line says. A line without a channel rule matches a
+ * user without channels, and one from an earlier level whose key patterns imply them. */
 bool written_user_matches(const struct kv_user *written, const struct kv_user *actual);
 
 #endif

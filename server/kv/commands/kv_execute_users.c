@@ -39,6 +39,8 @@ static const char *put_user(const struct kv *kv, struct kv_users **users, struct
         const char *error = kv_user_change(user, &words[i]);
         if (error != NULL)
             return error;
+        if (kv_level(kv)->denies_new_channels && kv_word_is(&words[i], "reset"))
+            user->has_channel_rules = true;
     }
     struct kv_users *made = kv_users_with(*users, user, kv->now.id.index);
     if (made == NULL)
@@ -58,6 +60,9 @@ static const char *change(struct kv *kv, const struct kv_argument *arguments, u3
     struct kv_user user;
     struct kv_users *users = kv_users_hold(kv->users);
     kv_users_before_change(users, &arguments[0], &user);
+    if (kv_level(kv)->denies_new_channels && kv_users_find(users, &user.name) == NULL &&
+        !kv_argument_equals(&user.name, &default_name))
+        user.has_channel_rules = true;
     const char *error = put_user(kv, &users, &user, arguments + 1, count - 1);
     if (error == NULL)
         take_table(kv, users);

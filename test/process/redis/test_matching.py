@@ -60,8 +60,6 @@ class Matching(Logins):
         allowed = {need: {name for _, glob in rules if set(need) <= set(kinds[glob.text]) for name in glob.matches}
                    for need in ("R", "W", "RW", "&")}
         allowed["?"] = allowed["R"] | allowed["W"]
-        if all(kind != "&" for kind, _ in rules):
-            allowed["&"] = allowed["RW"]
         return Wire(self, self.server, "u", "any"), rules, allowed
 
     def test_acl_of_keys_and_channels(self):

@@ -305,7 +305,7 @@ class Passwords(Case):
         for listen in (b"SUBSCRIBE news", b"RAFT.WATCH news"):
             for other in (b"AUTH app wrong", b"AUTH guest pw"):
                 with server.client() as client, server.raw() as link, link.makefile("rb") as lines:
-                    client.execute_command("acl", "setuser", "app", "on", ">pw", "~*", "+@read")
+                    client.execute_command("acl", "setuser", "app", "on", ">pw", "~*", "&*", "+@read")
                     client.execute_command("acl", "setuser", "guest", "on", ">pw")
                     link.sendall(b"HELLO 3 AUTH app pw\r\n%s\r\n%s\r\nECHO\r\n" % (listen, other))
                     self.assertRegex(next(line for line in lines if line.startswith(b"-")),
@@ -328,6 +328,7 @@ class Passwords(Case):
                 self.assertEqual(reader.get("app:at"), str(server.number))
                 self.assertRaisesRegex(redis.RedisError, "no permissions", app.get, "other")
                 self.assertRaisesRegex(redis.RedisError, "no permissions", reader.set, "app:at", 0)
+                self.assertRaisesRegex(redis.RedisError, "no permissions", app.publish, "app:news", 0)
             self.assertTrue(self.refused(server.client(patient=False, password=None), "Authentication required"))
             self.assertNotIn("user lines", server.log())
         with cluster[1].client() as client:

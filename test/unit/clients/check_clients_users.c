@@ -125,6 +125,7 @@ static int dial_as(struct rig *rig, const char *name)
 START_TEST(users__rights_and_keys)
 {
     struct rig *rig = rig_create_usual();
+    rig->level = FEATURE_VERSIONS; /* so that key patterns imply channels */
     int root = dial(rig);
     ask(root, "ACL SETUSER bob on >pw ~a* +@read\r\n", "+OK\r\n");
     ask(root, "SET a1 v\r\nSET b1 v\r\n", "+OK\r\n+OK\r\n"); /* he may still do all */
@@ -311,7 +312,7 @@ START_TEST(users__connections_follow_changes)
     struct rig *rig = rig_create_usual();
     int root = dial(rig);
     char end;
-    ask(root, "ACL SETUSER bob on >pw ~* +@read\r\n", "+OK\r\n");
+    ask(root, "ACL SETUSER bob on >pw ~* &* +@read\r\n", "+OK\r\n");
     int bob = dial_as(rig, "bob");
     int listens = dial_as(rig, "bob");
     ask(listens, "SUBSCRIBE c\r\n", "*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n");
@@ -339,7 +340,8 @@ START_TEST(users__passwords_are_not_shown)
         "user does not exist\r\n");
     ask(root, "ACL SETUSER bob on >pw >pw ~a ~b +@write\r\n", "+OK\r\n");
     ask(root, "ACL LIST\r\n",
-        "*2\r\n$39\r\nuser bob on #hidden ~a ~b -@all +@write\r\n$31\r\nuser default on nopass ~* "
+        "*2\r\n$53\r\nuser bob on #hidden ~a ~b resetchannels -@all +@write\r\n"
+        "$31\r\nuser default on nopass ~* "
         "+@all\r\n");
     ask(root, "ACL SETUSER bob <pw\r\n", "+OK\r\n");
     int fd = dial(rig);

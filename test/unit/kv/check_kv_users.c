@@ -258,4 +258,30 @@ START_TEST(password__equal_ones_do_not_look_equal)
 }
 END_TEST
 
+static bool hears_news(struct kv_users_board *board, const char *name)
+{
+    const struct kv_argument channel = argument("news");
+    return kv_user_may_touch(find(board, name), KV_SCOPE_CHANNELS, &channel);
+}
+
+START_TEST(set__a_new_or_reset_user_has_no_channels_from_level_12_on)
+{
+    struct kv_users_board *board = kv_users_board_create();
+    struct machine *machine = create();
+    kv_show_users(machine, board);
+    context.level = FEATURE_VERSIONS;
+    ck_assert_str_eq(tell(machine, "raft.user set old reset on ~* +@read"), "+OK");
+    context.level = FEATURE_DUE_KEYS;
+    ck_assert_str_eq(tell(machine, "raft.user set old +@write"), "+OK");
+    ck_assert_str_eq(tell(machine, "raft.user set new on ~* +@read"), "+OK");
+    ck_assert(hears_news(board, "old") && hears_news(board, "default"));
+    ck_assert(!hears_news(board, "new"));
+    ck_assert_str_eq(tell(machine, "raft.user set new &n*"), "+OK");
+    ck_assert_str_eq(tell(machine, "raft.user set old reset on ~* +@read"), "+OK");
+    ck_assert(hears_news(board, "new") && !hears_news(board, "old"));
+    machine->ops->destroy(machine);
+    kv_users_board_destroy(board);
+}
+END_TEST
+
 UNIT_MAIN("kv_users")

@@ -22,6 +22,7 @@
 enum { SECONDS_MAX = 120 };
 
 struct rig {
+    u32 level; /* at which the store executes */
     struct mail_slot slot;
     struct report report;
     struct liveness liveness;
@@ -162,7 +163,7 @@ UNIT_HELPER void rig_execute(struct rig *rig, struct command *command, bool redi
 {
     rig->index += command->class == COMMAND_WRITE;
     const struct machine_context context = {
-        .id = {.index = rig->index, .term = 1}, .time_ns = 1, .level = FEATURE_NEWEST};
+        .id = {.index = rig->index, .term = 1}, .time_ns = 1, .level = rig->level};
     struct buffer answer;
     buffer_init(&answer);
     if (redirects && command->may_redirect) {
@@ -329,6 +330,7 @@ UNIT_HELPER struct rig *rig_create_from(struct clients_options options)
     struct error error;
     error_clear(&error);
     options.is_audited = true;
+    rig->level = FEATURE_NEWEST;
     rig->slot.ops = &rig_slot_ops;
     rig->report.write = drop_line;
     liveness_init(&rig->liveness);
