@@ -156,7 +156,7 @@ static void deliver_new(struct delivery *delivery, u64 consumer, struct buffer *
     struct kv_entry entry;
     for (kv_span_open(&cursor, &stream->entries, span); kv_span_next(&cursor, &entry);) {
         pending.id = kv_stream_id_load(&entry.key);
-        kv_group_advance(&delivery->group, &extent, pending.id);
+        kv_group_advance(kv_level(delivery->stream.kv), &delivery->group, &extent, pending.id);
         if (!delivery->read->no_ack)
             kv_pending_put(stream, delivery->group.number, &pending);
     }

@@ -53,7 +53,7 @@ const char *kv_delivery_quota_error(const struct kv_handle *stream, const struct
                                                                                              : NULL;
 }
 
-/* ---- entries read and lag, with the results of Redis 7.0 ---- */
+/* ---- entries read and lag, as in Redis 8; before counts_skipped_entries, as in 7.0 ---- */
 
 struct kv_stream_extent kv_stream_extent_of(const struct kv_collection *stream)
 {
@@ -90,22 +90,43 @@ static i64 position_of(const struct kv_stream_extent *extent, struct kv_stream_i
     return (i64)(extent->added - extent->length + !kv_stream_id_is_less(id, extent->first));
 }
 
+/* Whether the counter is known, and no entry from the ID on was removed. */
 static bool counts_from(const struct kv_group *group, const struct kv_stream_extent *extent,
                         struct kv_stream_id id)
 {
     return group->entries_read != KV_ENTRIES_READ_UNKNOWN && !has_gap_from(extent, id);
 }
 
-void kv_group_advance(struct kv_group *group, const struct kv_stream_extent *extent,
-                      struct kv_stream_id id)
+/* Trimming may have overtaken the group. The position of the last entry is always known, which
+ * corrects a counter from an earlier level. */
+static bool counts_next(const struct kv_level *level, const struct kv_group *group,
+                        const struct kv_stream_extent *extent, struct kv_stream_id id)
 {
-    group->entries_read = counts_from(group, extent, id) ? (i64)((u64)group->entries_read + 1)
-                                                         : position_of(extent, id);
+    if (!level->counts_skipped_entries)
+        return counts_from(group, extent, id);
+    return counts_from(group, extent, group->delivered) &&
+           !kv_stream_id_is_less(group->delivered, extent->first) &&
+           kv_stream_id_is_less(id, extent->last);
+}
+
+void kv_group_advance(const struct kv_level *level, struct kv_group *group,
+                      const struct kv_stream_extent *extent, struct kv_stream_id id)
+{
+    group->entries_read = counts_next(level, group, extent, id)
+                              ? (i64)((u64)group->entries_read + 1)
+                              : position_of(extent, id);
     group->delivered = id;
 }
 
-bool kv_group_lag(const struct kv_group *group, const struct kv_stream_extent *extent, i64 *lag)
+bool kv_group_lag(const struct kv_level *level, const struct kv_group *group,
+                  const struct kv_stream_extent *extent, i64 *lag)
 {
+    bool precedes_all = kv_stream_id_is_less(group->delivered, extent->first) &&
+                        !has_gap_from(extent, extent->first);
+    if (level->counts_skipped_entries && (extent->length == 0 || precedes_all)) {
+        *lag = (i64)extent->length;
+        return true;
+    }
     i64 read = extent->added > 0 && counts_from(group, extent, group->delivered)
                    ? group->entries_read
                    : position_of(extent, group->delivered);
@@ -173,6 +194,9 @@ static void set_position(struct xgroup *call)
         return;
     }
     call->group.entries_read = call->entries_read;
+    if (kv_level(execution->kv)->counts_skipped_entries && call->entries_read > 0)
+        call->group.entries_read =
+            (i64)u64_min((u64)call->entries_read, kv_stream_extent_of(&call->stream.value).added);
     kv_group_store(kv_edit(&call->stream), &call->group);
     kv_commit(&call->stream, creates ? "xgroup-create" : "xgroup-setid");
     value_ok(execution->answer);

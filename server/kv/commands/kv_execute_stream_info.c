@@ -66,7 +66,7 @@ static void put_position(struct xinfo *report, const struct kv_group *group,
                          const struct kv_stream_extent *extent)
 {
     i64 lag;
-    bool has_lag = kv_group_lag(group, extent, &lag);
+    bool has_lag = kv_group_lag(kv_level(report->execution->kv), group, extent, &lag);
     put_id(report, "last-delivered-id", group->delivered);
     put_if_known(report, "entries-read", group->entries_read != KV_ENTRIES_READ_UNKNOWN,
                  group->entries_read);

@@ -81,9 +81,10 @@ struct kv_stream_extent {
 
 struct kv_stream_extent kv_stream_extent_of(const struct kv_collection *stream);
 /* Makes the entry the group's last delivered one. */
-void kv_group_advance(struct kv_group *group, const struct kv_stream_extent *extent,
-                      struct kv_stream_id id);
+void kv_group_advance(const struct kv_level *level, struct kv_group *group,
+                      const struct kv_stream_extent *extent, struct kv_stream_id id);
 /* The number of undelivered entries. Returns false, without a reply, if deletions hide it. */
-bool kv_group_lag(const struct kv_group *group, const struct kv_stream_extent *extent, i64 *lag);
+bool kv_group_lag(const struct kv_level *level, const struct kv_group *group,
+                  const struct kv_stream_extent *extent, i64 *lag);
 
 #endif

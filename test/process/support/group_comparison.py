@@ -48,7 +48,8 @@ class Groups(redis_comparison.Comparison):
         if name == b"XPENDING" and kind == "*" and rows and rows[0][0] == "*":
             return [(*row[:2], without_clock(row[2], b"idle"), row[3]) for _, row in rows]
         if name == b"XINFO":
-            return comparable_xinfo(words, reply, (b"inactive", b"active-time"))  # Redis 7.0 lacks them
+            # Redis 7.0 lacks two of these, and miscounts the others after trimming.
+            return comparable_xinfo(words, reply, (b"inactive", b"active-time", b"entries-read", b"lag"))
         return redis_comparison.comparable(words, reply)
 
     def difference(self, protocol: bytes, steps: list[Any], keys: list[bytes]) -> Any:

@@ -103,4 +103,57 @@ START_TEST(xinfo__a_consumer_from_level_10_was_active_when_last_seen)
 }
 END_TEST
 
+static void expect_position(struct machine *machine, const char *ending)
+{
+    ck_assert_str_eq(strstr(run(machine, "xinfo groups s"), "entries-read"), ending);
+}
+
+static void read_entries(struct machine *machine, u32 count)
+{
+    while (count-- > 0)
+        ck_assert_int_eq(run(machine, "xreadgroup group g c count 1 streams s >")[0], '@');
+}
+
+/* Trimming removes entries 2 to 4 before the group reads them. */
+static struct machine *with_overtaken_group(u32 level)
+{
+    struct machine *machine = with_consumer(level);
+    static const char *const commands[] = {"xreadgroup group g c count 1 streams s >",
+                                           "xadd s 3 f v",
+                                           "xadd s 4 f v",
+                                           "xadd s 5 f v",
+                                           "xadd s 6 f v",
+                                           "xadd s maxlen 3 7 f v"};
+    for (size_t i = 0; i < ARRAY_LENGTH(commands); i++)
+        ck_assert(run(machine, commands[i])[0] != '-');
+    return machine;
+}
+
+START_TEST(xinfo__the_lag_omits_trimmed_entries)
+{
+    struct machine *machine = with_overtaken_group(FEATURE_DUE_KEYS);
+    expect_position(machine, "entries-read :1 $3 lag :3");
+    read_entries(machine, 2);
+    expect_position(machine, "entries-read :6 $3 lag :1");
+    (void)run(machine, "xtrim s maxlen 0");
+    expect_position(machine, "entries-read :6 $3 lag :0");
+    (void)run(machine, "xgroup setid s g 0 entriesread 99");
+    expect_position(machine, "entries-read :7 $3 lag :0");
+    machine->ops->destroy(machine);
+}
+END_TEST
+
+START_TEST(xreadgroup__corrects_the_counter_of_level_11_at_the_end_of_the_stream)
+{
+    struct machine *machine = with_overtaken_group(FEATURE_VERSIONS);
+    read_entries(machine, 3);
+    expect_position(machine, "entries-read :4 $3 lag :3");
+    context.level = FEATURE_DUE_KEYS;
+    (void)run(machine, "xadd s 8 f v");
+    read_entries(machine, 1);
+    expect_position(machine, "entries-read :8 $3 lag :0");
+    machine->ops->destroy(machine);
+}
+END_TEST
+
 UNIT_MAIN("kv_groups")
