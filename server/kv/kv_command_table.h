@@ -52,7 +52,9 @@ enum kv_key_search {
     KV_SEARCH_NONE,
     KV_SEARCH_RANGE,   /* every `step`th word from `first` to `last` */
     KV_SEARCH_COUNTED, /* the word at `first` is the number of keys that follow it */
-    KV_SEARCH_STREAMS  /* the first half of the words after STREAMS, which is at `first` or later */
+    KV_SEARCH_STREAMS, /* the first half of the words after STREAMS, which is at `first` or later */
+    KV_SEARCH_DERIVED, /* no argument: SORT makes the names from its patterns */
+    KV_SEARCH_STORE    /* the destination of SORT */
 };
 
 /* A group of keys. Positions count from the command's name, which is 0. */
@@ -64,7 +66,7 @@ struct kv_key_spec {
     u32 uses; /* enum kv_key_use */
 };
 
-enum { KV_KEY_SPECS_MAX = 2 };
+enum { KV_KEY_SPECS_MAX = 3 };
 
 struct kv_command_info {
     /* Every row has these, as Redis reports them. The enums are in kv_traits.h. */

@@ -59,6 +59,8 @@ static inline void draw_valid_beginning(struct rng *rng, struct drawn_call *call
         [KV_BITFIELD] = {"a incrby i64 32765 -1", "a overflow sat set u5 #3 100 get i9 2",
                          "c set u40 0 310735817728 set u8 98424 1"}, /* a dense HyperLogLog */
         [KV_BITFIELD_RO] = {"a get u63 1", "a get i64 32761", "b get u1 #9"},
+        [KV_SORT] = {"a alpha store b", "a by * get # get *->a", "b alpha get * store a"},
+        [KV_SORT_RO] = {"a alpha desc", "a by *->b limit 1 2", "b by c get *"},
         [KV_OBJECT] = {"encoding a", "encoding b", "encoding c"}};
     const char *const *choices = beginnings[call->info->command];
     if (choices[0] == NULL || rng_chance(rng, 1, 2))

@@ -26,7 +26,7 @@ static const char redis_names[] =
     "memory|doctor memory|malloc-stats memory|purge memory|stats migrate module module|help "
     "module|list module|load module|loadex module|unload msetex object|freq object|idletime "
     "object|refcount pfdebug pfselftest post psync replconf replicaof restore restore-asking save "
-    "script|debug shutdown slaveof sort sort_ro stralgo swapdb sync trimslots vadd vcard vdim "
+    "script|debug shutdown slaveof stralgo swapdb sync trimslots vadd vcard vdim "
     "vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim xackdel xcfgset "
     "xdelex xidmprecord xnack "
     /* Valkey */

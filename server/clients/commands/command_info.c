@@ -97,6 +97,11 @@ static void put_key_spec(struct reply *reply, const struct kv_key_spec *spec)
     reply_map(reply, 3);
     reply_string(reply, "flags");
     put_bits(reply, spec->uses, use_names, "");
+    if (spec->search == KV_SEARCH_DERIVED || spec->search == KV_SEARCH_STORE) {
+        begin_search(reply, "begin_search", "unknown", 0);
+        begin_search(reply, "find_keys", "unknown", 0);
+        return;
+    }
     if (spec->search == KV_SEARCH_STREAMS) {
         begin_search(reply, "begin_search", "keyword", 2);
         reply_string(reply, "keyword");

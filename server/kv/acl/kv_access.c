@@ -2,6 +2,7 @@
 #include "server/kv/acl/kv_access.h"
 
 #include "common/value.h"
+#include "server/kv/types/kv_sort_arguments.h"
 
 static const struct kv_argument everything = {(const u8 *)"*", 1};
 
@@ -64,7 +65,8 @@ const struct kv_argument *kv_access_denied_key(const struct kv_level *level,
             !kv_user_may_touch(user, scope_of(level, info, spec, arguments, count), &arguments[i]))
             return &arguments[i];
     }
-    return NULL;
+    const struct kv_argument *pattern = kv_sort_first_pattern(info->command, arguments, count);
+    return pattern == NULL || kv_user_may_match(user, KV_SCOPE_READ, &everything) ? NULL : pattern;
 }
 
 static bool may_use(const struct kv_user *user, enum kv_scope scope, const struct kv_argument *name,

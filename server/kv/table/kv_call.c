@@ -1,6 +1,7 @@
 /* kv_call.c - applies a command's row to the arguments of one call. */
 #include "server/kv/kv_store.h"
 #include "server/kv/types/kv_group_arguments.h"
+#include "server/kv/types/kv_sort_arguments.h"
 
 /* Only writes of keys, which excludes a nested RAFT.DO. */
 static bool may_be_done(const struct kv_command_info *info)
@@ -61,7 +62,11 @@ static bool covers(const struct kv_key_spec *spec, const struct kv_argument *arg
 {
     switch (spec->search) {
     case KV_SEARCH_NONE:
+    case KV_SEARCH_DERIVED:
         return false;
+    case KV_SEARCH_STORE:
+        return position > 1 && kv_word_is(&arguments[position - 1], "store") &&
+               position == kv_sort_destination(arguments, count);
     case KV_SEARCH_RANGE: {
         int word = (int)position + 1;
         int last = spec->last < 0 ? (int)count + 1 + spec->last : spec->last;

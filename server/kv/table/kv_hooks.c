@@ -5,6 +5,7 @@
 #include "server/kv/kv_store.h"
 #include "server/kv/types/kv_float.h"
 #include "server/kv/types/kv_score.h"
+#include "server/kv/types/kv_sort_arguments.h"
 
 enum { ACCESS = 1 << KV_USE_ACCESS, UPDATE = 1 << KV_USE_UPDATE, DELETE = 1 << KV_USE_DELETE };
 
@@ -122,6 +123,12 @@ void kv_refine_xgroup(struct kv_call *call)
              call->count > 0 && (kv_word_is(verb, "create") || kv_word_is(verb, "createconsumer")));
 }
 
+/* It keeps KV_GROWS without STORE, because the quotas see only its first arguments. */
+void kv_refine_sort(struct kv_call *call)
+{
+    set_flag(call, KV_RETURNS_DATA, kv_sort_destination(call->arguments, call->count) == 0);
+}
+
 /* ---- check ---- */
 
 const char *kv_check_set(const struct kv_call *call)
@@ -182,4 +189,10 @@ const char *kv_check_copy(const struct kv_call *call)
 const char *kv_check_pairs(const struct kv_call *call)
 {
     return kv_pairs_check(call->info->command, call->count);
+}
+
+const char *kv_check_sort(const struct kv_call *call)
+{
+    struct kv_sort_options options;
+    return kv_sort_options_parse(call->info->command, call->arguments, call->count, &options);
 }

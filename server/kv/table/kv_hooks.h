@@ -19,6 +19,7 @@ void kv_refine_hscan(struct kv_call *call);
 void kv_refine_zadd(struct kv_call *call);
 void kv_refine_zrank(struct kv_call *call);
 void kv_refine_xgroup(struct kv_call *call);
+void kv_refine_sort(struct kv_call *call);
 
 const char *kv_check_set(const struct kv_call *call);
 const char *kv_check_scan(const struct kv_call *call);
@@ -30,5 +31,6 @@ const char *kv_check_revision(const struct kv_call *call);
 const char *kv_check_float(const struct kv_call *call);
 const char *kv_check_copy(const struct kv_call *call);
 const char *kv_check_pairs(const struct kv_call *call);
+const char *kv_check_sort(const struct kv_call *call);
 
 #endif

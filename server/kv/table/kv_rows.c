@@ -2,6 +2,7 @@
 #include "server/kv/acl/kv_rules.h"
 #include "server/kv/kv_traits.h"
 #include "server/kv/table/kv_hooks.h"
+#include "server/kv/types/kv_sort_arguments.h"
 
 /* clang-format off */
 #define X(NAME, name) IN_##NAME = 1 << KV_CATEGORY_##NAME,
@@ -22,6 +23,7 @@ enum { KV_TIPS(X) };
 #define REST(first, uses)              RANGE(first, -1, 1, uses)
 #define COUNTED(at, uses)              {KV_SEARCH_COUNTED, at, 0, 1, uses}
 #define STREAMS(first, uses)           {KV_SEARCH_STREAMS, first, -1, 1, uses}
+#define SEARCH(NAME, uses)             {KV_SEARCH_##NAME, 0, 0, 1, uses}
 
 #define MANY                (-1)
 #define ARGUMENTS(min, max) .arguments_min = (min), .arguments_max = (max)

@@ -9,6 +9,7 @@ import os
 import pytest
 
 import field_commands
+import sort_commands
 from cluster import TOP
 from collection_commands import TYPES
 from redis_comparison import Comparison, comparable
@@ -20,6 +21,13 @@ pytestmark = pytest.mark.extended
 class Short(Comparison):
     def test_all_types(self):
         self.compare(TYPES, 2000, 1500)
+
+
+class Sort(Comparison):
+    draw_steps = staticmethod(sort_commands.draw_steps)
+
+    def test_sort(self):
+        self.compare(["list"], 5000, 12)
 
 
 class HashOrder(Comparison):

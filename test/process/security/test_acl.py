@@ -92,6 +92,16 @@ class AgainstRedis(BesideRedis):
         for category in self.theirs("ACL CAT"):
             self.assertEqual(*(set(wire("ACL", "CAT", category)) & shared for wire in (self.ours, self.theirs)))
 
+    def test_patterns_of_sort_need_all_keys(self):
+        self.same(["RPUSH l 2 1", "ACL SETUSER some on >pw ~l ~w* +@all", "ACL SETUSER all on >pw %R~* +@all"])
+        calls = ["SORT l", "SORT l BY nosort", "SORT l BY w*", "SORT_RO l GET w*", "SORT l GET #", "SORT l STORE w",
+                 "SORT l STORE other", "SORT l STORE w STORE other", "SORT l BY store STORE w"]
+        for name in "some", "all":
+            self.same(calls, [Wire(self, server, name, "pw") for server in (self.one, self.redis)])
+        some = Wire(self, self.one, "some", "pw")
+        self.assertIn("can't access", some("EVAL", CALL, 0, "sort", "l", "get", "*"))
+        self.assertRegex(some("RAFT.DO 1 1 SORT l GET *"), "^-NOPERM")
+
     def test_connections_transactions_and_scripts(self):
         self.same(["ACL SETUSER n on >pw ~* &* +eval +multi +get +client|id +select|0 +@list -lpush +publish"])
         wires = [Wire(self, server, "n", "pw") for server in (self.one, self.redis)]
@@ -112,7 +122,7 @@ class OneServer(Case):
         if not hasattr(self, "root"):
             self.server = self.cluster(1).start()[1]
             self.root = Wire(self, self.server)
-        self.assertEqual(self.root("ACL SETUSER u reset on >pw ~* " + rules), "+OK")
+        self.assertEqual(self.root("ACL SETUSER u reset on >pw ~* &* " + rules), "+OK")
         return Wire(self, self.server, "u", "pw")
 
     def test_classic_categories_keep_their_meaning(self):
@@ -201,7 +211,7 @@ class OneServer(Case):
         cluster = self.cluster(1, f"user default on #{HASH} ~* &* +@all # comment\nuser batch off #{HASH} ~* +get\n")
         cluster.password = "pw"
         self.assertEqual(Wire(self, cluster.start()[1], "pw")("ACL LIST"),
-                         ["user batch off #hidden ~* -@all +get", "user default on #hidden ~* &* +@all"])
+                         ["user batch off #hidden ~* resetchannels -@all +get", "user default on #hidden ~* &* +@all"])
 
 
 class File(Case):

@@ -17,6 +17,8 @@ def example(entry):
     keys = []
     for spec in map(pairs, entry[8]):
         begin, find = (pairs(pairs(spec[part])["spec"]) for part in ("begin_search", "find_keys"))
+        if not begin:  # SORT's options
+            continue
         if "keyword" in begin:
             words[begin["startfrom"]:] = [begin["keyword"], "a", "b", "0", "0"]
             keys += ["a", "b"]

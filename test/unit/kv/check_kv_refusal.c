@@ -246,10 +246,11 @@ static void fill_collections(void)
 
 START_TEST(budget__its_errors_name_the_setting_that_lifts_them)
 {
-    static const char *const costly[] = {
-        "zunionstore d 2 z s",  "zinterstore d 2 z s", "zdiffstore d 2 z none",
-        "zrangestore d z 0 -1", "sunionstore d s s",   "sinterstore d s s",
-        "sdiffstore d s none",  "bitop not d bits",    "srandmember s -30000;"};
+    static const char *const costly[] = {"zunionstore d 2 z s",   "zinterstore d 2 z s",
+                                         "zdiffstore d 2 z none", "zrangestore d z 0 -1",
+                                         "sunionstore d s s",     "sinterstore d s s",
+                                         "sdiffstore d s none",   "bitop not d bits",
+                                         "srandmember s -30000;", "sort s alpha store d"};
     start(FEATURE_NEWEST);
     fill_collections();
     (void)apply(&ample, "setbit bits 9999999 1");
