@@ -467,7 +467,7 @@ struct mailraft_check {
     char why[224]; /* the reason; "" if the check passes */
 };
 
-enum { MAILRAFT_CHECKS_MAX = 16 };
+enum { MAILRAFT_CHECKS_MAX = 48 }; /* later releases can add checks */
 
 struct mailraft_health {
     size_t size;
@@ -487,8 +487,8 @@ struct mailraft_health {
     }
 
 /* Runs the health checks of RAFT.HEALTH. Like mailraft_status, it never waits for the disk. A
- * server that is not running returns MAILRAFT_STOPPED, and is neither alive nor ready. Blocks
- * briefly. */
+ * server that is not running returns MAILRAFT_STOPPED, and is neither alive nor ready. A `size`
+ * from another release's header gives MAILRAFT_MISUSE. Blocks briefly. */
 enum mailraft_result mailraft_health(struct mailraft *server, struct mailraft_health *health,
                                      struct mailraft_error *error);
 

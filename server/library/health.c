@@ -1,7 +1,6 @@
 /* health.c - how well a server is, for the program around it and for the client port. See
  * mailraft.h, and server/status/health.h for what counts. */
 #include <stdio.h>
-#include <string.h>
 #include <sys/statvfs.h>
 
 #include "common/clock.h"
@@ -104,35 +103,28 @@ static enum mailraft_verdict verdict_of(enum health_verdict verdict)
     UNREACHABLE();
 }
 
-/* The released struct has no space for the later checks, so "members" stands in for these. */
-static const struct health_check *check_of(const struct health *health, u32 kind)
-{
-    static const enum health_kind later[] = {HEALTH_CLUSTERS, HEALTH_ADDRESS, HEALTH_PROMOTION};
-    for (size_t i = 0; kind == HEALTH_MEMBERS && i < ARRAY_LENGTH(later); i++) {
-        if (health->checks[later[i]].verdict != HEALTH_IS_OK)
-            return &health->checks[later[i]];
-    }
-    return &health->checks[kind];
-}
-
 static void give(const struct health *from, struct mailraft_health *to)
 {
     to->alive = from->alive;
     to->ready = from->ready;
-    /* The released struct has no space for "links". mailraft_status reports connections. */
-    to->check_count = MAILRAFT_CHECKS_MAX;
-    for (u32 kind = 0; kind < MAILRAFT_CHECKS_MAX; kind++) {
+    _Static_assert((int)HEALTH_KINDS <= (int)MAILRAFT_CHECKS_MAX, "every check is reported");
+    to->check_count = HEALTH_KINDS;
+    for (u32 kind = 0; kind < HEALTH_KINDS; kind++) {
         struct mailraft_check *check = &to->checks[kind];
         check->name = health_word((enum health_kind)kind);
-        check->verdict = verdict_of(check_of(from, kind)->verdict);
-        (void)snprintf(check->why, sizeof(check->why), "%s", check_of(from, kind)->why);
+        check->verdict = verdict_of(from->checks[kind].verdict);
+        (void)snprintf(check->why, sizeof(check->why), "%s", from->checks[kind].why);
     }
 }
 
 enum mailraft_result mailraft_health(struct mailraft *server, struct mailraft_health *health,
                                      struct mailraft_error *error)
 {
-    if (misuse_server(server, error) || MISUSE_NULL(health, error))
+    if (misuse_server(server, error) || MISUSE_NULL(health, error) ||
+        misuse_if(health->size != sizeof(*health),
+                  "health.size is not that of this library's struct mailraft_health: initialise it "
+                  "with MAILRAFT_HEALTH, and recompile the program with this release's mailraft.h",
+                  error))
         return MAILRAFT_MISUSE;
     struct mailraft_health found = {.size = health->size};
     bool runs = server_hold(server);
@@ -145,7 +137,7 @@ enum mailraft_result mailraft_health(struct mailraft *server, struct mailraft_he
         give(&judged, &found);
         found.voting = (status.head.parts & STATUS_SERVER) != 0 && status.raft_voting != 0;
     }
-    memcpy(health, &found, u64_min(health->size, sizeof(found)));
+    *health = found;
     return runs ? error_say(error, MAILRAFT_OK, "%s", "")
                 : error_say(error, MAILRAFT_STOPPED, "this server is not running");
 }

@@ -1,4 +1,5 @@
 /* check_library_status.c - how a server is, and when it has seen enough, by mailraft.h. */
+#include "server/status/health.h"
 #include "test/unit/support/library_unit.h"
 
 /* One machine can be held up in the midst of a command: its server's thread waits as it would for a
@@ -129,9 +130,25 @@ START_TEST(mailraft_health__of_one_that_runs_or_does_not)
     cluster_do(0, "a");
     health = health_of(0, MAILRAFT_OK);
     ck_assert(health.alive);
-    ck_assert_uint_eq(health.check_count, 16);
+    ck_assert_uint_eq(health.check_count, HEALTH_KINDS);
+    for (u32 kind = 0; kind < HEALTH_KINDS; kind++)
+        ck_assert_str_eq(health.checks[kind].name, health_word((enum health_kind)kind));
     ck_assert_int_eq(check_of(&health, "leader")->verdict, MAILRAFT_CHECK_OK);
     ck_assert_int_eq(check_of(&health, "members")->verdict, MAILRAFT_CHECK_OK);
+    cluster_end();
+}
+END_TEST
+
+/* Release 0.6.0 had space for 16 checks, and `voting` after them. */
+START_TEST(mailraft_health__refuses_the_size_of_another_release)
+{
+    cluster_make(1, &cluster_machine);
+    cluster_start(0);
+    struct mailraft_health health = {.size = offsetof(struct mailraft_health, checks[16]) + 8};
+    struct mailraft_error error = MAILRAFT_ERROR;
+    ck_assert_int_eq(mailraft_health(cluster[0], &health, &error), MAILRAFT_MISUSE);
+    ck_assert_ptr_nonnull(strstr(error.text, "recompile"));
+    ck_assert_uint_eq(health.check_count, 0);
     cluster_end();
 }
 END_TEST
