@@ -190,12 +190,14 @@ static u64 find_memory_limit(struct mailraft *server)
     return bytes;
 }
 
-static enum stored_state_policy stored_state_policy_of(const struct mailraft_options *options)
+static enum stored_state_policy stored_state_policy_of(const struct mailraft *server)
 {
+    const struct mailraft_options *options = &server->options;
     if (options->rebuild_state)
         return STORED_STATE_REBUILD;
-    bool recovers = options->founding == MAILRAFT_RESTORE || options->founding == MAILRAFT_SALVAGE;
-    return recovers ? STORED_STATE_RECOVER : STORED_STATE_REOPEN;
+    if (options->founding != MAILRAFT_RESTORE && options->founding != MAILRAFT_SALVAGE)
+        return STORED_STATE_REOPEN;
+    return server->reopening ? STORED_STATE_YIELDED : STORED_STATE_RECOVER;
 }
 
 static enum error_code open_server(struct mailraft *server, struct error *error)
@@ -221,7 +223,7 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
                                  .initial_members = &server->settings.values.configuration,
                                  .initial_context = &server->settings.values};
     world.confirms_bootstrap = server->options.founding == MAILRAFT_FOUND;
-    world.stored_state = stored_state_policy_of(&server->options);
+    world.stored_state = stored_state_policy_of(server);
     if (server->options.machine == NULL && server->settings.values.users != NULL)
         world.initial_state = making_initial_users;
     if (server->options.trace != NULL) {

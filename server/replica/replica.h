@@ -98,6 +98,7 @@ struct mailraft_event; /* mailraft.h */
 enum stored_state_policy {
     STORED_STATE_REOPEN,
     STORED_STATE_RECOVER, /* a restore or salvage: it may also replace another cluster's */
+    STORED_STATE_YIELDED, /* the same start continues, after it has yielded to another restore */
     STORED_STATE_REBUILD  /* replaces it, whatever it is */
 };
 
@@ -188,6 +189,7 @@ struct server_stored_state {
     bool is_ahead;                    /* and includes entries after last_applied */
     bool awaits_cluster; /* another state is stored, and may be replaced only within its cluster */
     bool needs_recovery; /* or only by a directory that a restore or salvage has just made */
+    bool is_first_start; /* of the data directory */
     bool has_failed;     /* the machine must not be used any more */
 };
 

@@ -88,7 +88,8 @@ enum error_code stored_state_open(struct server *server, const struct metadata *
     }
     if (self->reopened == NULL)
         return ERROR_NONE;
-    if (self->position.id.index == 0 && server->world.stored_state != STORED_STATE_RECOVER)
+    bool recovers = server->world.stored_state != STORED_STATE_REOPEN;
+    if (self->position.id.index == 0 && !recovers)
         return error_set(error, ERROR_CORRUPT,
                          "the stored state has no position. To bootstrap a cluster from it, call "
                          "mailraft_backup_state, move the data directory away, and restore that "
@@ -98,11 +99,10 @@ enum error_code stored_state_open(struct server *server, const struct metadata *
             choose_rebuild(server, "a repair had begun to replace it");
         return ERROR_NONE;
     }
-    self->awaits_cluster =
-        self->position.cluster != 0 && server->world.stored_state != STORED_STATE_RECOVER;
+    self->awaits_cluster = self->position.cluster != 0 && !recovers;
+    self->is_first_start = metadata->start_count == 0;
     self->needs_recovery =
         server->world.stored_state == STORED_STATE_RECOVER &&
-        metadata->origin.provisional_index == 0 &&
         (self->position.id.index == 0 ||
          (self->position.cluster != 0 && self->position.cluster != metadata->incarnation));
     if (check_cluster(server, metadata->incarnation, error) != ERROR_NONE)
@@ -116,11 +116,12 @@ bool stored_state_covers(const struct server *server, struct entry_id snapshot)
     return server->stored.reopened != NULL && server->stored.position.id.index >= snapshot.index;
 }
 
-/* A restore or salvage leaves an existing directory as it is. One that it has made begins with a
- * snapshot at the index of its configuration. */
+/* A restore or salvage leaves an existing directory as it is. One that it has just made has never
+ * been started, and begins with a snapshot at the index of its configuration. */
 static void check_recovery(struct server *server, struct entry_id snapshot)
 {
-    if (snapshot.index != 0 && snapshot.index == server->raft.configuration.index)
+    if (server->stored.is_first_start && snapshot.index != 0 &&
+        snapshot.index == server->raft.configuration.index)
         return;
     (void)error_set(&server->failure, ERROR_MISMATCH,
                     "options.from was not used, because the data directory exists: move it away, "

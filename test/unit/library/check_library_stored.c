@@ -627,6 +627,86 @@ START_TEST(restore__that_an_existing_directory_prevents_keeps_the_state)
 }
 END_TEST
 
+/* The second restore is skipped, and its state is an existing database or another cluster's. */
+static void check_second_recovery_keeps_the_state(const struct disk *of_another_cluster)
+{
+    const struct disk states[] = {{.told = {"other", 5}}, *of_another_cluster};
+    cluster_founding = MAILRAFT_RESTORE;
+    for (size_t i = 0; i < ARRAY_LENGTH(states); i++) {
+        disks[0] = states[i];
+        run_shell("rm -f backup");
+        ck_assert_int_eq(back_up_state(&machine, "backup"), MAILRAFT_OK);
+        cluster_recreate(0, &machine);
+        check_refuses(0, MAILRAFT_MISMATCH, "the data directory exists");
+        ck_assert_str_eq(disks[0].told.text, states[i].told.text);
+    }
+}
+
+START_TEST(restore__that_the_directory_of_an_earlier_restore_prevents_keeps_the_state)
+{
+    begin(_i, 1);
+    cluster_wipe(0);
+    const struct disk first = disks[0];
+    ck_assert_int_eq(back_up_state(&machine, "sessions"), MAILRAFT_OK);
+    restore_backup();
+    cluster_do(0, "x");
+    stop(0);
+    check_second_recovery_keeps_the_state(&first);
+    cluster_end();
+}
+END_TEST
+
+START_TEST(restore__that_the_directory_of_an_earlier_salvage_prevents_keeps_the_state)
+{
+    begin(_i, 1);
+    cluster_wipe(0);
+    const struct disk first = disks[0];
+    (void)snprintf(source, sizeof(source), "%s/1.lost", cluster_root);
+    cluster_founding = MAILRAFT_SALVAGE;
+    cluster_from = source;
+    cluster_recreate(0, &machine);
+    cluster_start(0);
+    stop(0);
+    check_second_recovery_keeps_the_state(&first);
+    cluster_end();
+}
+END_TEST
+
+/* The first restore has had no leader, because its other servers never started. */
+START_TEST(restore__that_an_unfinished_restore_prevents_keeps_the_state)
+{
+    begin(_i, 3);
+    for (u32 i = 0; i < 3; i++)
+        cluster_wipe(i);
+    const struct disk first = disks[0];
+    ck_assert_int_eq(back_up_state(&machine, "sessions"), MAILRAFT_OK);
+    restore_backup();
+    stop(0);
+    check_second_recovery_keeps_the_state(&first);
+    cluster_end();
+}
+END_TEST
+
+/* Server 3 restores the same backup after the others have formed their cluster, and joins it. */
+START_TEST(restore__a_late_server_replaces_its_state)
+{
+    begin(_i, 3);
+    for (u32 i = 0; i < 3; i++)
+        cluster_wipe(i);
+    disks[0].told = (struct told){"new", 3};
+    ck_assert_int_eq(back_up_state(&machine, "sessions"), MAILRAFT_OK);
+    restore_backup();
+    for (u32 i = 1; i < 3; i++) {
+        cluster_recreate(i, &machine);
+        cluster_start(i);
+        CLUSTER_AWAIT(cluster_reads(i, "new"));
+    }
+    stop(2);
+    ck_assert_str_eq(disks[2].told.text, "new");
+    cluster_end();
+}
+END_TEST
+
 START_TEST(backup_state__admits_an_existing_database)
 {
     cluster_first_design = (u32)_i;

@@ -228,6 +228,9 @@ static void run_server(struct sim_server *server)
     world.initial_members = &server->initial_members;
     world.confirms_bootstrap = cluster->config.founding == CLUSTER_FOUNDED_STANDALONE;
     world.stored_state = server->guest_host.store.policy;
+    /* If this start fails before its first sync, the operator discards the state explicitly. */
+    if (world.stored_state == STORED_STATE_RECOVER)
+        server->guest_host.store.policy = STORED_STATE_REBUILD;
     admin_attach(server, &world);
     struct server *made = NULL;
     struct machine *machine = acknowledged_watch(server, guest_machine(server));
