@@ -79,7 +79,7 @@ WORLD_SOURCES := common/memory.c common/sync.c common/clock.c common/seed.c comm
 COMMON_SOURCES := $(filter-out $(WORLD_SOURCES),$(wildcard common/*.c))
 # A transport of its own library: built where libmicrohttpd and libcurl are there.
 HTTP_SOURCES := $(wildcard server/http_transport/*.c)
-HTTP         := $(shell pkg-config --exists libmicrohttpd libcurl 2>/dev/null && echo yes)
+HTTP         := $(shell pkg-config --exists libmicrohttpd 'libcurl >= 7.87' 2>/dev/null && echo yes)
 HTTP_LIBS    := $(if $(HTTP),$(shell pkg-config --libs libmicrohttpd libcurl))
 # What raftd answers by HTTP, or that it does not.
 MICROHTTPD   := $(shell pkg-config --exists libmicrohttpd 2>/dev/null && echo yes)

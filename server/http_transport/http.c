@@ -352,6 +352,8 @@ static int http_connect(void *context, const char *caller, const char *address, 
         curl_easy_setopt(one, CURLOPT_CONNECT_ONLY, 1L) == CURLE_OK &&
         curl_easy_setopt(one, CURLOPT_HTTPPROXYTUNNEL, 1L) == CURLE_OK &&
         curl_easy_setopt(one, CURLOPT_NOSIGNAL, 1L) == CURLE_OK &&
+        /* Otherwise the cleanup waits for a name lookup that is still running. */
+        curl_easy_setopt(one, CURLOPT_QUICK_EXIT, 1L) == CURLE_OK &&
         curl_multi_add_handle(all, one) == CURLM_OK) {
         fd = reach(all, one, cancel, deadline_ms, trouble);
         (void)curl_multi_remove_handle(all, one);

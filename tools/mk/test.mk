@@ -35,7 +35,7 @@ $(B)/test/unit/check_kv_transcripts: $(addprefix $(B)/test/compat/transcripts/,c
 $(B)/test/unit/check_why: $(B)/libexplain.a $(B)/tools/raftsim/audit.o
 LIBS_check_why := -ljansson
 $(B)/test/unit/check_transport_http: $(call object,$(HTTP_SOURCES))
-LIBS_check_transport_http = $(HTTP_LIBS)
+LIBS_check_transport_http = $(HTTP_LIBS) -rdynamic
 # Their names are resolved by the suites themselves.
 LIBS_check_resolver := -Wl,--wrap=getaddrinfo
 LIBS_check_listen_wildcard := -Wl,--wrap=socket

@@ -2,7 +2,10 @@
  * what others are answered there. */
 #include "server/include/mailraft_http.h"
 
+#include <dlfcn.h>
 #include <microhttpd.h>
+#include <netdb.h>
+#include <sys/eventfd.h>
 
 #define HOUSE_WAY                                   \
     {                                               \
@@ -67,6 +70,48 @@ START_TEST(http__who_answers_otherwise_is_named)
     node_await_line(&house->node[0], "connection closed without an HTTP response");
     close(listener);
     house_destroy(house);
+}
+END_TEST
+
+/* ---- a name server that does not reply ---- */
+
+static _Atomic bool may_resolve;
+static _Atomic int lookups_waiting;
+
+/* Replaces the C library's function for libcurl too. */
+int getaddrinfo(const char *name, const char *service, const struct addrinfo *req,
+                struct addrinfo **pai)
+{
+    if (name != NULL && strcmp(name, "silent.test") == 0) {
+        for (lookups_waiting++; !may_resolve;)
+            usleep(1000);
+        lookups_waiting--;
+        return EAI_AGAIN;
+    }
+    __typeof__(getaddrinfo) *real;
+    *(void **)&real = dlsym(RTLD_NEXT, "getaddrinfo");
+    return real(name, service, req, pai);
+}
+
+START_TEST(http_connect__returns_while_a_lookup_waits)
+{
+    struct mailraft_transport *http = mailraft_http_create();
+    char trouble[MAILRAFT_TROUBLE_SIZE];
+    setenv("no_proxy", "*", 1);
+    for (int is_cancelled = 0; is_cancelled <= 1; is_cancelled++) {
+        int cancel = eventfd((unsigned)is_cancelled, 0);
+        ck_assert_int_eq(http->connect(http->context, "127.0.0.1:1", "silent.test:1",
+                                       is_cancelled ? INT32_MAX : 50, cancel, trouble),
+                         -1);
+        ck_assert_str_eq(trouble, is_cancelled ? "interrupted" : "timed out waiting for a reply");
+        close(cancel);
+    }
+    while (lookups_waiting < 2)
+        usleep(1000);
+    may_resolve = true;
+    while (lookups_waiting > 0)
+        usleep(1000);
+    mailraft_http_destroy(http);
 }
 END_TEST
 
