@@ -35,6 +35,13 @@ class Unit(machine.Case):
     def journal(self) -> str:
         return str(self.host.must("journalctl", "--unit=mailraft@1", "--no-pager"))
 
+    def test_the_host_cannot_change_the_kernel_that_it_shares(self) -> None:
+        for path in "/proc/sys/vm/swappiness", "/proc/sys/fs/binfmt_misc", "/sys/kernel":
+            self.assertRegex(self.host.must("findmnt", "-no", "VFS-OPTIONS", "--target", path), r"\Aro,.*\n\Z", path)
+        self.assertNotIn("binfmt_misc", self.host.must("cat", "/proc/mounts"))
+        for unit in "systemd-modules-load", "modprobe@fuse":
+            self.assertEqual(self.host.must("systemctl", "show", "-P", "LoadState", unit), "masked\n")
+
     def test_the_configuration_file_is_optional(self) -> None:
         self.host.must("mkdir", "/etc/mailraft")
         self.host.must("sh", "/root/postinst", "configure", "0.1.0")

@@ -42,6 +42,15 @@ mount -t devpts -o ptmxmode=666 devpts dev/pts
 ln -s pts/ptmx dev/ptmx
 mount -t tmpfs tmpfs dev/shm
 hostname "$2"
+# The kernel is this machine's: no sysctl, binfmt handler, device setting or module of the guest may reach it.
+mount --bind proc/sys proc/sys
+mount -o remount,bind,ro proc/sys
+mount -o remount,bind,ro sys
+mount -t tmpfs tmpfs usr/lib/systemd/system-generators
+mkdir -p run/systemd/system
+for unit in systemd-modules-load modprobe@; do
+    ln -s /dev/null "run/systemd/system/$unit.service"
+done
 if [ ! -e etc/systemd/system/machine.target ]; then
     echo "$2" >etc/hostname
     cat /proc/sys/kernel/random/uuid | tr -d - >etc/machine-id
