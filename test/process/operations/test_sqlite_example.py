@@ -1,7 +1,9 @@
 """The replicated SQLite example on three processes."""
 import contextlib
 import hashlib
+import math
 import os
+import re
 import shutil
 import sqlite3
 import subprocess
@@ -13,11 +15,14 @@ import pytest
 import redis
 
 from cluster import CALM, SLOW, Case, wait_until
-from sqlite_cluster import ROWS_PER_MIB, ask, build, database, grow, insert_sql, launch, must, send, snapshot, stop
+from sqlite_cluster import (ROWS_PER_MIB, SOURCE, ask, build, database, grow, insert_sql, launch, must, send, snapshot,
+                            stop)
 
 SETTINGS = CALM + "admin-port yes\ntrailing-entries 0\nleader-wait 60s\nforward-timeout 60s\n"
-UPGRADE = (("VERSION = 2", "VERSION = 3"), ('"error: %s"', '"error: in SQL: %s"'))
-VERSION_1 = (("VERSION = 2, WORK_LIMIT_SINCE = 2", "VERSION = 1, WORK_LIMIT_SINCE = 9"),)
+UPGRADE = (("VERSION = 3", "VERSION = 4"), ('"error: %s"', '"error: in SQL: %s"'))
+VERSIONS = "VERSION = 3, WORK_LIMIT_SINCE = 2, STRICT_SINCE = 3"
+VERSION_1 = ((VERSIONS, "VERSION = 1, WORK_LIMIT_SINCE = 9, STRICT_SINCE = 9"),)
+VERSION_2 = ((VERSIONS, "VERSION = 2, WORK_LIMIT_SINCE = 2, STRICT_SINCE = 9"),)
 # Servers then also compare how much work each command was.
 COMPARE_WORK = (("outcome == SUCCEEDED ? running.rows_hash : 1", "running.rows_hash + running.work"),)
 OTHER_STEP_COUNTS = (("running.work += STEPS_PER_CALL", "running.work += 3 * STEPS_PER_CALL"),)
@@ -151,6 +156,28 @@ class Small(SqliteCase):
         self.assertRegex(ask(three, "INSERT INTO s(u) VALUES(2)"), "^error: .*full")
         self.assertEqual(self.check_files_are_equal(), 5)
 
+    def test_writes_use_neither_the_math_library_nor_create_table_as(self):
+        one, two, _ = self.servers.servers
+        must(one, "CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t SELECT 1, sqrt(floor(4.5))")
+        must(one, "CREATE TABLE d(v DEFAULT (cos(1))); CREATE TABLE g(x, y AS (exp(x)) STORED); "
+                  "CREATE TABLE c(x CHECK(ln(x) > 0)); CREATE VIEW angles AS SELECT atan2(v, 2) FROM t")
+        with contextlib.closing(sqlite3.connect(":memory:")) as db:
+            functions = set(db.execute("SELECT name, narg FROM pragma_function_list WHERE builtin"))
+        inexact = [(name, count) for name, count in functions if hasattr(math, name) or name in ("ln", "power")]
+        for name, count in inexact:
+            call = f"{name}({', '.join(['0.5'] * count)})"
+            if name not in ("ceil", "floor", "trunc", "sqrt", "pi", "degrees", "radians"):
+                self.assertIn(f"error: {name}() differs", ask(two, f"INSERT INTO t(v) VALUES({call})"))
+        self.assertGreater(len(inexact), 20)
+        for sql in ("INSERT INTO d DEFAULT VALUES", "INSERT INTO g VALUES(1)", "INSERT INTO c VALUES(3)",
+                    "INSERT INTO t(v) SELECT * FROM angles", "CREATE INDEX i ON t(sin(v))"):
+            self.assertRegex(ask(two, sql), "^error: .* differs between processors", sql)
+        for sql in "CREATE TABLE u AS SELECT * FROM t a, t b, t c, t d, t e, t f", "CREATE TABLE u AS VALUES(1)":
+            self.assertIn("error: CREATE TABLE AS is refused", ask(two, sql))
+        self.assertEqual(must(two, "SELECT pow(v, 3), log(2, 8), round(sin(1), 3), ln(-1) FROM t"),
+                         "ok 8.0|3.0|0.841|NULL")
+        self.assertEqual(self.check_files_are_equal(), 1)
+
     def test_a_rollback_spares_the_other_commands_of_its_batch(self):
         one, _, three = self.servers.servers
         must(three, "CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
@@ -215,7 +242,8 @@ class Trials(SqliteCase):
         one = self.servers[1]
         self.restart(one, WORK_LIMIT="1000000")
         must(one, "CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
-        large = "CREATE TABLE u AS " + NUMBERS.format("LIMIT 1000") + "SELECT zeroblob(40000) FROM n"
+        large = ("CREATE TABLE u(v); CREATE INDEX i ON u(v || hex(zeroblob(20000))); INSERT INTO u " +
+                 NUMBERS.format("LIMIT 1000") + "SELECT i FROM n")
         slow = NUMBERS.format("LIMIT 30000") + "SELECT max(length(hex(randomblob(100000)))) FROM n"
         for sql in (large, "INSERT INTO t(v) " + slow, f"SELECT ({slow})"):
             self.assertRegex(ask(one, sql), "^error: work limit", sql)
@@ -268,7 +296,7 @@ class Differences(SqliteCase):
         must(one, "INSERT INTO t VALUES(1, 1)")
         launch(three, build(self.directory, "older", VERSION_1))
         self.assertEqual(three.process.wait(60), 1)
-        self.assertIn("logged under version 2: unknown command", three.log_text())
+        self.assertIn("logged under version 3: unknown command", three.log_text())
         launch(three, self.program)
         must(three, "SELECT 1")
         self.assertEqual(self.check_files_are_equal(), 1)
@@ -279,8 +307,11 @@ class Differences(SqliteCase):
             server.kill()
             shutil.rmtree(server.data)
         Path(one.data).mkdir()
-        with contextlib.closing(sqlite3.connect(Path(one.data, "state.db"))) as db:
-            db.executescript("CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t VALUES(1, 'old')")
+        with contextlib.closing(sqlite3.connect(Path(self.directory, "app.db"))) as db:  # the row stays in the WAL
+            db.executescript("PRAGMA journal_mode=WAL; CREATE TABLE t(id INTEGER PRIMARY KEY, v);"
+                             "INSERT INTO t VALUES(1, 'old')")
+            documented = re.search(r"first run: (.*)", SOURCE.read_text())[1]
+            subprocess.run(documented.replace("DIRECTORY", one.data), shell=True, cwd=self.directory, check=True)
         backup = str(Path(self.directory, "backup"))
         subprocess.run([self.program, "1", one.data, self.servers.config], env={"BACKUP_STATE": backup}, check=True,
                        stdout=subprocess.DEVNULL)
@@ -306,6 +337,21 @@ class Upgrade(SqliteCase):
         self.wait_until_compared()
         self.assertRegex(ask(self.servers[1], insert), "^error: work limit")
         self.assertEqual(self.check_files_are_equal(), 3000)
+
+
+@pytest.mark.extended
+class StrictUpgrade(SqliteCase):
+    CHANGES = VERSION_2
+
+    def test_commands_of_version_2_replay_as_they_ran(self):
+        upgraded = build(self.directory, "upgraded")
+        must(self.servers[1], "CREATE TABLE t AS SELECT 1 AS id, sin(1) AS v")
+        for server in self.servers.servers:
+            must(server, "INSERT INTO t VALUES(2, exp(1))")
+            self.restart(server, upgraded, REBUILD_STATE="1")
+        self.wait_until_compared()
+        self.assertIn("differs", ask(self.servers[1], "INSERT INTO t VALUES(2, exp(1))"))
+        self.assertEqual(self.check_files_are_equal(), 4)
 
 
 @pytest.mark.nightly

@@ -7,6 +7,7 @@
 #define SQLITE_ENABLE_PREUPDATE_HOOK /* the library must have it, as Debian's does */
 #include <mailraft_machine.h>
 #include <sqlite3.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -22,6 +23,9 @@ enum { UNFLUSHED_BYTES_MAX = 8 << 20 };
 /* The client's SQL that this thread runs. */
 static _Thread_local struct running {
     bool is_active;
+    bool is_strict;      /* it may neither call the math library nor use CREATE TABLE AS */
+    bool creates_table;  /* the current statement does */
+    const char *refusal; /* why the authorizer has refused it, if SQLite cannot say */
     sqlite3_int64 now_ms;
     uint64_t random;
     uint64_t work;
@@ -259,6 +263,40 @@ static void sql_refuse(sqlite3_context *context, int count, sqlite3_value **valu
     sqlite3_result_error(context, "this function's result would differ between servers", -1);
 }
 
+/* The last bits of these results depend on the processor and on the C library. */
+static struct math_function {
+    const char *name;
+    int count; /* of arguments */
+} math_functions[] = {
+    {"acos", 1}, {"acosh", 1}, {"asin", 1},  {"asinh", 1}, {"atan", 1}, {"atan2", 2}, {"atanh", 1},
+    {"cos", 1},  {"cosh", 1},  {"exp", 1},   {"ln", 1},    {"log", 1},  {"log", 2},   {"log10", 1},
+    {"log2", 1}, {"pow", 2},   {"power", 2}, {"sin", 1},   {"sinh", 1}, {"tan", 1},   {"tanh", 1}};
+
+static sqlite3 *plain; /* an empty database, which has SQLite's own functions */
+
+static void sql_math(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    const struct math_function *function = sqlite3_user_data(context);
+    sqlite3_stmt *call = NULL;
+    char text[120];
+    if (running.is_active && running.is_strict) {
+        snprintf(text, sizeof(text),
+                 "%s() differs between processors: compute it first, and write the number",
+                 function->name);
+        sqlite3_result_error(context, text, -1);
+        return;
+    }
+    snprintf(text, sizeof(text), "SELECT %s(%s)", function->name, count == 1 ? "?" : "?, ?");
+    int code = sqlite3_prepare_v2(plain, text, -1, &call, NULL);
+    for (int i = 0; code == SQLITE_OK && i < count; i++)
+        code = sqlite3_bind_value(call, i + 1, values[i]);
+    if (code == SQLITE_OK && (code = sqlite3_step(call)) == SQLITE_ROW)
+        sqlite3_result_value(context, sqlite3_column_value(call, 0));
+    else
+        sqlite3_result_error_code(context, code);
+    sqlite3_finalize(call);
+}
+
 static bool is_named(const char *name, const char *wanted)
 {
     return name != NULL && sqlite3_stricmp(name, wanted) == 0;
@@ -278,7 +316,12 @@ static int authorize(void *context, int action, const char *first, const char *s
     bool sets_sequence =
         is_named(first, "sqlite_sequence") &&
         (action == SQLITE_INSERT || (action == SQLITE_UPDATE && is_named(second, "seq")));
-    bool is_refused = is_of_connection || is_position || sets_sequence;
+    /* Its column names can be random, and no hook sees its rows. */
+    running.creates_table |= action == SQLITE_CREATE_TABLE;
+    if (running.is_strict && running.creates_table && action == SQLITE_SELECT)
+        running.refusal =
+            "CREATE TABLE AS is refused: create the table, then use INSERT ... SELECT";
+    bool is_refused = running.refusal != NULL || is_of_connection || is_position || sets_sequence;
     return running.is_active && is_refused ? SQLITE_DENY : SQLITE_OK;
 }
 
@@ -310,6 +353,10 @@ static bool make_deterministic(sqlite3 *db)
             code |= sqlite3_create_function(db, refused[i], count, SQLITE_UTF8, NULL, sql_refuse,
                                             NULL, NULL);
     }
+    for (size_t i = 0; i < sizeof(math_functions) / sizeof(math_functions[0]); i++)
+        code |= sqlite3_create_function(db, math_functions[i].name, math_functions[i].count,
+                                        SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS,
+                                        &math_functions[i], sql_math, NULL, NULL);
     sqlite3_limit(db, SQLITE_LIMIT_LENGTH, 16 << 20);
     sqlite3_set_authorizer(db, authorize, NULL);
     sqlite3_update_hook(db, note_row, NULL);
@@ -337,6 +384,8 @@ static void configure_sqlite(void)
     vfs.xOpen = open_watched;
     vfs.xCurrentTimeInt64 = current_time;
     sqlite3_vfs_register(&vfs, 0);
+    if (sqlite3_open(":memory:", &plain) != SQLITE_OK)
+        abort();
 }
 
 #endif

@@ -12,7 +12,8 @@
  *
  * Servers replicate the SQL text, so it must have the same result everywhere. Random numbers and
  * the current time are made deterministic, and what depends on a connection or a host is refused.
- * That includes PRAGMA, so FOREIGN KEYS ARE NOT ENFORCED.
+ * That includes PRAGMA, so FOREIGN KEYS ARE NOT ENFORCED. It also includes CREATE TABLE AS and, in
+ * a write, functions such as sin, exp, log and pow.
  *
  * A line fails when it exceeds its work limit, which counts SQLite's steps and the bytes of new
  * rows, temporary files and large values. Time and disk space differ between servers, so one server
@@ -22,16 +23,17 @@
  * GB free, because a server stops if a logged command fills its disk.
  *
  * Servers compare a checksum of the rows that commands write, so a wrong row raises an alarm once
- * it affects a write. Run one version of SQLite everywhere: another one counts steps differently,
- * and may fail a line that the others execute. That raises the alarm too, as other differences can.
+ * it affects a write. Run one version of SQLite on one processor architecture: another version
+ * counts steps differently, and may fail a line that the others execute. That raises the alarm too.
  * Raise VERSION when you upgrade SQLite, because its error messages change.
- * Writes have no limit until all servers run version 2. Then never return to version 1, which skips
- * the commands of version 2.
+ * Each version of this program adds a kind of command, which is sent once all servers run that
+ * version. Never return to an earlier version after that.
  *
  * Environment:
  *     WORK_LIMIT=N       for the lines that this process reads; 100000000 by default
  *     BACKUP_STATE=FILE  write a backup of state.db and exit. To replicate an existing database,
- *                        copy it to DIRECTORY/state.db first
+ *                        first run: sqlite3 app.db ".backup DIRECTORY/state.db"
+ *                        A plain copy of the file would lack the rows in its WAL
  *     RESTORE=FILE       bootstrap a cluster from that backup, if DIRECTORY/raft does not exist
  *     REBUILD_STATE=1    discard the stored state, even one that a start refuses
  */
@@ -60,16 +62,16 @@
 #define SUFFIX     ".replica" /* a start deletes unused files that have it */
 #define OVER_LIMIT "error: work limit exceeded: do less, or raise WORK_LIMIT"
 
-enum { VERSION = 2, WORK_LIMIT_SINCE = 2 };
+enum { VERSION = 3, WORK_LIMIT_SINCE = 2, STRICT_SINCE = 3 };
 
 enum { CHECKSUM_DIGITS = 16 };
 
 static uint64_t work_limit = 100000000; /* of new commands, and of the queries that run here */
 
-/* A command is "w", its work limit, the sender's clock in milliseconds, and SQL, with spaces
- * between them. Its reply begins with the checksum. Queries and the commands of version 1 have only
- * the clock and SQL. The limit is in the log, so that a replay has the same result. A command that
- * is sent as a query is a trial. */
+/* A command is "x", its work limit, the sender's clock in milliseconds, and SQL, with spaces
+ * between them. Its reply begins with the checksum. Version 2 logged "w" instead, which is not
+ * strict. Queries and the commands of version 1 have only the clock and SQL. The limit is in the
+ * log, so that a replay has the same result. A command that is sent as a query is a trial. */
 struct command {
     uint64_t index;
     uint64_t work_limit;
@@ -93,6 +95,11 @@ struct state {
      * an upgrade, during which the library does not compare replies. */
     uint64_t checksum;
 };
+
+static bool has_limit(char kind)
+{
+    return kind == 'w' || kind == 'x';
+}
 
 static const char *last_error(const struct state *state)
 {
@@ -216,6 +223,7 @@ static int run_statements(struct state *state, const char *sql, bool may_write, 
     int code = SQLITE_OK;
     while (code == SQLITE_OK && *sql != '\0') {
         sqlite3_stmt *statement;
+        running.creates_table = false;
         code = sqlite3_prepare_v2(state->db, sql, -1, &statement, &sql);
         if (statement != NULL)
             code = may_write || sqlite3_stmt_readonly(statement) ? run_statement(statement, reply)
@@ -243,6 +251,7 @@ static enum outcome run(struct state *state, const struct command *command, bool
         return BROKEN;
     }
     running = (struct running){.is_active = true,
+                               .is_strict = command->text[0] == 'x',
                                .now_ms = strtoll(command->clock, &sql, 10),
                                .random = command->index * 0xd1342543de82ef95,
                                .work_limit = command->work_limit,
@@ -267,7 +276,7 @@ static enum outcome run(struct state *state, const struct command *command, bool
     } else if (code == SQLITE_INTERRUPT) {
         sqlite3_str_appendall(reply, OVER_LIMIT);
     } else if (code != SQLITE_OK) {
-        sqlite3_str_appendf(reply, "error: %s", why);
+        sqlite3_str_appendf(reply, "error: %s", running.refusal != NULL ? running.refusal : why);
     } else {
         outcome = SUCCEEDED;
         sqlite3_str_append(reply, sqlite3_str_value(rows), sqlite3_str_length(rows));
@@ -294,7 +303,8 @@ static struct command *copy_command(const struct mailraft_entry *entry, const vo
 static bool parse_command(const struct mailraft_entry *entry, struct command *command)
 {
     char *after_limit;
-    if (command->text[0] != 'w' || entry->logged_version < WORK_LIMIT_SINCE)
+    uint32_t since = command->text[0] == 'x' ? STRICT_SINCE : WORK_LIMIT_SINCE;
+    if (!has_limit(command->text[0]) || entry->logged_version < since)
         return command->text[0] >= '0' && command->text[0] <= '9';
     command->work_limit = strtoull(command->text + 1, &after_limit, 10);
     command->clock = after_limit;
@@ -331,7 +341,7 @@ static const char *execute(struct state *state, struct command *command, sqlite3
                  try_sql(state, sqlite3_get_autocommit(state->db) ? "BEGIN; SAVEPOINT one"
                                                                   : "SAVEPOINT one");
     enum outcome outcome = began ? run(state, command, true, reply) : BROKEN;
-    if (command->text[0] == 'w')
+    if (has_limit(command->text[0]))
         state->checksum = mix(state->checksum, outcome == SUCCEEDED ? running.rows_hash : 1);
     if (outcome == SUCCEEDED) {
         *state->batch_end = command;
@@ -366,7 +376,7 @@ static void apply(void *context, const struct mailraft_entry *entry, const void 
     progress = NULL;
     if (refusal != NULL)
         entry->refuse(entry, refusal);
-    if (size > 0 && *(const char *)text == 'w') {
+    if (size > 0 && has_limit(*(const char *)text)) {
         char checksum[CHECKSUM_DIGITS + 1];
         snprintf(checksum, sizeof(checksum), "%016" PRIx64, state->checksum);
         answer->write(answer, checksum, CHECKSUM_DIGITS);
@@ -403,7 +413,7 @@ static void query(void *context, const struct mailraft_entry *entry, const void 
     sqlite3_str *reply = sqlite3_str_new(NULL);
     command->work_limit = work_limit;
     progress = entry->progress;
-    bool is_trial = command->text[0] == 'w' && parse_command(entry, command);
+    bool is_trial = has_limit(command->text[0]) && parse_command(entry, command);
     if (command->text[0] == 'v')
         sqlite3_str_appendf(reply, "%u", entry->logged_version);
     else if (!open_database(context))
@@ -598,10 +608,11 @@ static void serve(struct mailraft *server, const char *line)
     char limit[32] = "";
     char *command;
     bool is_read = sqlite3_strnicmp(line, "SELECT", 6) == 0;
-    if (!is_read && logged_version < WORK_LIMIT_SINCE)
+    if (!is_read && logged_version < STRICT_SINCE)
         result = find_logged_version(server, &logged_version, &error);
     if (!is_read && logged_version >= WORK_LIMIT_SINCE)
-        snprintf(limit, sizeof(limit), "w%" PRIu64 " ", work_limit);
+        snprintf(limit, sizeof(limit), "%c%" PRIu64 " ", logged_version >= STRICT_SINCE ? 'x' : 'w',
+                 work_limit);
     clock_gettime(CLOCK_REALTIME, &now);
     int size =
         asprintf(&command, "%s%lld %s", limit, now.tv_sec * 1000LL + now.tv_nsec / 1000000, line);
