@@ -39,11 +39,6 @@ def broken_links(page: Path) -> Iterator[str]:
             yield f"{page}: {link}: no such heading"
 
 
-def is_stub(page: Path) -> bool:
-    """Whether the page only forwards the anchors that released programs name."""
-    return "This page has moved" in page.read_text()
-
-
 def all_pages() -> list[Path]:
     return [Path("README.md"), *(page for folder in FOLDERS for page in sorted(Path(folder).rglob("*.md")))]
 
@@ -52,7 +47,7 @@ def main() -> int:
     pages = all_pages()
     problems = [problem for page in pages for problem in broken_links(page)]
     problems += [f"{page}: not linked from README.md" for page in sorted(Path("docs").glob("*.md"))
-                 if f"]({page}" not in prose(pages[0]) and not is_stub(page)]
+                 if f"]({page}" not in prose(pages[0])]
     print("\n".join([*problems, f"links: {len(pages)} pages checked, {len(problems)} problems"]))
     return 1 if problems else 0
 

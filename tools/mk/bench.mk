@@ -8,16 +8,6 @@ bound: $(B)/bound $(B)/load $(B)/machine $(B)/count.so $(B)/slow.so ## build raf
 bench-small: all bound ## compare the cost of a write with the baseline and Redis (a minute; tools/setup bench)
 	tools/raftbench --build $(B) --only small
 
-$(B)/embedded: $(B)/tools/mailraft/bench/embedded.o $(B)/libmailraft.a
-	@echo "  LINK  $@"
-	$(Q)$(CC) $(LINK) $^ $(SHARED_LIBS) -o $@
-$(B)/embedded_raft: $(B)/tools/mailraft/bench/embedded_raft.o
-	@echo "  LINK  $@"
-	$(Q)$(CC) $(LINK) $^ -lraft -luv -o $@
-.PHONY: bench-embedded
-bench-embedded: $(B)/embedded $(B)/embedded_raft ## compare libmailraft's write speed with canonical/raft (tools/setup bench)
-	tools/mailraft/bench/embedded.py $(B)
-
 $(B)/replicated_sqlite: tools/examples/library/replicated_sqlite.c tools/examples/library/deterministic_sqlite.h $(B)/libmailraft.a
 	@echo "  LINK  $@"
 	$(Q)$(CC) -O2 -Iserver/include $(LINK) $(filter-out %.h,$^) $(SHARED_LIBS) -lsqlite3 -o $@
@@ -27,21 +17,21 @@ bench-reopen: $(B)/replicated_sqlite ## time a restart with 200 MiB and 2 GiB of
 
 .PHONY: bench figures bench-kv
 bench: all bound ## compare each design's speed with the previous release; fail below 0.8 (three minutes; tools/setup bench)
-	@test/build-release --optimised $(lastword $(RELEASE)) build/previous/$(lastword $(RELEASE))-optimised
+	@test/build-release --optimised $(LATEST) build/previous/$(LATEST)-optimised
 	tools/raftbench --build $(B) --only quick --rounds 5 --seconds 0.3 \
-	    --versus build/previous/$(lastword $(RELEASE))-optimised/build/release
+	    --versus build/previous/$(LATEST)-optimised/build/release
 .PHONY: bench-disks
-bench-disks: all bound ## check the targets for slow and stopped disks, against release 63c6b6f (five minutes)
-	@test/build-release --optimised $(firstword $(RELEASE)) build/previous/$(firstword $(RELEASE))-optimised
+bench-disks: all bound ## check the targets for slow and stopped disks, against the previous release (five minutes)
+	@test/build-release --optimised $(LATEST) build/previous/$(LATEST)-optimised
 	tools/raftbench --build $(B) --only disk-targets --rounds 10 \
-	    --versus build/previous/$(firstword $(RELEASE))-optimised/build/release
+	    --versus build/previous/$(LATEST)-optimised/build/release
 .PHONY: bench-release
 bench-release: all bound ## compare losses under faults, and speed, with the previous release (16 minutes; tools/setup bench)
-	@test/build-release --optimised $(lastword $(RELEASE)) build/previous/$(lastword $(RELEASE))-optimised
+	@test/build-release --optimised $(LATEST) build/previous/$(LATEST)-optimised
 	tools/raftbench --build $(B) --only fault-regression --rounds 5 --changelog docs/CHANGELOG.md \
-	    --versus build/previous/$(lastword $(RELEASE))-optimised/build/release
+	    --versus build/previous/$(LATEST)-optimised/build/release
 	tools/raftbench --build $(B) --only regression --rounds 15 --seconds 0.3 --changelog docs/CHANGELOG.md \
-	    --versus build/previous/$(lastword $(RELEASE))-optimised/build/release
+	    --versus build/previous/$(LATEST)-optimised/build/release
 FIGURES ?=
 figures: all bound ## measure the results that the manual and the README publish (35 minutes; root; tools/setup bench; FIGURES=--only PART|--resume|--smoke)
 	tools/mailraft/bench/figures.py --build $(B) $(FIGURES)
@@ -49,17 +39,9 @@ BENCH ?= 4000000 256
 bench-kv: $(B)/test/unit/bench_kv ## measure pauses and speed of a large store (BENCH="4000000 256" needs 5 GB)
 	@$< $(BENCH)
 
-.PHONY: bench-table
-bench-table: $(B)/test/unit/bench_kv ## measure the hash table at 10,000 to 10,000,000 keys, and Redis' memory (8 GB)
-	@tools/mailraft/bench/table.py $<
-
 .PHONY: bench-collections
 bench-collections: $(B)/test/unit/bench_collections ## measure values of 10 million elements, and memory against Redis (3 GB)
 	@PYTHONPATH=tools python3 -B -m mailraft.bench.value_types $<
-
-.PHONY: bench-page
-bench-page: all ## measure size, load time and frame times of the HTML timeline (tools/setup look)
-	@PYTHONPATH=tools python3 -B -m mailraft.bench.pages $(B)
 
 .PHONY: bench-check
 BENCH_CHECK ?= --operations 1000000 --clients 16

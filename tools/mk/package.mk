@@ -20,14 +20,11 @@ binaries-test: binaries ## test it in fresh Debian 12 and 13 roots, and on glibc
 	@test/platforms/binaries $(BINARY_ARCHIVE)
 
 .PHONY: package-test trial reproducible
-# The packages of 0.3.0, the last in which cluster.conf was a conffile.
-build/package/released: RELEASE := 1cdac18 0.3.0
-# The packages from which the guide's test upgrades.
-build/package/previous: RELEASE := 4f9ea514 0.5.0
-build/package/released build/package/previous:
+# The packages from which the tests upgrade.
+build/package/previous:
 	rm -rf $@.new && mkdir -p $@.new/source
-	git archive $(firstword $(RELEASE)) | tar -x -C $@.new/source
-	env -u CFLAGS -u MAKEFLAGS DEB_BUILD_OPTIONS=noopt $@.new/source/tools/package/dist $(CURDIR)/$@.new $(lastword $(RELEASE)) deb
+	git archive $(LATEST) | tar -x -C $@.new/source
+	env -u CFLAGS -u MAKEFLAGS DEB_BUILD_OPTIONS=noopt $@.new/source/tools/package/dist $(CURDIR)/$@.new $(LATEST_VERSION) deb
 	rm -r $@.new/source && mv $@.new $@
 # Only the containers install these, so that this machine gets no SSH server.
 build/package/hosts:
@@ -35,7 +32,7 @@ build/package/hosts:
 	cd $@.new && apt-get -qq download prometheus-node-exporter
 	cd $@.new/ssh && apt-get -qq download openssh-client openssh-server openssh-sftp-server libwrap0 runit-helper
 	mv $@.new $@
-package-test: deb build/package/released build/package/previous build/package/hosts ## test the packages, the guide and the runbooks in containers (root; tools/setup nightly)
+package-test: deb build/package/previous build/package/hosts ## test the packages, the guide and the runbooks in containers (root; tools/setup nightly)
 	lintian --fail-on error,warning build/package/*.changes
 	@PACKAGES=$(CURDIR)/build/package test/run-process -j 1 $(B) test_package test_guide test_host_install test_runbooks \
 	    test_apply test_balancer_hosts test_installed_advice test_deploy_restore test_deploy_adopt
@@ -48,9 +45,9 @@ reproducible: deb ## build the packages again elsewhere, and compare every byte
 	@echo "the packages and the tarball are the same, byte for byte"
 
 .PHONY: kubernetes-test platform-test
-kubernetes-test: all previous-79b07cd ## test the manifests against Kubernetes' controllers (root; tools/setup kubernetes)
-	@MAKEFLAGS= make -s -C build/previous/79b07cd -j$(JOBS) WARNINGS= WERROR= CFLAGS=-O0 build/release/raftctl >/dev/null
-	@PREVIOUS_RAFTD=$(CURDIR)/build/previous/79b07cd/build/release/raftd test/run-process -j 1 $(B) test_kubernetes.
+kubernetes-test: all previous-$(LATEST) ## test the manifests against Kubernetes' controllers (root; tools/setup kubernetes)
+	@MAKEFLAGS= make -s -C build/previous/$(LATEST) -j$(JOBS) WARNINGS= WERROR= CFLAGS=-O0 build/release/raftctl >/dev/null
+	@PREVIOUS_RAFTD=$(CURDIR)/build/previous/$(LATEST)/build/release/raftd test/run-process -j 1 $(B) test_kubernetes.
 PLATFORM ?= image debian-13 arm64
 platform-test: ## build and run elsewhere: PLATFORM=image|debian-13|arm64 (root; tools/setup platforms)
 	@for platform in $(PLATFORM); do MAKEFLAGS= test/platforms/$$platform || exit; done

@@ -113,31 +113,43 @@ lab-tests: all
 examples: all ## the clients of tools/examples in all languages, while servers are killed (tools/setup examples)
 	@EXAMPLES="py js go" test/run-process $(B) test_sessions
 
-# The released builds that must keep working with this one.
-RELEASE := $(shell awk '/^[1-9]/ && $$2 != "-" && $$3 != "-" { print $$2 }' test/compat/releases)
-# With QUICK=yes, these releases get only these tests. 79b07cd covers older rules for identities, disputes and disks.
-QUICK_ROLLING_4f9ea514 := $(addprefix test_rolling.Rolling.test_,server_by_server snapshots_from directories_of)
-QUICK_ROLLING_e0c25c11 := $(addprefix test_rolling.Rolling.test_,server_by_server a_held_level snapshots_from directories_of)
-QUICK_ROLLING_1cdac18  := $(addprefix test_rolling.Rolling.test_,server_by_server a_first_start)
-QUICK_ROLLING_63c6b6f  := $(addprefix test_rolling.Rolling.test_,server_by_server directories_of)
-.PHONY: previous rolling released-scenarios abi $(RELEASE:%=previous-%) $(RELEASE:%=rolling-%)
-previous: $(RELEASE:%=previous-%)
-$(RELEASE:%=previous-%): previous-%:
+# The commits of the releases, oldest first. MIXING are those that can share a cluster with this build.
+released = $(shell awk '$(1) && $$2 != "-" && $$3 != "-" { print $$$(2) }' test/compat/releases)
+RELEASE        := $(call released,/^[1-9]/,2)
+MIXING         := $(call released,/^[0-9]/ && $$1 >= 11,2)
+LATEST         := $(lastword $(MIXING))
+LATEST_VERSION := $(lastword $(call released,/^[0-9]/,3))
+# The release through which older ones upgrade without downtime.
+RELEASE_0_6_0  := $(call released,$$3 == "0.6.0",2)
+# With QUICK=yes, each release gets only these tests. 79b07cd covers older rules for identities, disputes and disks.
+QUICK_ROLLING          := test_cold_upgrade.Cold.test_directories_of
+QUICK_ROLLING_79b07cd  := test_cold_upgrade test_rolling_identity
+QUICK_ROLLING_e0c25c11 := $(QUICK_ROLLING) test_cold_upgrade.Cold.test_a_refused
+QUICK_ROLLING_4f9ea514 := $(QUICK_ROLLING) $(addprefix test_rolling.Rolling.test_,server_by_server snapshots_from)
+QUICK_ROLLING_$(LATEST) := $(QUICK_ROLLING_4f9ea514) test_rolling.Rolling.test_a_held_level
+BUILT_RELEASES := $(sort $(RELEASE) $(LATEST) $(RELEASE_0_6_0))
+previous_raftd  = $(CURDIR)/build/previous/$(1)/build/release/raftd
+.PHONY: previous rolling released-scenarios abi $(BUILT_RELEASES:%=previous-%) $(RELEASE:%=rolling-%)
+previous: $(BUILT_RELEASES:%=previous-%)
+$(BUILT_RELEASES:%=previous-%): previous-%:
 	@test/build-release $* build/previous/$*
-rolling: $(RELEASE:%=rolling-%) ## rolling upgrades from the releases, under load; from one: RELEASE=79b07cd
+rolling: $(RELEASE:%=rolling-%) ## cold upgrades from all releases, and rolling ones from 0.5.0 on; from one: RELEASE=79b07cd
 $(RELEASE:%=rolling-%): rolling-%: all previous
-	@PREVIOUS_RAFTD=$(CURDIR)/build/previous/$*/build/release/raftd test/run-process -j $(PROCESS_JOBS) $(B) \
-	    $(or $(if $(QUICK),$(QUICK_ROLLING_$*)),test_rolling test_rolling_identity MixedReleases)
-released-scenarios: all ## play the scenario files of the releases
-	@test/compat/released-scenarios $(B)
-abi: library previous ## compare the binary interface of the libraries with the releases; fail if a public name is gone (tools/setup extended)
-	@! git log -p --format= -- test/compat/interface.txt | grep '^-[a-z]' || \
-	    { echo "abi: these lines were removed from test/compat/interface.txt" >&2; exit 1; }
-	@for release in $(RELEASE:%=build/previous/%); do for library in $(LIBRARIES:%=lib%.so.0); do \
-	    test/compat/compare-abi $$release/build/release/$$library $$release/include \
-	        $(B)/$$library server/include || exit; \
-	done; done
-	@echo "abi: compatible with $(RELEASE)"
+	@PREVIOUS_RAFTD=$(call previous_raftd,$*) RAFTD_0_6_0=$(call previous_raftd,$(RELEASE_0_6_0)) \
+	    test/run-process -j $(PROCESS_JOBS) $(B) $(if $(QUICK),$(or $(QUICK_ROLLING_$*),$(QUICK_ROLLING)), \
+	    test_cold_upgrade test_rolling_identity $(if $(filter $*,$(MIXING)),test_rolling.) $(if $(filter 4f9ea514,$*),MixedReleases))
+$(B)/upgrade-notes: docs/CHANGELOG.md test/compat/releases $(B)/flags
+	@test/compat/upgrade-notes $< $(LATEST_VERSION) >$@
+released-scenarios: all $(B)/upgrade-notes ## play the scenario files of the latest release
+	@test/compat/released-scenarios $(B) $(LATEST) $(B)/upgrade-notes
+abi: library previous-$(LATEST) $(B)/upgrade-notes ## fail if the libraries or public names break the latest release's, and the changelog does not say so (tools/setup extended)
+	@git show $(LATEST):test/compat/interface.txt >$(B)/released-names
+	@test/compat/compare-names $(B)/released-names test/compat/interface.txt $(B)/upgrade-notes
+	@for library in $(LIBRARIES:%=lib%.so.0); do \
+	    test/compat/compare-abi build/previous/$(LATEST)/build/release/$$library build/previous/$(LATEST)/include \
+	        $(B)/$$library server/include $(B)/upgrade-notes || exit; \
+	done
+	@echo "abi: compatible with $(LATEST_VERSION), apart from the upgrade notes"
 
 .PHONY: interface
 interface: all ## add new commands, flags, settings and statistics to test/compat/interface.txt

@@ -52,8 +52,7 @@ static enum error_code read_faults(const struct raftctl *raftctl, struct party *
             code = faults_parse(found, count, &party->faults, error);
         memory_free(text);
     } else {
-        code = error_set(error, ERROR_UNAVAILABLE,
-                         "%s does not support fault injection: it runs an older version",
+        code = error_set(error, ERROR_UNAVAILABLE, "%s does not report the setting \"fault\"",
                          party->target->address);
     }
     answer_free(reply);

@@ -10,10 +10,9 @@ import pytest
 import redis
 
 from cluster import CALM, RAFTCTL, Case, Load, run, wait_until
+from upgrading import PREVIOUS, VERSION
 
 pytestmark = pytest.mark.extended
-
-PREVIOUS = os.environ.get("PREVIOUS_RAFTD")
 
 
 def raftctl(cluster, command, *words):
@@ -124,7 +123,7 @@ class Priority(Case):
         self.assertEqual(cluster[1].info()["raft_priority"], 9)
 
 
-@unittest.skipUnless(PREVIOUS, "make rolling builds the previous release, and runs this")
+@unittest.skipUnless(VERSION == (0, 5, 0), "make rolling builds 0.5.0, which has no priorities, and runs this")
 @pytest.mark.separate
 class MixedReleases(Case):
     def test_an_older_release_counts_as_the_default(self):

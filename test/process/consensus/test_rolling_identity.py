@@ -11,8 +11,7 @@ import redis
 
 from cluster import RAFTCTL, RAFTD, Case, run, wait_until
 from fixtures import newest_level
-
-PREVIOUS = os.environ.get("PREVIOUS_RAFTD")
+from upgrading import IS_TOO_OLD, PREVIOUS
 
 
 @unittest.skipUnless(PREVIOUS, "make rolling builds the version before, and runs this")
@@ -199,3 +198,7 @@ class RollingIdentity(Case):
         self.wait_for_three_voters()
         self.upgrade_rolling()
         self.finish(needs_order=False)
+
+    for mixed in (test_wiped_rolling, test_rolled_back_rolling, test_half_readmitted_rolling, test_readmitted_rolling,
+                  test_downgrade_with_a_wiped_peer_on_record):
+        mixed.__test__ = not IS_TOO_OLD

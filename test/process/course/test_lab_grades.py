@@ -176,13 +176,3 @@ def test_go_runs_in_virtual_time_only_if_it_describes_its_state(tmp_path):
     (tmp_path / "raft.go").write_text((SOLUTIONS / "raft.go").read_text().replace("DescribeState", "unused"))
     result = grade(tmp_path, "no-majority")
     assert result["real_time"] and result["points"] == result["of"]
-
-
-@pytest.mark.parametrize("lab, design", [
-    pytest.param(lab, design, marks=[] if (lab, design) == (1, "per-state") else [pytest.mark.nightly])
-    for lab in LABS for design in ("per-state", "dispatch", "step")])
-def test_the_solution_of_release_0_3_gets_full_marks(tmp_path, lab, design):
-    raftlab("new", lab, "--design", design, "--solved", tmp_path)
-    for path in tmp_path.rglob("*.c"):
-        path.write_bytes(subprocess.check_output(["git", "show", f"1cdac18:{path.relative_to(tmp_path)}"], cwd=TOP))
-    assert_full_marks(grade(tmp_path))

@@ -109,28 +109,20 @@ class Apply(packaged_hosts.Hosts):
     def test_a_deployment_of_the_previous_release_is_upgraded_and_rolled_back(self):
         self.prepare(*SERVERS, BALANCER, MONITOR, release="previous/mailraft")
         self.workstation.copy(package("previous/mailraft"), "/root/previous.deb")
-        installs = "for n in 1 2 3; do server-$n/install root@10.0.0.$n; done\n"
         shell(self.workstation, f"""dpkg-deb --extract previous.deb previous; PATH=$PWD/previous/usr/bin:$PATH
-            raftctl deploy create prod 10.0.0.1 10.0.0.2 10.0.0.3 --balancer 10.0.0.10; cd prod; {installs}
-            cp -a . ../old; cp -a . ../stale; echo 'slowlog-max-len 256' >>cluster.conf; raftctl deploy update .
-            {installs} balancer/install 10.0.0.10; prometheus/install 10.0.0.11; archiver/install 10.0.0.11""")
+            raftctl deploy create prod 10.0.0.1 10.0.0.2 10.0.0.3 --balancer 10.0.0.10; cd prod
+            {APPLY} --prometheus 10.0.0.11; cp -a . ../stale; echo 'slowlog-max-len 256' >>cluster.conf; {APPLY}""")
         [previous] = self.releases()
-        self.refused("cd ../stale; " + APPLY, "may be an older copy")
+        self.refused("cd ../stale; " + APPLY, "this is an older copy")
 
         with self.load():
-            self.admin(APPLY + " ../mailraft_first.deb --prometheus 10.0.0.11")
+            self.admin(APPLY + " ../mailraft_first.deb")
         self.assertEqual((previous in self.releases(), self.values("hold-feature-level")), (False, {"yes"}))
         shell(self.hosts[MONITOR], "raftctl backup --verify /var/lib/mailraft-archiver/before-*.snap")
-
-        self.admin("../old/server-1/install 10.0.0.1")
-        self.assertRegex(self.admin("echo 'leader-priority 2=5' >>cluster.conf; " + APPLY),
-                         "Warning: /etc/mailraft/cluster.conf on 10.88.0.1 .* slowlog-max-len")
         self.assertEqual(self.values("slowlog-max-len"), {"256"})
-        wait_for(self.workstation, "cd prod; raftctl status | grep 'server 2 leads'")
 
-        self.refused(APPLY + " ../previous.deb", "leader-priority")
         with self.load():
-            self.admin(f"sed -i /^leader-priority/d cluster.conf; {APPLY} ../previous.deb")
+            self.admin(APPLY + " ../previous.deb")
         self.assertEqual(self.releases(), {previous})
 
     def test_a_failed_upgrade_keeps_the_feature_level_held(self):
@@ -151,7 +143,9 @@ class Apply(packaged_hosts.Hosts):
         process = shell(self.hosts[1], "pgrep -x raftd")
         self.refused("echo changed >token; " + APPLY + " </dev/null", "not confirmed")
         shell(self.workstation, "dpkg-deb --raw-extract mailraft_first.deb tree\n"
-              "sed -i 's/^Version: .*/Version: 0.4.0/' tree/DEBIAN/control; dpkg-deb -Znone --build tree old.deb")
+              "sed -i 's/^Version: .*/Version: 0.4.0/' tree/DEBIAN/control; dpkg-deb -Znone --build tree older.deb\n"
+              "sed -i 's/^Version: .*/Version: 0.6.0/' tree/DEBIAN/control; dpkg-deb -Znone --build tree old.deb")
+        self.refused(APPLY + " ../older.deb --yes", "Apply the package of 0.6.0 first")
         output = self.refused(APPLY + " ../old.deb --yes", "cannot run at the cluster's feature level")
         self.assertIn("install that package", output)  # a restore by the newer release keeps the level
         self.assertEqual(shell(self.hosts[1], "pgrep -x raftd"), process)

@@ -130,21 +130,21 @@ class Package(machine.Case):
         self.assertEqual(wait_until("a key is read", lambda: self.machine.run("redis-cli", "-p", "6002", "get",
                                                                               "key:7")[1].strip()), "7")
 
-    def test_an_upgrade_from_0_3_keeps_an_edited_file_and_the_way_back(self):
-        self.install(package("released/mailraft"))
+    def test_an_upgrade_keeps_an_edited_file_and_the_way_back(self):
+        self.install(package("previous/mailraft"))
         self.machine.must("sh", "-c", "printf 'hold-feature-level yes\nelection-timeout 1s..2s\n' >>" + CONFIG)
         before = self.machine.must("cat", CONFIG)
         self.start_cluster()
         self.assertEqual(self.machine.must("redis-cli", "-p", "6001", "set", "key", "kept"), "OK\n")
         later = later_package(self.directory)
-        for path in (later, package("released/mailraft"), later):
+        for path in (later, package("previous/mailraft"), later):
             self.assertNotRegex(self.install(path), RESTART_FAILED)  # a prompt would fail: there is no input
             self.assertEqual(self.machine.must("cat", CONFIG), before)
-        self.assertIn("raised from 9", self.machine.must("raftctl", "upgrade"))
+        self.assertIn("raised from 11", self.machine.must("raftctl", "upgrade"))
         self.assertEqual(self.machine.must("redis-cli", "-p", "6002", "get", "key"), "kept\n")
 
     def test_only_a_first_installation_gets_the_new_example(self):
-        self.install(package("released/mailraft"))
+        self.install(package("previous/mailraft"))
         before = self.machine.must("cat", CONFIG)
         later = later_package(self.directory)
         for ending in ("--remove", "--purge"):

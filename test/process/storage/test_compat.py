@@ -1,16 +1,15 @@
-"""Data written at every earlier feature level opens whole, and no public name disappears."""
+"""Data written at every earlier feature level opens whole, and no public name disappears unannounced."""
 import json
 import os
 import re
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 import redis
 
 import interface
-from cluster import RAFTCTL, RAFTDUMP, TOP, Case, run, wait_until
+from cluster import RAFTCTL, RAFTDUMP, Case, run, wait_until
 from fixtures import (FIXTURES, LEVEL_EXPIRY, LEVEL_GROUPS, LEVEL_RELEASED, LEVEL_USERS, SAME_LEVEL, contents,
                       fixture_cluster, fixture_file, lua_fingerprint, newest_level, state)
 
@@ -114,18 +113,30 @@ class Interface(Case):
         self.assertEqual(sorted(name for name in found - listed if name.split()[0] in interface.COMPLETE_KINDS), [],
                          "run `make interface` to list these names")
 
-    def test_the_python_import_of_0_3_0_works(self):
-        program = ("from lib.harness import resp; import lib.harness.resp, mailraft.harness.resp as new\n"
-                   "from lib.harness.resp import Error\n"
-                   "print(resp is new, lib.harness.resp is new, Error is new.Error)")
-        self.assertEqual(run(sys.executable, "-Bc", program, cwd=Path(TOP, "tools")), (0, "True True True\n"))
+    def notes(self, text):
+        """The upgrade notes of a changelog that has `text` in those since release 1.0."""
+        changelog, notes = Path(self.directory, "changelog"), Path(self.directory, "notes")
+        others = "`struct mailraft_x` `mailraft_f()` `--old` `old_total`\n"
+        changelog.write_text(f"## 1.1\n### Upgrade notes\n{text}\n### New\n{others}## 1.0 (date)\n"
+                             f"### Upgrade notes\n{others}")
+        notes.write_text(run(os.path.join(FIXTURES, "upgrade-notes"), changelog, "1.0")[1])
+        return notes
 
-    def library(self, members):
+    def test_a_removed_name_needs_an_upgrade_note(self):
+        old, new = Path(self.directory, "old"), Path(self.directory, "new")
+        old.write_text("command get\nflag raftd --old\nmetric old_total counter\n")
+        new.write_text("command get\ncommand set\n")
+        for text, status in (("Drop `raftd --old` and `old_total`.", 0), ("Drop `raftd --old`.", 1), ("", 1),
+                             ("Drop `--older` and `old_total`.", 1), ("Drop --old and old_total.", 1)):
+            code, output = run(os.path.join(FIXTURES, "compare-names"), old, new, self.notes(text))
+            self.assertEqual(code, status, text + output)
+
+    def library(self, members, function="mailraft_f"):
         """A library with one public structure, and the folder of its header."""
-        folder = Path(self.directory, re.sub(r"\W", "_", members))
-        folder.mkdir()
+        folder = Path(self.directory, re.sub(r"\W", "_", members + function))
+        folder.mkdir(exist_ok=True)
         (folder / "x.h").write_text("struct mailraft_x { long size; %s; };" % members)
-        (folder / "x.c").write_text('#include "x.h"\nlong f(struct mailraft_x *x) { return x->size; }')
+        (folder / "x.c").write_text('#include "x.h"\nlong %s(struct mailraft_x *x) { return x->size; }' % function)
         subprocess.run(["cc", "-g", "-shared", folder / "x.c", "-o", folder / "x.so"], check=True)
         return folder / "x.so", folder
 
@@ -133,5 +144,13 @@ class Interface(Case):
         old = self.library("long a, b")
         for members, status in (("long a, b, c", 0), ("long a, c, b", 1), ("long b, a, c", 1), ("int a; long b", 1),
                                 ("long a", 1)):
-            code, text = run(os.path.join(FIXTURES, "compare-abi"), *old, *self.library(members))
+            code, text = run(os.path.join(FIXTURES, "compare-abi"), *old, *self.library(members), self.notes(""))
             self.assertEqual(code, status, members + text)
+
+    def test_the_abi_check_accepts_a_break_that_the_upgrade_notes_quote(self):
+        old = self.library("long a, b")
+        for new, quoted in ((self.library("long b, a"), "`struct mailraft_x`"),
+                            (self.library("long a, b", "mailraft_g"), "`mailraft_f()`")):
+            for text, status in ((quoted, 0), ("`struct mailraft_y` `mailraft_h()`", 1)):
+                code, output = run(os.path.join(FIXTURES, "compare-abi"), *old, *new, self.notes(text))
+                self.assertEqual(code, status, text + output)

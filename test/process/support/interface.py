@@ -3,7 +3,8 @@
     make interface
 
 adds the names of the current build to test/compat/interface.txt. test_compat.py fails if a listed name is gone,
-or a new one is not listed."""
+or a new one is not listed. `make abi` fails if a name of the latest release was deleted from the list, unless the
+changelog's upgrade notes quote it."""
 import json
 import os
 import re

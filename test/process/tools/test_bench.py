@@ -367,15 +367,3 @@ class Raftbench(Case):
             self.assertEqual(code, 0, text)
             self.assertIn("| step | 1 |", text)
             self.assertNotIn("per-state", text)
-
-
-class Table(Case):
-    @unittest.skipIf(shutil.which("redis-server") is None, "redis-server is not installed")
-    def test_a_key_here_and_in_redis(self):
-        code, text = run(os.path.join(TOP, "tools/mailraft/bench/table.py"),
-                         os.path.join(BUILD, "test", "unit", "bench_kv"), "20000")
-        self.assertEqual(code, 0, text)
-        row = text.splitlines()[-1].strip("| ").split(" | ")
-        self.assertEqual((row[0], len(row)), ("20,000", 7), text)
-        for size in row[-2:]:
-            self.assertTrue(272 < int(size) < 1000, text)  # value and name, and not much more

@@ -43,9 +43,8 @@ def test_a_syntax_error_is_reported_with_its_line(tmp_path, text, message):
         read(tmp_path, text)
 
 
-@pytest.mark.parametrize("statement", ["run 2m", "append k v", "member add 4", 'set k {"a":1}', r'set "\k" "v"*0',
-                                       "set job#1 v # a comment"])
-def test_files_that_earlier_releases_played_get_a_warning(tmp_path, capsys, statement):
+@pytest.mark.parametrize("statement", ["run 2m", "append k v", "member add 4", 'set k {"a":1}', r'set "\k" "v"*0'])
+def test_a_playable_statement_outside_the_grammar_gets_a_warning(tmp_path, capsys, statement):
     assert read(tmp_path, statement).lines == [(1, Splitter().split(statement), None)]
     assert "a.scn:1: " in capsys.readouterr().err
 

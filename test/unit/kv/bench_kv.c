@@ -1,8 +1,6 @@
 /* bench_kv.c - how long a large key-value machine keeps the server thread from its other work.
  *
  *   bench_kv [KEYS [VALUE_BYTES]]           4,000,000 keys of 256 bytes; about 5 GB of memory
- *   bench_kv speed [KEYS [VALUE_BYTES]]     what a SET and a GET of random keys take, a key's
- *                                           memory, and the longest insert
  *
  * Fills a machine, takes its state in pieces while random writes go on, restores it into another
  * machine, which replaces the old one, removes many keys at once, then all. Times are
@@ -268,142 +266,6 @@ static void remove_all(struct bench *bench)
     tidy(bench);
 }
 
-/* ---- speed ---- */
-
-enum { ROW = 1024, ROWS = 1000, BATCH = 32 };
-
-/* Commands that are encoded before the time begins. */
-struct row {
-    u8 *bytes;
-    size_t size; /* of each */
-};
-
-static void row_encode(struct bench *bench, struct row *row, enum kv_command command, u64 first)
-{
-    for (u32 i = 0; i < ROW; i++) {
-        char text[KEY_SIZE + 1];
-        u64 number = first == UINT64_MAX ? rng_range(&bench->rng, 0, bench->keys - 1)
-                                         : (first + i) * 2654435761 % bench->keys;
-        memcpy(bench->value, &number, sizeof(u32));
-        struct kv_argument arguments[] = {key_of((u32)number, text),
-                                          {bench->value, bench->value_size}};
-        u32 count = command == KV_SET ? 2 : 1;
-        row->size = kv_command_size(arguments, count);
-        kv_command_encode(&limits, command, arguments, count, row->bytes + i * row->size);
-    }
-}
-
-/* Returns the nanoseconds that a row of commands took. */
-static u64 row_apply(struct bench *bench, const struct row *row, struct buffer *answer)
-{
-    const struct machine_ops *ops = bench->machine->ops;
-    u64 from = clock_read(CLOCK_THREAD_CPUTIME_ID);
-    for (u32 i = 0; i < ROW; i++) {
-        buffer_clear(answer);
-        ops->apply(bench->machine, &entry, row->bytes + i * row->size, row->size, answer);
-    }
-    return clock_read(CLOCK_THREAD_CPUTIME_ID) - from;
-}
-
-/* The same as a server does it, hints and all. */
-static u64 row_apply_batches(struct bench *bench, const struct row *row, struct buffer *answer)
-{
-    const struct machine_ops *ops = bench->machine->ops;
-    struct machine_command commands[BATCH];
-    u64 from = clock_read(CLOCK_THREAD_CPUTIME_ID);
-    for (u32 i = 0; i < ROW;) {
-        u32 count = 0;
-        for (; count < BATCH && i + count < ROW; count++) {
-            const u8 *data = row->bytes + (i + count) * row->size;
-            commands[count] = (struct machine_command){
-                .context = entry, .data = data, .size = row->size, .waits = true};
-            ops->hint(bench->machine->seed, data, row->size, &commands[count].hint);
-        }
-        buffer_clear(answer);
-        i += ops->apply_batch(bench->machine, commands, count, UINT64_MAX, answer);
-    }
-    return clock_read(CLOCK_THREAD_CPUTIME_ID) - from;
-}
-
-static double row_mean_ns(struct bench *bench, struct row *row, enum kv_command command,
-                          struct buffer *answer, bool batches)
-{
-    u64 sum = 0;
-    for (u32 i = 0; i < ROWS; i++) {
-        row_encode(bench, row, command, UINT64_MAX);
-        sum += batches ? row_apply_batches(bench, row, answer) : row_apply(bench, row, answer);
-    }
-    return (double)sum / ((double)ROW * ROWS);
-}
-
-/* Fills a machine, and notes for each insert the least that it has taken up to now. */
-static void time_inserts(struct bench *bench, struct row *row, struct buffer *answer, u32 *took_ns)
-{
-    struct machine *machine = kv_create();
-    for (u64 i = 0; i < bench->keys; i += ROW) {
-        row_encode(bench, row, KV_SET, i);
-        u64 before = clock_read(CLOCK_THREAD_CPUTIME_ID);
-        for (u32 j = 0; j < ROW && i + j < bench->keys; j++) {
-            buffer_clear(answer);
-            machine->ops->apply(machine, &entry, row->bytes + j * row->size, row->size, answer);
-            u64 after = clock_read(CLOCK_THREAD_CPUTIME_ID);
-            took_ns[i + j] = (u32)u64_min(took_ns[i + j], after - before);
-            before = after;
-        }
-    }
-    machine->ops->destroy(machine);
-    malloc_trim(0); /* the next one grows into new memory, too */
-}
-
-/* What an insert costs by itself it costs each time. What the computer did besides, which also
- * counts as the thread's time where it is a virtual one, does not come twice at the same insert. */
-static u64 longest_insert_ns(struct bench *bench, struct row *row, struct buffer *answer)
-{
-    u32 *took_ns = memory_alloc(bench->keys * sizeof(took_ns[0]));
-    u64 longest = 0;
-    memset(took_ns, 0xff, bench->keys * sizeof(took_ns[0]));
-    for (int i = 0; i < 2; i++)
-        time_inserts(bench, row, answer, took_ns);
-    for (u32 i = 0; i < bench->keys; i++)
-        longest = u64_max(longest, took_ns[i]);
-    memory_free(took_ns);
-    return longest;
-}
-
-static void speed_run(void *argument)
-{
-    struct bench *bench = argument;
-    struct row row = {0};
-    struct buffer answer;
-    buffer_init(&answer);
-    bench->machine = kv_create();
-    bench->value = memory_alloc_zero(1, bench->value_size);
-    row.bytes = memory_alloc_zero(ROW, bench->value_size + 64);
-    rng_init(&bench->rng, 1);
-    double before = memory_mib();
-    u64 filling = 0;
-    for (u64 i = 0; i < bench->keys; i += ROW) {
-        row_encode(bench, &row, KV_SET, i);
-        filling += row_apply(bench, &row, &answer);
-    }
-    u64 keys = kv_key_count(bench->machine);
-    double bytes = (memory_mib() - before) * 1048576 / (double)keys;
-    double get = row_mean_ns(bench, &row, KV_GET, &answer, false);
-    double set = row_mean_ns(bench, &row, KV_SET, &answer, false);
-    double get_batch = row_mean_ns(bench, &row, KV_GET, &answer, true);
-    double set_batch = row_mean_ns(bench, &row, KV_SET, &answer, true);
-    bench->machine->ops->destroy(bench->machine);
-    malloc_trim(0);
-    double longest = (double)longest_insert_ns(bench, &row, &answer) / 1000;
-    printf("%9" PRIu64 " keys of %3u bytes: new %5.0f ns, SET %5.0f ns (in batches %4.0f), "
-           "GET %5.0f ns (%4.0f), %4.0f bytes a key, longest insert %.0f us\n",
-           keys, bench->value_size, (double)filling / (double)keys, set, set_batch, get, get_batch,
-           bytes, longest);
-    buffer_deinit(&answer);
-    memory_free(bench->value);
-    memory_free(row.bytes);
-}
-
 /* Memory that is there before anything is measured. */
 static u8 *state_area(size_t size)
 {
@@ -444,22 +306,18 @@ static void bench_run(void *argument)
 int main(int argc, char **argv)
 {
     struct bench bench = {.keys = 4000000, .value_size = 256};
-    bool speed = argc > 1 && strcmp(argv[1], "speed") == 0;
-    argc -= speed;
-    argv += speed;
     if (argc > 1)
         bench.keys = (u32)strtoul(argv[1], NULL, 10);
     if (argc > 2)
         bench.value_size = (u32)strtoul(argv[2], NULL, 10);
     if (argc > 3 || bench.keys < 1000 || bench.value_size < sizeof(u32)) {
-        fputs("usage: bench_kv [speed] [KEYS [VALUE_BYTES]]   (at least 1000, and 4)\n", stderr);
+        fputs("usage: bench_kv [KEYS [VALUE_BYTES]]   (at least 1000, and 4)\n", stderr);
         return EX_USAGE;
     }
     mallopt(M_MXFAST, 0); /* as raftd does */
     struct thread thread;
     struct error error;
-    if (thread_start(&thread, "bench", speed ? speed_run : bench_run, &bench, &error) !=
-        ERROR_NONE) {
+    if (thread_start(&thread, "bench", bench_run, &bench, &error) != ERROR_NONE) {
         fprintf(stderr, "%s\n", error.text);
         return EX_OSERR;
     }

@@ -116,14 +116,7 @@ static bool follows(const struct target *target, const struct target *leader)
 
 bool is_voting(const struct target *target)
 {
-    char value[WORD_SIZE];
-    if (!target_is_valid(target))
-        return false;
-    if (info_value(target, "raft_voting", value)[0] != '\0')
-        return value[0] == '1';
-    /* An older release, during a rolling upgrade. */
-    return is_voter(target, target->answered_id) && info_number(target, "raft_may_vote") != 0 &&
-           info_number(target, "raft_repairing") == 0;
+    return target_is_valid(target) && info_number(target, "raft_voting") != 0;
 }
 
 bool is_healthy_voter(const struct target *target, const struct target *leader)

@@ -1,7 +1,7 @@
 /* links.h - which servers can reach each other, and what that means for elections.
  *
  * Each server reports the members that it cannot send to. A link is up unless one of its ends
- * reports it, so a link between two servers of release 0.3.0 or older always counts as up. */
+ * reports it. */
 #ifndef MAILRAFT_TOOLS_EXPLAIN_LINKS_H
 #define MAILRAFT_TOOLS_EXPLAIN_LINKS_H
 

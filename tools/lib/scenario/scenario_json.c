@@ -3,19 +3,17 @@
 
 #include <stdlib.h>
 
+#include "common/text.h"
 #include "common/text_file.h"
 #include "tools/lib/scenario/scenario_words.h"
 
 static void write_string(FILE *out, const char *text)
 {
-    (void)fputc('"', out);
-    for (; *text != '\0'; text++) {
-        if ((u8)*text < ' ' || *text == '"' || *text == '\\')
-            (void)fprintf(out, "\\u%04x", (u8)*text);
-        else
-            (void)fputc(*text, out);
-    }
-    (void)fputc('"', out);
+    char *escaped = malloc(TEXT_ESCAPE_FACTOR * strlen(text) + 1);
+    ASSERT(escaped != NULL);
+    escaped[text_escape(escaped, text, strlen(text))] = '\0';
+    (void)fprintf(out, "\"%s\"", escaped);
+    free(escaped);
 }
 
 /* Splits every line, and writes those with words unless `out` is NULL. */

@@ -6,9 +6,8 @@
 
 #include "common/error.h"
 
-/* Parses `text` and writes it in the format that docs/scenarios.md describes. Bytes above 127 are
- * copied. Errors: those of scenario_parse; nothing is written if a line cannot be split into words.
- */
+/* Parses `text` and writes it in the format that docs/scenarios.md describes.
+ * Errors: those of scenario_parse; nothing is written if a line cannot be split into words. */
 WARN_UNUSED enum error_code scenario_json_write(const char *text, size_t size, const char *file,
                                                 FILE *out, struct error *error);
 

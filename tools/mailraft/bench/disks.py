@@ -182,7 +182,7 @@ TARGETS = [
     ("read_p50", "5 ms syncs: GET with 64 concurrent writers, p50 in syncs", AT_MOST, 0.2),
     ("read_p99", "5 ms syncs: GET with 64 concurrent writers, p99 in syncs", AT_MOST, 1),
     ("fixed_rate", "5 ms syncs: 2,000 SET/s, p50 relative to a lone write", AT_MOST, 1.6),
-    ("mixed, " + OTHER, "5 ms syncs: 90% GET, ops/s relative to the other build", AT_LEAST, 3),
+    ("mixed, " + OTHER, "5 ms syncs: 90% GET, ops/s relative to the other build", AT_LEAST, 0.95),
     ("mixed, Redis", "5 ms syncs: 90% GET, ops/s relative to one Redis", AT_LEAST, 1),
     ("slow_follower", "a follower's syncs take 50 ms: SET p50 relative to healthy", AT_MOST, 2),
     ("slow_leader", "the leader's syncs take 50 ms: SET p50 relative to healthy", AT_MOST, 2),

@@ -5,12 +5,11 @@ status 1 if a target is missed."""
 import argparse
 import math
 import os
+import re
 import subprocess
 import sys
 import tempfile
 import time
-
-from mailraft.bench.table import ask, fail, used_memory
 
 # The commands that add and remove one element; # is a running number.
 TYPES = {"list": ("rpush k element:#", "lpop k"),
@@ -33,6 +32,10 @@ def run(*command: str) -> str:
     return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
+def used_memory(path: str) -> int:
+    return int(re.findall(r"^used_memory:(\d+)", run("redis-cli", "-e", "-s", path, "INFO", "memory"), re.M)[0])
+
+
 def print_row(*cells: str) -> None:
     print("| " + " | ".join(cells) + " |", flush=True)
 
@@ -51,12 +54,13 @@ def redis_bytes(count: int, command: str) -> int:
                 deadline = time.monotonic() + 30
                 while not os.path.exists(path):
                     if server.poll() is not None or time.monotonic() > deadline:
-                        fail("redis-server does not start")
+                        sys.exit("redis-server does not start")
                     time.sleep(0.01)
                 before = used_memory(path)
                 for first in range(1, count + 1, 100000):
-                    ask(path, "EVAL", FILL, "0", str(first), str(min(first + 99999, count)), *command.split())
-                return int(used_memory(path) - before)
+                    run("redis-cli", "-e", "-s", path, "EVAL", FILL, "0", str(first), str(min(first + 99999, count)),
+                        *command.split())
+                return used_memory(path) - before
             finally:
                 server.terminate()
 

@@ -6,9 +6,8 @@ import re
 import shutil
 import signal
 import subprocess
-from pathlib import Path
 
-from mailraft.lab import child, host, older_folders
+from mailraft.lab import child, host
 from mailraft.lab.course import EXIT_MISSING, ROOT, Failure, Refused, purpose_of, read, write
 from mailraft.harness import INSTALLED
 
@@ -78,20 +77,18 @@ class Grader:
         """Returns the compiler's warnings."""
         inputs = link_inputs(tests)
         os.makedirs(self.built(""), exist_ok=True)
-        older = older_folders.compiler_options(Path(ROOT), Path(self.directory), self.files,
-                                               Path(self.built("include")))
         warnings, objects = "", []
         for path in self.files:
             objects.append(self.built(path.replace("/", "-") + ".o"))
-            warnings += self.compile(path, objects[-1], older[path])
+            warnings += self.compile(path, objects[-1])
         for program, words in inputs.items():
             child.build([*COMPILE, "-no-pie", *objects, *words, "-o", self.built(program)], ROOT, self.results)
         return warnings
 
-    def compile(self, path, target, options):
+    def compile(self, path, target):
         if not os.path.isfile(os.path.join(self.directory, path)):
             raise Failure("compile error", "%s is missing; copy it from a new lab (raftlab new)" % path)
-        warnings = child.build(COMPILE + options + ["-MMD", "-c", path, "-o", target], self.directory, self.results)
+        warnings = child.build(COMPILE + ["-MMD", "-c", path, "-o", target], self.directory, self.results)
         for word in re.findall(r"(?:\\ |\S)+", read(target[:-1] + "d")):  # the files that the compiler read
             used = os.path.realpath(os.path.join(self.directory, word.replace("\\ ", " ")))
             if used == os.path.join(ROOT, path):

@@ -94,7 +94,7 @@ class Inside(Network):
         """Servers say so in their logs when the rule changes."""
         pattern = re.compile(log_events.MESSAGES_AFFECTED)
         return {"messages lost, late or changed": sum(
-            int(new or old) for server in self.servers for new, old in pattern.findall(server.log_text()))}
+            int(count) for server in self.servers for count in pattern.findall(server.log_text()))}
 
 
 class Proxy(Network):

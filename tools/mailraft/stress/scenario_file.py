@@ -1,6 +1,6 @@
 """Reads a scenario through `raftsim parse`, and rejects the statements that need the simulator.
 
-Released versions also played files outside the grammar, for example with `run 2m` or without `spares`. A syntax error
+Real servers can play some files outside the grammar, for example with `run 2m` or without `spares`. A syntax error
 is therefore only a warning if the player knows every statement."""
 import json
 import os
@@ -11,7 +11,6 @@ from typing import Iterator
 
 from mailraft import harness
 from mailraft.harness.scenario import Scenario, Unplayable
-from mailraft.lab.scenario_words import Splitter
 
 TIMERS = "their election timers cannot be frozen or fired"
 EMPTY = "they begin with an empty log"
@@ -64,7 +63,7 @@ def why_not(words: list[str], can_reset: bool) -> str | None:
 
 class ScenarioFile(Scenario):
     def __init__(self, path: str, verbs: set[str], can_reset: bool, build: str) -> None:
-        # The build under test may be a release without `raftsim parse`.
+        # The build under test may have only raftd.
         own = os.path.join(harness.BUILD, "raftsim")
         self.raftsim = own if os.path.exists(own) else os.path.join(build, "raftsim")
         self.can_reset = can_reset
@@ -86,18 +85,7 @@ class ScenarioFile(Scenario):
         if parsed["error"]:
             _, line, message = parsed["error"].split(":", 2)
             self.error_line, self.error = int(line), message.strip()
-            return self.released_statements(text)
         return iter(parsed["lines"])
-
-    def released_statements(self, text: str) -> Iterator[tuple[int, list[str]]]:
-        """Splits as released versions did: a # inside a word, as in `set job#1 v`, begins no comment."""
-        splitter = Splitter()
-        for number, line in enumerate(text.split("\n"), 1):
-            try:
-                if words := splitter.split(line):
-                    yield number, words
-            except ValueError as error:
-                self.fail(number, str(error))
 
     def refusal(self, number: int, words: list[str]) -> str | None:
         reason = why_not(words, self.can_reset)

@@ -33,12 +33,6 @@ class BadSetting(Exception):
 
 
 @functools.lru_cache(None)
-def takes_faults(raftd):
-    """An older build may not know how."""
-    return "--allow-faults" in subprocess.run([raftd, "--help"], stdout=subprocess.PIPE, text=True).stdout
-
-
-@functools.lru_cache(None)
 def knows(raftd, key):
     """Whether this build has that key of cluster.conf: it has the word then."""
     with open(raftd, "rb") as program:
@@ -81,7 +75,7 @@ class Server(launcher.Server):
         self.ended_with = None  # the exit status of the last one that has ended by itself
 
     def words(self, *more):
-        return super().words(*(["--allow-faults"] if takes_faults(self.raftd) else []), *more)
+        return super().words("--allow-faults", *more)
 
     def configure(self, text):
         """Its own cluster.conf: where it calls the others is its own affair."""
@@ -108,8 +102,7 @@ class Server(launcher.Server):
         """Tells it what is wrong with its clocks, or with the messages that it sends, from now on. Its next
         process begins without faults; who stands still cannot be told."""
         self.wanted[what] = words
-        if self.process is None or self.is_paused or self.is_deaf or self.faults[what] == words or (
-                not takes_faults(self.raftd)):
+        if self.process is None or self.is_paused or self.is_deaf or self.faults[what] == words:
             return
         faults = {**self.faults, what: words}
         patience = Patience(60)

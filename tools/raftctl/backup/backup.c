@@ -49,7 +49,6 @@ static enum error_code read_at_leader(const struct raftctl *raftctl, const struc
                                       struct error *error)
 {
     static const char *const redirect[] = {"RAFT.REDIRECT", "on"};
-    static const char *const read[] = {"DBSIZE"}; /* older servers have no RAFT.BARRIER */
     static const char *const barrier[] = {"RAFT.BARRIER"};
     struct caller *connection;
     struct answer *reply;
@@ -60,8 +59,6 @@ static enum error_code read_at_leader(const struct raftctl *raftctl, const struc
     if (code == ERROR_NONE) {
         answer_free(reply);
         code = ask_on(connection, leader, 1, barrier, &reply, error);
-        if (code != ERROR_NONE && strstr(error->text, "unknown command") != NULL)
-            code = ask_on(connection, leader, 1, read, &reply, error);
     }
     if (code == ERROR_NONE)
         answer_free(reply);

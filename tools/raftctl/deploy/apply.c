@@ -134,6 +134,26 @@ static enum error_code check_members(const struct rollout *rollout, struct error
     return ERROR_NONE;
 }
 
+/* One server at a time cannot cross releases that refuse each other. */
+static enum error_code check_releases(const struct plan *plan, struct error *error)
+{
+    for (u32 i = 0; plan->version[0] != '\0' && i < plan->count; i++) {
+        char installed[CONFIG_LINE_SIZE];
+        const struct task *task = &plan->tasks[i];
+        if (task->node.role != NODE_SERVER || !task_has(task, "active") ||
+            task_fact(task, "version", installed)[0] == '\0')
+            continue;
+        if ((package_is_too_old(installed) && package_refuses_old_peers(plan->version)) ||
+            (package_is_too_old(plan->version) && package_refuses_old_peers(installed)))
+            return error_set(error, ERROR_MISMATCH,
+                             "server %" PRIu32 " runs release %s, which cannot share a cluster "
+                             "with %s. Apply the package of 0.6.0 first, or stop all servers and "
+                             "repeat this command",
+                             task->node.id, installed, plan->version);
+    }
+    return ERROR_NONE;
+}
+
 static enum error_code check_cluster(struct rollout *rollout, bool *is_new_password,
                                      struct error *error)
 {
@@ -224,6 +244,7 @@ static enum error_code apply(struct rollout *rollout, struct deployment *deploym
     if ((options->package != NULL &&
          package_inspect(options->package, rollout->plan.version, error) != ERROR_NONE) ||
         survey(rollout, deployment, scratch, error) != ERROR_NONE ||
+        check_releases(&rollout->plan, error) != ERROR_NONE ||
         check_cluster(rollout, &is_new_password, error) != ERROR_NONE)
         return error->code;
     print_plan(rollout, is_new_password);

@@ -41,12 +41,20 @@ enum error_code package_inspect(const char *path, char version[PACKAGE_VERSION_S
 
 bool package_supports_level(const char *version, u64 level)
 {
-    /* The first release of each level. */
-    static const char *const releases[] = {[7] = "0.2", "0.2", "0.3", "0.4", "0.5", "0.7"};
-    _Static_assert(ARRAY_LENGTH(releases) == FEATURE_NEWEST + 1, "name the new level's release");
-    if (level >= ARRAY_LENGTH(releases))
+    _Static_assert(FEATURE_NEWEST == FEATURE_DUE_KEYS, "name the new level's release");
+    if (level > FEATURE_NEWEST)
         return package_is_later_release(version);
-    return releases[level] == NULL || strverscmp(version, releases[level]) >= 0;
+    return level < FEATURE_DUE_KEYS || strverscmp(version, "0.7") >= 0;
+}
+
+bool package_refuses_old_peers(const char *version)
+{
+    return strverscmp(version, "0.7") >= 0;
+}
+
+bool package_is_too_old(const char *version)
+{
+    return strverscmp(version, "0.5") < 0;
 }
 
 bool package_is_later_release(const char *version)

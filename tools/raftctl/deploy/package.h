@@ -15,6 +15,12 @@ WARN_UNUSED enum error_code package_inspect(const char *path, char version[PACKA
 /* Whether servers of that version can run at this feature level. */
 bool package_supports_level(const char *version, u64 level);
 
+/* Whether servers of that version refuse peers that lack FEATURE_OLDEST_PEER. */
+bool package_refuses_old_peers(const char *version);
+
+/* Whether its servers lack that level. */
+bool package_is_too_old(const char *version);
+
 /* Whether it is a later release than this program. */
 bool package_is_later_release(const char *version);
 

@@ -7,7 +7,6 @@
 #include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/checks/bounded_commands.h"
 #include "tools/raftsim/faults/diverge.h"
-#include "tools/raftsim/play/released_texts.h"
 #include "tools/raftsim/play/scenario_player.h"
 
 /* ---- helpers ---- */
@@ -124,7 +123,7 @@ static bool judge_stopped(struct player *player, const struct expectation *expec
     }
     if (expectation->text == NULL)
         return true;
-    return reason->code != ERROR_NONE && released_text_is_in(reason->text, expectation->text);
+    return reason->code != ERROR_NONE && strstr(reason->text, expectation->text) != NULL;
 }
 
 static bool judge_unrecognised(struct player *player, const struct expectation *expectation,
@@ -214,7 +213,7 @@ static bool judge_answer(struct player *player, const struct expectation *expect
     case SAYS_TEXT:
         if (kind == ANSWER_OK || kind == ANSWER_NIL)
             return strcmp(text, expectation->text) == 0;
-        return kind != ANSWER_NONE && released_text_is_in(text, expectation->text);
+        return kind != ANSWER_NONE && strstr(text, expectation->text) != NULL;
     }
     UNREACHABLE();
 }
@@ -332,11 +331,9 @@ static bool judge_log(struct player *player, const struct expectation *expectati
 static u32 count_lines(const struct cluster *cluster, server_id id,
                        const struct expectation *expectation)
 {
-    char text[REWORDED_TEXT_SIZE];
+    char text[1024];
     if (expectation->code == NULL)
-        return cluster_said(cluster, id, expectation->text) +
-               (released_text_reword(expectation->text, text) ? cluster_said(cluster, id, text)
-                                                              : 0);
+        return cluster_said(cluster, id, expectation->text);
     u32 count = 0;
     for (const char *end = " \n"; *end != '\0'; end++) {
         (void)snprintf(text, sizeof(text), " event=%s%c", expectation->code, *end);

@@ -199,6 +199,15 @@ static enum server_design design_of_server(const struct sim_server *server)
     UNREACHABLE();
 }
 
+/* If a recovery fails before its first sync, the operator discards the state explicitly. */
+static enum stored_state_policy take_policy(struct guest_store *store)
+{
+    enum stored_state_policy policy = store->policy;
+    if (policy == STORED_STATE_RECOVER)
+        store->policy = STORED_STATE_REBUILD;
+    return policy;
+}
+
 static void run_server(struct sim_server *server)
 {
     struct cluster *cluster = server->cluster;
@@ -227,10 +236,7 @@ static void run_server(struct sim_server *server)
     server->address_use = ADDRESSES_LOGGED;
     world.initial_members = &server->initial_members;
     world.confirms_bootstrap = cluster->config.founding == CLUSTER_FOUNDED_STANDALONE;
-    world.stored_state = server->guest_host.store.policy;
-    /* If this start fails before its first sync, the operator discards the state explicitly. */
-    if (world.stored_state == STORED_STATE_RECOVER)
-        server->guest_host.store.policy = STORED_STATE_REBUILD;
+    world.stored_state = take_policy(&server->guest_host.store);
     admin_attach(server, &world);
     struct server *made = NULL;
     struct machine *machine = acknowledged_watch(server, guest_machine(server));

@@ -1,1 +1,0 @@
-../mailraft/bench/publish.py
