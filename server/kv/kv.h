@@ -228,6 +228,9 @@ struct kv_view {
 };
 void kv_show(struct machine *machine, struct kv_view *view);
 
+/* Drops the anchor, so that no leader skips the time since its date. Thread: the machine's. */
+void kv_forget_anchor(struct machine *machine);
+
 /* Number of keys. Thread: the machine's. */
 u64 kv_key_count(const struct machine *machine);
 

@@ -255,9 +255,9 @@ static void roll_back(struct kv *kv, const struct undo *undo)
 
 static void commit_removals(struct kv *kv)
 {
-    const u64 *names = (const void *)kv->journal.removed.data;
-    for (size_t i = 0; i < kv->journal.removed.size / sizeof(*names); i++)
-        kv_removals_add(&kv->removals, (struct kv_removal){names[i], kv->now.id.index});
+    const struct kv_removal *removals = (const void *)kv->journal.removed.data;
+    for (size_t i = 0; i < kv->journal.removed.size / sizeof(*removals); i++)
+        kv_removals_add(&kv->removals, removals[i]);
 }
 
 static void end_scripts(struct kv *kv, bool commits)

@@ -2,7 +2,6 @@
 #include "common/value.h"
 #include "server/kv/kv_budget.h"
 #include "server/kv/kv_clock.h"
-#include "server/kv/kv_field_schedule.h"
 #include "server/kv/kv_transaction.h"
 #include "server/kv/snapshot/kv_snapshot.h"
 #include "server/kv/snapshot/kv_verify.h"
@@ -366,6 +365,11 @@ static struct machine_anchor kv_anchor(const struct machine *machine)
     return kv_of_const(machine)->anchor;
 }
 
+void kv_forget_anchor(struct machine *machine)
+{
+    kv_of(machine)->anchor = (struct machine_anchor){0};
+}
+
 static void kv_pass_time(struct machine *machine, const struct machine_context *context)
 {
     struct kv *kv = kv_of(machine);
@@ -380,29 +384,23 @@ static void kv_pass_time(struct machine *machine, const struct machine_context *
     kv_quota_end_entry(kv, base_bytes);
 }
 
-/* The earliest date, or else log time, at which a key or field expires; 0: none. */
-static u64 first_due_ms(const struct kv *kv, bool dated)
-{
-    const struct kv_item *item = kv_first_due(kv, dated);
-    u8 database = 0;
-    u64 field_ms = kv_first_scheduled(kv, dated, &database).due_ms;
-    return item != NULL && (field_ms == 0 || kv_item_due(item) < field_ms) ? kv_item_due(item)
-                                                                           : field_ms;
-}
-
 static u64 kv_due_ns(const struct machine *machine)
 {
     const struct kv *kv = kv_of_const(machine);
-    u64 due_ms = first_due_ms(kv, false);
+    u64 due_ms = kv_first_due_ms(kv, false);
     const struct kv_session *session = kv_sessions_first_due(&kv->sessions);
     u64 key_ns = due_ms == 0 ? UINT64_MAX : u64_min(due_ms, UINT64_MAX / NS_PER_MS) * NS_PER_MS;
     u64 session_ns = session == NULL ? UINT64_MAX : session->due_ns;
     return due_ms == 0 && session == NULL ? 0 : u64_min(key_ns, session_ns);
 }
 
+/* A hidden key needs a tick now, even if the clocks have since been set back before its date. */
 static u64 kv_due_date_ms(const struct machine *machine)
 {
-    u64 due_ms = first_due_ms(kv_of_const(machine), true);
+    const struct kv *kv = kv_of_const(machine);
+    u64 due_ms = kv_first_due_ms(kv, true);
+    if (kv_has_passed(kv, due_ms))
+        return 1;
     return due_ms != 0 ? due_ms - KV_DUE_DATED : 0;
 }
 
@@ -588,7 +586,7 @@ static u64 kv_digest(const struct machine *machine)
     const struct kv *kv = kv_of_const(machine);
     u64 users = kv->users != NULL ? kv->users->digest : 0;
     return kv_hash_pair(kv->digest_sum + kv->sessions.digest + users + kv->scripts.digest +
-                            kv_quota_digest(&kv->quota) + kv->notify,
+                            kv_quota_digest(&kv->quota) + kv->notify + kv->passed.date_ms,
                         kv->count);
 }
 

@@ -32,7 +32,8 @@ void kv_removals_add(struct kv_removals *removals, struct kv_removal removal)
 {
     if (removals->count == KV_RECENT_REMOVALS_MAX) {
         struct kv_removal *oldest = &removals->recent[removals->oldest];
-        removals->groups[oldest->name % KV_REMOVED_GROUPS] = oldest->index;
+        u64 *group = &removals->groups[oldest->name % KV_REMOVED_GROUPS];
+        *group = u64_max(*group, oldest->written);
         *oldest = removal;
         removals->oldest = (removals->oldest + 1) % KV_RECENT_REMOVALS_MAX;
         return;
@@ -50,7 +51,7 @@ static int compare(const void *first, const void *second)
     const struct kv_removal *other = second;
     if (one->name != other->name)
         return one->name < other->name ? -1 : 1;
-    return (one->index > other->index) - (one->index < other->index);
+    return (one->written > other->written) - (one->written < other->written);
 }
 
 static bool search_sorted(const struct kv_removals *removals, struct kv_removal_search *search,
@@ -65,7 +66,7 @@ static bool search_sorted(const struct kv_removals *removals, struct kv_removal_
     const struct kv_removal *last = search->sorted; /* whose name is not greater */
     for (u32 left = removals->count; left > 1; left -= left / 2)
         last += last[left / 2].name <= name ? left / 2 : 0;
-    return last->name == name && last->index > index;
+    return last->name == name && last->written > index;
 }
 
 bool kv_removed_after(const struct kv_removals *removals, struct kv_removal_search *search,
@@ -79,7 +80,7 @@ bool kv_removed_after(const struct kv_removals *removals, struct kv_removal_sear
         const struct kv_removal removal = kv_removals_at(removals, position - 1);
         if (removal.index <= index)
             break;
-        if (removal.name == name)
+        if (removal.name == name && removal.written > index)
             return true;
     }
     return false;

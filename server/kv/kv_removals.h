@@ -5,6 +5,10 @@
  * counts as a removal of every key in its group. So a search never misses a removal, and finds a
  * false one only if it reaches back further than the record.
  *
+ * From FEATURE_DUE_KEYS on, a removal counts only if the key was also written after the WATCH. A
+ * key that was written earlier and that WATCH found missing was already due, so its deletion is no
+ * change.
+ *
  * This is replicated state: the hashes are unseeded, and both sizes are part of the feature level.
  *
  * Thread: the state machine's. */
@@ -16,13 +20,14 @@
 enum { KV_REMOVED_GROUPS = 4096, KV_RECENT_REMOVALS_MAX = 16384 };
 
 struct kv_removal {
-    u64 name;  /* kv_removal_name */
-    u64 index; /* of the entry */
+    u64 name;    /* kv_removal_name */
+    u64 index;   /* of the entry */
+    u64 written; /* index of the key's last change; `index` before FEATURE_DUE_KEYS */
 };
 
 /* All zeros: empty. */
 struct kv_removals {
-    u64 groups[KV_REMOVED_GROUPS]; /* by name: the last index that is not in `recent`; 0: none */
+    u64 groups[KV_REMOVED_GROUPS]; /* by name: the greatest `written` not in `recent`; 0: none */
     struct kv_removal *recent;     /* a ring, by rising index */
     u32 capacity;
     u32 count;
@@ -44,10 +49,10 @@ static inline struct kv_removal kv_removals_at(const struct kv_removals *removal
 /* A series of searches, during which the removals do not change. Begin with all zeros. */
 struct kv_removal_search {
     u64 visits;                /* of recent removals, so far */
-    struct kv_removal *sorted; /* by name, then index; made once scanning has become too slow */
+    struct kv_removal *sorted; /* by name, then `written`; made once scanning is too slow */
 };
 
-/* Whether an entry after this index may have removed the key. */
+/* Whether the key may have been written after this index, and then removed. */
 bool kv_removed_after(const struct kv_removals *removals, struct kv_removal_search *search,
                       u64 name, u64 index);
 void kv_removal_search_end(struct kv_removal_search *search);

@@ -32,6 +32,7 @@ struct effort {
 };
 
 struct listing {
+    const struct kv *kv;
     struct effort effort;
     const struct kv_scan_options *options;
     u64 glob_steps;      /* left */
@@ -52,7 +53,8 @@ static void collect(void *context, const struct kv_item *item)
     const struct key key = {.name = {item->data, item->key_size}};
     const struct kv_argument *pattern = listing->options->match;
     note_effort(&listing->effort, &key.name);
-    if (listing->glob_steps == 0 || !kv_scan_wants_type(listing->options, item) ||
+    if (listing->glob_steps == 0 || kv_is_due(listing->kv, item) ||
+        !kv_scan_wants_type(listing->options, item) ||
         (pattern != NULL && !kv_glob_match_reporting(pattern, &key.name, &listing->glob_steps,
                                                      listing->effort.progress)))
         return;
@@ -94,7 +96,8 @@ static void list(struct kv *kv, const struct kv_scan_options *options, struct bu
     if (!script_spend(budget, KV_TABLES + kv_selected(kv)->count * VISIT_STEPS))
         return;
     u64 allowed = (budget->steps + 1) * GLOB_STEPS_PER_STEP;
-    struct listing listing = {.effort.progress = kv->forest.progress,
+    struct listing listing = {.kv = kv,
+                              .effort.progress = kv->forest.progress,
                               .options = options,
                               .glob_steps = allowed,
                               .keys = keys};

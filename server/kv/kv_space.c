@@ -59,10 +59,30 @@ static void increment(_Atomic u64 *counter)
     atomic_store_explicit(counter, count + 1, memory_order_relaxed);
 }
 
-struct kv_item *kv_find(struct kv *kv, const struct kv_argument *key, u64 hash)
+struct kv_item *kv_find_stored(struct kv *kv, const struct kv_argument *key, u64 hash)
 {
     kv_note_work(kv, KV_KEY_WORK);
-    struct kv_item *item = kv_table_find(table_of(kv, kv->database, hash), hash, key);
+    return kv_table_find(table_of(kv, kv->database, hash), hash, key);
+}
+
+/* A read must change nothing, even in the log: servers where no client waits skip it. */
+static void expire_if_writing(struct kv *kv, struct kv_item *item, u64 hash)
+{
+    enum kv_command command = kv->executing;
+    if (command == KV_NONE || !kv_command_info(command)->writes)
+        return;
+    kv->executing = KV_NONE; /* so the event is "expired" */
+    kv_remove(kv, item, hash);
+    kv->executing = command;
+}
+
+struct kv_item *kv_find(struct kv *kv, const struct kv_argument *key, u64 hash)
+{
+    struct kv_item *item = kv_find_stored(kv, key, hash);
+    if (item != NULL && kv_is_due(kv, item)) {
+        expire_if_writing(kv, item, hash);
+        item = NULL;
+    }
     /* A handler may visit its keys twice; only the first pass counts. */
     if ((uintptr_t)key < (uintptr_t)kv->uncounted_end &&
         (uintptr_t)key >= (uintptr_t)kv->uncounted && kv->view != NULL) {
@@ -615,10 +635,13 @@ void kv_retire_item(struct kv *kv, struct kv_item *item)
 static void record_removal(struct kv *kv, const struct kv_item *item)
 {
     u64 name = kv_removal_name(item->database, &(struct kv_argument){item->data, item->key_size});
+    u64 index = kv->now.id.index;
+    const struct kv_removal removal = {
+        name, index, kv_level(kv)->hides_due_keys ? kv_item_modified(item) : index};
     if (kv->journal.active)
-        buffer_append(&kv->journal.removed, &name, sizeof(name));
+        buffer_append(&kv->journal.removed, &removal, sizeof(removal));
     else
-        kv_removals_add(&kv->removals, (struct kv_removal){name, kv->now.id.index});
+        kv_removals_add(&kv->removals, removal);
 }
 
 void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)

@@ -10,9 +10,9 @@
  * knows no secret: states are restored by others than those who took them. Without revision and due
  * time it is what it was when keys had neither.
  *
- * Keys that end by themselves end in the log, and nowhere else: each entry first ends some of those
- * that are due by its time, in the order of kv_dues.h. Until then a key is there for everybody, so
- * nothing but kv_lives_end ever compares a due time with the time.
+ * Expired keys are deleted in the log, and nowhere else: each entry first deletes some of those
+ * that are due, in the order of kv_dues.h. From FEATURE_DUE_KEYS on, the others are hidden until
+ * their turn (struct kv_passed), and a write command deletes those that it looks up.
  *
  * What is removed is not freed at once where it may be much: it becomes garbage, and each command
  * frees some of that.
@@ -104,7 +104,7 @@ struct kv_journal {
     bool active;
     struct buffer undo;
     struct buffer events;
-    struct buffer removed; /* u64 names, for kv->removals once the entry commits */
+    struct buffer removed; /* struct kv_removal, for kv->removals once the entry commits */
     u64 cleared;           /* kv->cleared before the entry */
     u32 flushes;           /* databases whose tables are kept for undo */
     u64 shared_bytes;      /* of collections that the entry may copy, node by node */
@@ -206,6 +206,16 @@ struct kv_quota {
     struct kv_quota_view *view; /* borrowed; may be NULL */
 };
 
+/* What is due by these clocks no longer exists. Only commands and ticks advance them. The clocks of
+ * a read are the leader's current ones, which its successor need not reach: a key that they hid
+ * could come back. All zeros before FEATURE_DUE_KEYS. */
+struct kv_passed {
+    u64 time_ns; /* of the last such entry */
+    /* The greatest date of a tick. It is 0 while nothing is due by it: otherwise a clock that was
+     * briefly ahead would hide new keys. */
+    u64 date_ms;
+};
+
 /* What the store shows to the client port, set aside by machine_ops.begin_replay. */
 struct kv_replay {
     bool active;
@@ -218,6 +228,7 @@ struct kv {
     struct machine machine;
     struct machine_context now; /* of the entry, or read, that is being executed */
     u64 seed_next;              /* machine.seed as soon as there are no keys */
+    struct kv_passed passed;
     struct kv_database databases[KV_DATABASES];
     u8 database;      /* selected for the current command */
     u8 database_last; /* no later database has ever had a key */
@@ -302,8 +313,40 @@ u64 kv_hash_here(const struct kv *kv, const struct kv_argument *key);
 u64 kv_hash_pair(u64 first, u64 second);
 /* A key's part of digest_sum. `key_hash` is seeded with the number of its database. */
 u64 kv_key_digest(u64 key_hash, u64 value_hash, u64 revision, u64 due_ms, u64 retimed);
-/* The item with this key in the selected database, or NULL. Borrowed until the next change. */
+/* The item with this key in the selected database, or NULL. Borrowed until the next change. A due
+ * key is not found, and a write command deletes it. So a write must look up the same keys whether
+ * or not a client waits for its reply. */
 struct kv_item *kv_find(struct kv *kv, const struct kv_argument *key, u64 hash);
+/* The same, but it returns a due key too, and changes nothing. */
+struct kv_item *kv_find_stored(struct kv *kv, const struct kv_argument *key, u64 hash);
+
+/* A date in the form of kv_life.due_ms. */
+static inline u64 kv_due_at_date(u64 date_ms)
+{
+    return KV_DUE_DATED + u64_min(date_ms, KV_DATE_MAX);
+}
+
+static inline bool kv_session_is_over(const struct kv *kv, const struct kv_session *session)
+{
+    return session->due_ns == KV_SESSION_OVER || session->due_ns <= kv->passed.time_ns;
+}
+
+/* Whether kv->passed has reached this kv_life.due_ms. */
+static inline bool kv_has_passed(const struct kv *kv, u64 due_ms)
+{
+    if (due_ms == 0)
+        return false;
+    if (due_ms >= KV_DUE_DATED)
+        return due_ms - KV_DUE_DATED <= kv->passed.date_ms;
+    if (due_ms < KV_DUE_BOUND)
+        return due_ms <= kv->passed.time_ns / NS_PER_MS;
+    return kv_sessions_find(&kv->sessions, due_ms - KV_DUE_BOUND)->due_ns <= kv->passed.time_ns;
+}
+
+static inline bool kv_is_due(const struct kv *kv, const struct kv_item *item)
+{
+    return kv_has_passed(kv, kv_item_due(item));
+}
 
 /* Gives the key this value, and a due time (0: none, whatever it had). `item` is what kv_find found
  * for the key; NULL: it is new. */
@@ -371,12 +414,12 @@ void kv_remove(struct kv *kv, struct kv_item *item, u64 hash);
 void kv_clear(struct kv *kv);
 /* The same of the selected database. */
 void kv_clear_selected(struct kv *kv);
-/* Whether an entry after this index may have removed the key from the selected database. Entries
- * before FEATURE_LIVES do not count. */
+/* Whether the key may have been created in the selected database after this index, and removed
+ * again. Entries before FEATURE_LIVES do not count. */
 bool kv_was_removed(const struct kv *kv, struct kv_removal_search *search,
                     const struct kv_argument *key, u64 index);
 
-/* Calls `each` for all items of a table. */
+/* Calls `each` for all items of a table, including those that are due. */
 void kv_table_visit(const struct kv *kv, u32 table,
                     void (*each)(void *context, const struct kv_item *item), void *context);
 
@@ -633,8 +676,13 @@ bool kv_knows(const struct kv *kv, u32 level, struct buffer *answer);
 /* The same for a field of struct kv_level. */
 bool kv_require(bool is_available, struct buffer *answer);
 
-/* Expires the keys and hash fields that are due by kv->now, in order, at most so many of each. */
+/* Advances kv->passed to the current entry. Deletes the keys and hash fields that are due, in
+ * order, at most so many of each. */
 void kv_lives_end(struct kv *kv, u32 count_max);
+/* The earliest date, or else log time, of a key or field, as a kv_life.due_ms; 0: none. */
+u64 kv_first_due_ms(const struct kv *kv, bool dated);
+/* Whether any key, field or session is due and not deleted yet. */
+bool kv_has_backlog(const struct kv *kv);
 /* The key whose TTL, or else whose date, expires first in any database; NULL: none. */
 struct kv_item *kv_first_due(const struct kv *kv, bool dated);
 /* The time of the current command, by the log's clock and as the majority's date. */

@@ -1,6 +1,7 @@
 /* kv_transaction.c - executes several commands as one. */
 #include "server/kv/kv_transaction.h"
 
+#include "server/kv/kv_field_schedule.h"
 #include "server/kv/kv_lives.h"
 #include "server/kv/types/kv_string.h"
 
@@ -129,16 +130,23 @@ void kv_execute_watch(struct execution *execution)
     buffer_deinit(&all);
 }
 
+/* The field may have fallen due after the WATCH. */
+static bool has_due_field(const struct kv *kv, const struct kv_item *item)
+{
+    const struct kv_field_dues dues = kv_field_dues_of(item);
+    return kv_has_passed(kv, dues.timed) || kv_has_passed(kv, dues.dated);
+}
+
 static bool has_changed(struct kv *kv, struct kv_removal_search *search,
                         const struct watched *watched)
 {
     kv->database = watched->database;
-    const struct kv_item *item = kv_find(kv, &watched->key, kv_hash_here(kv, &watched->key));
-    if (watched->existed != (item != NULL))
+    const struct kv_item *item = kv_find_stored(kv, &watched->key, kv_hash_here(kv, &watched->key));
+    if (watched->existed != (item != NULL && !kv_is_due(kv, item)))
         return true;
     if (item == NULL)
         return kv_was_removed(kv, search, &watched->key, watched->index);
-    return kv_item_modified(item) > watched->index;
+    return kv_item_modified(item) > watched->index || (watched->existed && has_due_field(kv, item));
 }
 
 /* ---- executing ---- */

@@ -1,6 +1,8 @@
 /* kv_execute_collections.c - see kv_execute_collections.h. */
 #include "server/kv/commands/kv_execute_collections.h"
 
+#include "server/kv/kv_due_fields.h"
+#include "server/kv/kv_field_expiry.h"
 #include "server/kv/kv_glob.h"
 #include "server/kv/types/kv_fields.h"
 #include "server/kv/types/kv_score.h"
@@ -95,6 +97,7 @@ void kv_delete_entries(const struct execution *execution, enum kv_type type, con
     i64 deleted = 0;
     if (!kv_open(execution, 0, type, &handle))
         return;
+    kv_expire_named_fields(&handle, execution->arguments + 1, execution->count - 1, 1);
     for (u32 i = 1; i < execution->count && kv_afford_copies(execution->kv, 0); i++) {
         const struct kv_argument *key = &execution->arguments[i];
         if (handle.editing || kv_tree_find(&handle.value.entries, key, NULL, NULL))
@@ -189,23 +192,40 @@ bool kv_reply_span(const struct execution *execution, const struct kv_tree *tree
     return true;
 }
 
-void kv_write_all(struct buffer *to, const struct kv_collection *collection,
+static void write_field(const struct execution *execution, const struct kv_entry *field,
+                        const struct kv_format *format)
+{
+    size_t before = execution->answer->size;
+    format->write(execution->answer, field);
+    kv_forest_note_progress(&execution->kv->forest, before, execution->answer->size);
+}
+
+void kv_write_all(const struct execution *execution, const struct kv_collection *collection,
                   const struct kv_format *format)
 {
-    if (to == NULL || !kv_fields_are_ordered(collection)) {
+    const struct kv *kv = execution->kv;
+    struct buffer *to = execution->answer;
+    u64 due = kv_due_field_count(kv, collection);
+    if (to == NULL || (due == 0 && !kv_fields_are_ordered(collection))) {
         const struct kv_span all = {.count = kv_collection_count(collection)};
         kv_write_span(to, &collection->entries, all, format);
         return;
     }
-    struct kv_entry fields[KV_ORDERED_FIELDS_MAX];
-    u32 count = kv_fields_list(collection, fields);
     if (format->head != NULL)
-        format->head(to, count);
-    for (u32 i = 0; i < count; i++) {
-        size_t before = to->size;
-        format->write(to, &fields[i]);
-        kv_forest_note_progress(collection->entries.forest, before, to->size);
+        format->head(to, kv_collection_count(collection) - due);
+    if (kv_fields_are_ordered(collection)) {
+        struct kv_entry fields[KV_ORDERED_FIELDS_MAX];
+        u32 count = kv_fields_list(collection, fields);
+        for (u32 i = 0; i < count; i++)
+            if (due == 0 || !kv_field_is_due(kv, collection, &fields[i].key))
+                write_field(execution, &fields[i], format);
+        return;
     }
+    struct kv_cursor cursor;
+    struct kv_entry field;
+    for (kv_cursor_open(&cursor, &collection->entries, 0, false); kv_cursor_next(&cursor, &field);)
+        if (!kv_field_is_due(kv, collection, &field.key))
+            write_field(execution, &field, format);
 }
 
 void kv_reply_all(const struct execution *execution, const struct kv_collection *collection,
@@ -213,7 +233,7 @@ void kv_reply_all(const struct execution *execution, const struct kv_collection 
 {
     const struct kv_span all = {.count = kv_collection_count(collection)};
     if (kv_afford_span(execution, &collection->entries, all, format))
-        kv_write_all(execution->answer, collection, format);
+        kv_write_all(execution, collection, format);
 }
 
 /* ---- scans ---- */
@@ -222,6 +242,7 @@ enum { ORDERED_MEMBERS_MAX = 128 }; /* Redis' default zset-max-listpack-entries 
 _Static_assert((int)ORDERED_MEMBERS_MAX <= (int)KV_ORDERED_FIELDS_MAX, "they share an array");
 
 struct entry_scan {
+    const struct kv_collection *collection;
     struct kv_scan_options options;
     u64 steps_max; /* of matching */
     u64 steps_left;
@@ -239,6 +260,8 @@ static void gather_entry(struct kv *kv, const struct kv_entry *entry,
 {
     const struct kv_argument *pattern = scan->options.match;
     kv_forest_note_work(&kv->forest, entry->key.size);
+    if (kv_field_is_due(kv, scan->collection, &entry->key))
+        return;
     if (pattern == NULL ||
         kv_glob_match_reporting(pattern, &entry->key, &scan->steps_left, kv->forest.progress)) {
         format->write(&kv->gathered, entry);
@@ -333,7 +356,7 @@ void kv_reply_scan(const struct execution *execution, enum kv_type type,
     static const struct kv_format keys_only = {1, NULL, kv_write_key};
     struct kv *kv = execution->kv;
     struct kv_handle handle;
-    struct entry_scan scan = {0};
+    struct entry_scan scan = {.collection = &handle.value};
     const struct kv_argument *arguments = execution->arguments + 1;
     if (!kv_passes(execution, kv_scan_options_parse(arguments, 1, &scan.options)) ||
         !kv_open(execution, 0, type, &handle))
@@ -431,13 +454,15 @@ static void reply_picks(const struct execution *execution, const struct kv_colle
                         i64 wanted, const struct kv_format *format)
 {
     const struct kv_tree *tree = &collection->entries;
-    u64 total = kv_tree_count(tree);
+    u64 due = kv_due_field_count(execution->kv, collection);
+    u64 total = kv_tree_count(tree) - due;
     u64 count = wanted < 0 ? (u64)-wanted : (u64)wanted;
     if (total == 0 || (wanted >= 0 && count >= total)) {
         kv_reply_all(execution, collection, format);
         return;
     }
-    if (!kv_afford(execution, 0, count) || !kv_afford_picks(execution, count))
+    if (!kv_afford(execution, 0, count + due) || !kv_afford_picks(execution, count) ||
+        (due > 0 && !kv_afford_memory(execution, due * sizeof(u64))))
         return;
     u64 seed = kv_pick_seed(execution->kv);
     u64 *ranks = memory_alloc((count + 1) * sizeof(*ranks));
@@ -445,6 +470,7 @@ static void reply_picks(const struct execution *execution, const struct kv_colle
         kv_pick_distinct(seed, total, count, ranks);
     for (u64 i = 0; wanted < 0 && i < count; i++)
         ranks[i] = kv_hash_pair(seed, i) % total;
+    kv_skip_due_fields(execution->kv, collection, ranks, count);
     (void)kv_reply_ranks(execution, tree, ranks, count, format);
     memory_free(ranks);
 }
@@ -473,7 +499,8 @@ void kv_reply_random(const struct execution *execution, enum kv_type type, const
     if ((execution->count > 1 && !kv_passes(execution, random_error(execution, option, &count))) ||
         !kv_open(execution, 0, type, &handle))
         return;
-    u64 total = kv_collection_count(&handle.value);
+    u64 total =
+        kv_collection_count(&handle.value) - kv_due_field_count(execution->kv, &handle.value);
     if (execution->count > 1)
         reply_picks(execution, &handle.value, count, execution->count == 3 ? paired : plain);
     else if (total == 0)

@@ -106,10 +106,11 @@ bool kv_afford_span(const struct execution *execution, const struct kv_tree *tre
 void kv_write_span(struct buffer *to, const struct kv_tree *tree, struct kv_span span,
                    const struct kv_format *format);
 
-/* The same for all entries, in insertion order if the collection is a hash that has one. */
+/* The same for all entries. A hash omits its due fields, and is in insertion order if it has one.
+ */
 void kv_reply_all(const struct execution *execution, const struct kv_collection *collection,
                   const struct kv_format *format);
-void kv_write_all(struct buffer *to, const struct kv_collection *collection,
+void kv_write_all(const struct execution *execution, const struct kv_collection *collection,
                   const struct kv_format *format);
 
 /* As kv_reply_span, for the entries at these ranks. */

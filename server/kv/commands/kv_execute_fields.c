@@ -1,6 +1,8 @@
 /* kv_execute_fields.c - handlers of the commands on the expiry of hash fields, and of HGETDEL. */
 #include "server/kv/commands/kv_execute_collections.h"
 #include "server/kv/commands/kv_field_arguments.h"
+#include "server/kv/kv_due_fields.h"
+#include "server/kv/kv_field_expiry.h"
 #include "server/kv/types/kv_fields.h"
 
 /* The replies for one field. */
@@ -12,9 +14,7 @@ enum { WRITE_UPDATES = 3, READ_UPDATES = 1, TIME_BYTES = 16 };
 /* Its data is NULL if the field does not exist. */
 static struct kv_argument value_of(const struct kv_handle *hash, const struct kv_argument *field)
 {
-    struct kv_entry entry = {0};
-    (void)kv_tree_find(&hash->value.entries, field, NULL, &entry);
-    return entry.value;
+    return kv_field_value(hash->kv, &hash->value, field);
 }
 
 /* Milliseconds until an expiry time; negative if it has passed. */
@@ -81,6 +81,7 @@ static void retime_all(const struct execution *execution, struct kv_handle *hash
 {
     if (!begin_reply(execution, call, WRITE_UPDATES, 0))
         return;
+    kv_expire_named_fields(hash, call->fields, call->count, 1);
     for (u32 i = 0; i < call->count && kv_afford_copies(execution->kv, 0); i++) {
         const struct kv_argument *field = &call->fields[i];
         i64 reply = value_of(hash, field).data != NULL ? retime(hash, call, field) : NO_FIELD;
@@ -133,7 +134,7 @@ void kv_execute_httl(struct execution *execution)
         return;
     for (u32 i = 0; i < call.count; i++) {
         u64 due_ms = kv_fields_due(&hash.value, &call.fields[i]);
-        if (due_ms != 0)
+        if (due_ms != 0 && !kv_has_passed(execution->kv, due_ms))
             value_integer(execution->answer, reported_time(execution->kv, due_ms));
         else if (value_of(&hash, &call.fields[i]).data != NULL)
             value_integer(execution->answer, NO_EXPIRY);
@@ -152,6 +153,7 @@ static void get_and_retime(const struct execution *execution, struct kv_handle *
         bytes += value_of(hash, &call->fields[i]).size;
     if (!begin_reply(execution, call, WRITE_UPDATES, bytes))
         return;
+    kv_expire_named_fields(hash, call->fields, call->count, 1);
     for (u32 i = 0; i < call->count && kv_afford_copies(execution->kv, 0); i++) {
         const struct kv_argument value = value_of(hash, &call->fields[i]);
         if (value.data == NULL) {
@@ -219,6 +221,7 @@ void kv_execute_hsetex(struct execution *execution)
         !kv_open(execution, 0, KV_TYPE_HASH, &hash) ||
         !kv_afford(execution, 0, (u64)call.count * WRITE_UPDATES))
         return;
+    kv_expire_named_fields(&hash, call.fields, call.count, 2);
     bool sets = may_set(&hash, &call);
     if (sets)
         set_all(execution, &hash, &call);

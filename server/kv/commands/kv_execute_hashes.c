@@ -1,5 +1,7 @@
 /* kv_execute_hashes.c - handlers of the hash commands. */
 #include "server/kv/commands/kv_execute_collections.h"
+#include "server/kv/kv_due_fields.h"
+#include "server/kv/kv_field_expiry.h"
 #include "server/kv/types/kv_fields.h"
 #include "server/kv/types/kv_float.h"
 
@@ -13,12 +15,19 @@ static const struct kv_format pairs = {2, value_pairs, kv_write_both};
 static struct kv_argument value_of(const struct execution *execution, const struct kv_handle *hash,
                                    u32 argument)
 {
-    struct kv_entry entry = {0};
-    (void)kv_tree_find(&hash->value.entries, &execution->arguments[argument], NULL, &entry);
-    return entry.value;
+    return kv_field_value(hash->kv, &hash->value, &execution->arguments[argument]);
 }
 
 /* ---- writes ---- */
+
+/* For a command whose arguments are the key, and then pairs of a field and a value. */
+static bool open_for_write(const struct execution *execution, struct kv_handle *hash)
+{
+    if (!kv_open(execution, 0, KV_TYPE_HASH, hash))
+        return false;
+    kv_expire_named_fields(hash, execution->arguments + 1, execution->count / 2, 2);
+    return true;
+}
 
 static bool put(struct kv_handle *hash, struct kv_argument field, struct kv_argument value)
 {
@@ -44,7 +53,7 @@ void kv_execute_hset(struct execution *execution)
         value_error(execution->answer, KV_WRONG_ARITY, kv_command_info(command)->name);
         return;
     }
-    if (!kv_open(execution, 0, KV_TYPE_HASH, &hash))
+    if (!open_for_write(execution, &hash))
         return;
     for (u32 i = 1; i < execution->count && kv_afford_copies(execution->kv, 0); i += 2) {
         if (put(&hash, arguments[i], arguments[i + 1]))
@@ -62,7 +71,7 @@ void kv_execute_hset(struct execution *execution)
 void kv_execute_hsetnx(struct execution *execution)
 {
     struct kv_handle hash;
-    if (!kv_open(execution, 0, KV_TYPE_HASH, &hash))
+    if (!open_for_write(execution, &hash))
         return;
     bool sets = value_of(execution, &hash, 1).data == NULL;
     if (sets)
@@ -80,7 +89,7 @@ void kv_execute_hincrby(struct execution *execution)
     struct kv_handle hash;
     i64 by;
     i64 number = 0;
-    if (!kv_parse_integer(execution, 2, &by) || !kv_open(execution, 0, KV_TYPE_HASH, &hash))
+    if (!kv_parse_integer(execution, 2, &by) || !open_for_write(execution, &hash))
         return;
     const struct kv_argument old = value_of(execution, &hash, 1);
     if (old.data != NULL && !kv_number_parse(old.data, old.size, &number)) {
@@ -119,7 +128,7 @@ void kv_execute_hincrbyfloat(struct execution *execution)
     const struct kv_argument nothing = {NULL, 0};
     if (!kv_afford_float(execution) ||
         !kv_passes(execution, add_float(execution, nothing, of_increment, text, &sum.size)) ||
-        !kv_open(execution, 0, KV_TYPE_HASH, &hash) ||
+        !open_for_write(execution, &hash) ||
         !kv_passes(execution,
                    add_float(execution, value_of(execution, &hash, 1), of_sum, text, &sum.size)) ||
         !kv_afford_reply(execution, 1, sum.size))
@@ -197,7 +206,7 @@ void kv_execute_hkeys(struct execution *execution)
     while (kv_cursor_next(&cursor, &entry))
         bytes += entry.key.size;
     if (kv_afford_reply(execution, all.count, bytes))
-        kv_write_all(execution->answer, &hash.value, &fields);
+        kv_write_all(execution, &hash.value, &fields);
 }
 
 void kv_execute_hvals(struct execution *execution)

@@ -110,7 +110,23 @@ void kv_execute_usage(struct execution *execution)
     value_integer(execution->answer, (i64)bytes);
 }
 
-/* All keys are equally likely. It is a read, and servers may answer it as they like. */
+/* The first key from this place on that is not due, wrapping around; NULL: all are due. */
+static const struct kv_item *next_existing(struct kv *kv, u32 number, u32 place)
+{
+    for (u32 i = 0; i <= KV_TABLES; i++, place = 0) {
+        const struct kv_table *table = &kv_selected(kv)->tables->tables[(number + i) % KV_TABLES];
+        for (; place < kv_table_places(table); place++) {
+            const struct kv_item *item = kv_table_at(table, place);
+            if (item != NULL && !kv_is_due(kv, item))
+                return item;
+            kv_note_work(kv, KV_VISIT_WORK);
+        }
+    }
+    return NULL;
+}
+
+/* All keys are equally likely, unless some are due. It is a read, and servers may answer it as they
+ * like. */
 void kv_execute_randomkey(struct execution *execution)
 {
     struct kv *kv = execution->kv;
@@ -130,8 +146,11 @@ void kv_execute_randomkey(struct execution *execution)
     while (kv_table_at(table, place) == NULL || skipped-- > 0)
         place++;
     kv_note_work(kv, number * sizeof(*table) + place * sizeof(u64));
-    const struct kv_item *item = kv_table_at(table, place);
-    value_bytes(execution->answer, item->data, item->key_size);
+    const struct kv_item *item = next_existing(kv, number, place);
+    if (item != NULL)
+        value_bytes(execution->answer, item->data, item->key_size);
+    else
+        value_null(execution->answer);
 }
 
 void kv_execute_exists(struct execution *execution)

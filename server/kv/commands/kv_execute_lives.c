@@ -5,6 +5,7 @@
  * one longer than it was given, and no less. */
 #include "server/kv/kv_execute.h"
 #include "server/kv/kv_field_expiry.h"
+#include "server/kv/kv_field_schedule.h"
 #include "server/kv/kv_lives.h"
 #include "server/kv/kv_wording.h"
 
@@ -20,9 +21,21 @@ struct kv_item *kv_first_due(const struct kv *kv, bool dated)
     return first;
 }
 
-static u64 due_at_date(u64 date_ms)
+u64 kv_first_due_ms(const struct kv *kv, bool dated)
 {
-    return KV_DUE_DATED + u64_min(date_ms, KV_DATE_MAX);
+    const struct kv_item *item = kv_first_due(kv, dated);
+    u8 database = 0;
+    u64 field_ms = kv_first_scheduled(kv, dated, &database).due_ms;
+    return item != NULL && (field_ms == 0 || kv_item_due(item) < field_ms) ? kv_item_due(item)
+                                                                           : field_ms;
+}
+
+bool kv_has_backlog(const struct kv *kv)
+{
+    const struct kv_session *session = kv_sessions_first_due(&kv->sessions);
+    return kv_has_passed(kv, kv_first_due_ms(kv, false)) ||
+           kv_has_passed(kv, kv_first_due_ms(kv, true)) ||
+           (session != NULL && session->due_ns <= kv->passed.time_ns);
 }
 
 static void expire_through(struct kv *kv, u64 due_ms, u32 count_max)
@@ -40,9 +53,15 @@ static void expire_through(struct kv *kv, u64 due_ms, u32 count_max)
 
 void kv_lives_end(struct kv *kv, u32 count_max)
 {
+    u64 date_ms = u64_max(kv->now.date_ms, kv->passed.date_ms);
+    kv->passed = kv_level(kv)->hides_due_keys ? (struct kv_passed){kv->now.time_ns, date_ms}
+                                              : (struct kv_passed){0};
     expire_through(kv, kv->now.time_ns / NS_PER_MS, count_max);
-    if (kv->now.date_ms != 0)
-        expire_through(kv, due_at_date(kv->now.date_ms), count_max);
+    if (date_ms == 0)
+        return;
+    expire_through(kv, kv_due_at_date(date_ms), count_max);
+    if (!kv_has_passed(kv, kv_first_due_ms(kv, true)))
+        kv->passed.date_ms = 0;
 }
 
 /* The log's time in milliseconds, rounded up: so nothing that is counted from it ends early. */
@@ -115,7 +134,7 @@ bool kv_due_of(const struct kv *kv, const struct kv_due_option *option, const st
         if (!kv->origin.extended ||
             !kv_time_parse(option->time, option->kind == KV_DUE_EXAT, &ms) || ms <= date_ms(kv))
             return false;
-        *due_ms = due_at_date((u64)ms);
+        *due_ms = kv_due_at_date((u64)ms);
         return true;
     }
     UNREACHABLE();
@@ -147,7 +166,8 @@ static void expire(struct execution *execution, enum kv_command command)
     if (done && options.ms <= (dated ? date_ms(kv) : 0))
         kv_remove(kv, place.item, place.hash);
     else if (done)
-        kv_set_due(kv, place.hash, place.item, dated ? due_at_date((u64)options.ms) : (u64)due_ms);
+        kv_set_due(kv, place.hash, place.item,
+                   dated ? kv_due_at_date((u64)options.ms) : (u64)due_ms);
 }
 
 void kv_execute_expire(struct execution *execution)

@@ -32,8 +32,8 @@ static void scan_key(void *context, const struct kv_item *item)
     const struct kv_argument *key = &(struct kv_argument){item->data, item->key_size};
     scan->seen++;
     kv_note_work(scan->kv, KV_KEY_WORK);
-    if (!kv_scan_wants_type(scan->options, item) || scan->steps_left == 0 ||
-        scan->gathered->size > scan->bytes_max)
+    if (kv_is_due(scan->kv, item) || !kv_scan_wants_type(scan->options, item) ||
+        scan->steps_left == 0 || scan->gathered->size > scan->bytes_max)
         return;
     if (scan->options->match != NULL &&
         !kv_glob_match_reporting(scan->options->match, key, &scan->steps_left,
@@ -181,7 +181,7 @@ static void take_key(void *context, const struct kv_item *item)
     struct state_piece *piece = context;
     const struct kv_argument *key = &(struct kv_argument){item->data, item->key_size};
     piece->seen++;
-    if (key->size < piece->prefix->size ||
+    if (kv_is_due(piece->kv, item) || key->size < piece->prefix->size ||
         (piece->prefix->size > 0 &&
          memcmp(key->data, piece->prefix->data, piece->prefix->size) != 0))
         return;

@@ -72,7 +72,7 @@ static struct kv_session *find_session(const struct kv *kv, u64 number, u64 seri
                                        struct buffer *answer)
 {
     struct kv_session *session = kv_sessions_find(&kv->sessions, number);
-    bool is_over = session == NULL || session->due_ns == KV_SESSION_OVER;
+    bool is_over = session == NULL || kv_session_is_over(kv, session);
     if (!is_over && may_use(kv, session))
         return session;
     if (!is_over)
@@ -135,7 +135,7 @@ static void list_sessions(const struct kv *kv, u64 after, struct buffer *answer)
     for (u32 i = kv_sessions_behind(sessions, after); i < sessions->count && count < LIST_MAX;
          i++) {
         const struct kv_session *session = sessions->slots[i].session;
-        if (session->due_ns != KV_SESSION_OVER && may_use(kv, session))
+        if (!kv_session_is_over(kv, session) && may_use(kv, session))
             found[count++] = session;
     }
     value_array(answer, count);

@@ -50,8 +50,13 @@ bool kv_afford_scan(const struct execution *execution, const struct kv_scan_opti
 
 bool kv_afford_random_key(const struct execution *execution)
 {
-    return !execution->kv->budget.charges_listings ||
-           kv_afford_reply(execution, 1, name_sizes_of(kv_selected(execution->kv)).longest);
+    const struct kv *kv = execution->kv;
+    if (!kv->budget.charges_listings)
+        return true;
+    /* It may have to skip every key. */
+    if (kv_has_backlog(kv) && !kv_afford(execution, kv_selected(kv)->count, 0))
+        return false;
+    return kv_afford_reply(execution, 1, name_sizes_of(kv_selected(kv)).longest);
 }
 
 u64 kv_state_chunk_limit(const struct execution *execution)

@@ -20,7 +20,7 @@ void kv_export(struct machine *machine, bool (*visit)(void *context, const struc
         const struct kv_table *table = &kv->databases[i / KV_TABLES].tables->tables[i % KV_TABLES];
         for (u32 place = 0; place < kv_table_places(table); place++) {
             const struct kv_item *item = kv_table_at(table, place);
-            if (item == NULL)
+            if (item == NULL || kv_is_due(kv, item))
                 continue;
             const struct kv_exported exported = describe(item);
             if (!visit(context, &exported))

@@ -13,7 +13,8 @@ struct kv_exported {
     bool is_bound; /* to a session */
 };
 
-/* Visits the keys by database, until `visit` returns false. It may read the machine. */
+/* Visits the keys that are not due, by database, until `visit` returns false. It may read the
+ * machine. */
 void kv_export(struct machine *machine, bool (*visit)(void *context, const struct kv_exported *key),
                void *context);
 

@@ -73,7 +73,7 @@ static bool add_key(struct kv *kv, const u8 *data)
         return false;
     kv->database = tag != key.data ? tag[0] : 0;
     u64 hash = kv_hash(kv->machine.seed, &key);
-    if (kv_find(kv, &key, hash) != NULL)
+    if (kv_find_stored(kv, &key, hash) != NULL)
         return false;
     if (kv->restoring.paged_size != 0)
         kv_put_pages(kv, &key, hash, NULL, &kv->restoring.collection, kv->restoring.paged_size,
@@ -87,7 +87,7 @@ static bool add_key(struct kv *kv, const u8 *data)
     if (!kv_record_is_retimed(kv, data))
         return true;
     u64 retimed = load_u64(tag - 8);
-    kv_set_life(kv, hash, kv_find(kv, &key, hash), due_ms, retimed);
+    kv_set_life(kv, hash, kv_find_stored(kv, &key, hash), due_ms, retimed);
     return retimed != 0;
 }
 

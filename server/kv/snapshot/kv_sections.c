@@ -18,6 +18,8 @@
  *  11 from FEATURE_VOLUME on: u32 classes of keyspace events, if RAFT.NOTIFY has set them
  *  12 from FEATURE_VOLUME on: u64 log time and u64 date of the anchor, u8 whether it is stale
  *  13 from FEATURE_VOLUME on: the three u64 of struct machine_save
+ *  14 from FEATURE_DUE_KEYS on, while anything is due: the two u64 of struct kv_passed
+ *  15 from FEATURE_DUE_KEYS on: for each removal in section 8, u64 index of the key's last change
  *
  * A kind that is not known makes the state one that cannot be read: it would be lost. */
 #include "server/kv/snapshot/kv_snapshot.h"
@@ -25,7 +27,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-enum { SECTION_HEAD_SIZE = 8, REMOVAL_SIZE = 12, RECENT_SIZE = 16 };
+enum { SECTION_HEAD_SIZE = 8, REMOVAL_SIZE = 12, RECENT_SIZE = 16, WRITTEN_SIZE = 8 };
 
 /* Upper bounds of the encodings. A cached reply takes fewer bytes than its cost. */
 enum {
@@ -37,8 +39,8 @@ enum {
         KV_SESSIONS_MAX * (FIXED_SIZE_MAX + KV_USER_NAME_MAX) + KV_SESSIONS_COST_MAX,
     SCRIPTS_SIZE_MAX = KV_SCRIPTS_MAX * FIXED_SIZE_MAX + KV_SCRIPTS_BYTES_MAX,
     CONTENTS_SIZE_MAX = SCRIPTS_SIZE_MAX + KV_DATABASES * 8 + KV_REMOVED_GROUPS * REMOVAL_SIZE +
-                        KV_RECENT_REMOVALS_MAX * RECENT_SIZE + KV_USERS_MAX * USER_SIZE_MAX +
-                        SESSIONS_SIZE_MAX
+                        KV_RECENT_REMOVALS_MAX * (RECENT_SIZE + WRITTEN_SIZE) +
+                        KV_USERS_MAX * USER_SIZE_MAX + SESSIONS_SIZE_MAX
 };
 
 enum section_kind {
@@ -54,7 +56,9 @@ enum section_kind {
     SECTION_QUOTA_STATE = 10,
     SECTION_NOTIFY = 11,
     SECTION_ANCHOR = 12,
-    SECTION_SAVE = 13
+    SECTION_SAVE = 13,
+    SECTION_PASSED = 14,
+    SECTION_WRITTEN = 15
 };
 
 struct section {
@@ -116,13 +120,41 @@ static bool read_recent(struct kv *kv, const u8 *data, size_t size)
         return false;
     u64 previous = 0;
     for (size_t at = 0; at < size; at += RECENT_SIZE) {
-        const struct kv_removal removal = {load_u64(data + at), load_u64(data + at + 8)};
+        u64 index = load_u64(data + at + 8);
+        const struct kv_removal removal = {load_u64(data + at), index, index};
         if (removal.index < previous)
             return false;
         kv_removals_add(&kv->removals, removal);
         previous = removal.index;
     }
     return true;
+}
+
+static void write_written(const struct kv *kv, struct buffer *to)
+{
+    u8 *at = buffer_reserve(to, (size_t)kv->removals.count * WRITTEN_SIZE);
+    bool differs = false;
+    for (u32 i = 0; i < kv->removals.count; i++) {
+        const struct kv_removal removal = kv_removals_at(&kv->removals, i);
+        store_u64(at + (size_t)i * WRITTEN_SIZE, removal.written);
+        differs |= removal.written != removal.index;
+    }
+    to->size += differs ? (size_t)kv->removals.count * WRITTEN_SIZE : 0;
+}
+
+static bool read_written(struct kv *kv, const u8 *data, size_t size)
+{
+    if (size != (size_t)kv->removals.count * WRITTEN_SIZE)
+        return false;
+    bool differs = false;
+    for (u32 i = 0; i < kv->removals.count; i++) {
+        struct kv_removal *removal = &kv->removals.recent[i]; /* the ring has not wrapped */
+        removal->written = load_u64(data + (size_t)i * WRITTEN_SIZE);
+        if (removal->written > removal->index)
+            return false;
+        differs |= removal->written != removal->index;
+    }
+    return differs;
 }
 
 /* ---- clients' sessions ---- */
@@ -219,6 +251,24 @@ static bool read_anchor(struct kv *kv, const u8 *data, size_t size)
     kv->anchor = (struct machine_anchor){load_u64(data), load_u64(data + 8)};
     kv->anchor_is_stale = data[16] != 0;
     return kv->anchor.date_ms != 0;
+}
+
+/* Without a backlog, the clocks hide nothing until the next entry sets them. */
+static void write_passed(const struct kv *kv, struct buffer *to)
+{
+    u8 bytes[16];
+    store_u64(bytes, kv->passed.time_ns);
+    store_u64(bytes + 8, kv->passed.date_ms);
+    if (kv->passed.date_ms != 0 || kv_has_backlog(kv))
+        buffer_append(to, bytes, sizeof(bytes));
+}
+
+static bool read_passed(struct kv *kv, const u8 *data, size_t size)
+{
+    if (size != 16)
+        return false;
+    kv->passed = (struct kv_passed){load_u64(data), load_u64(data + 8)};
+    return kv->passed.time_ns != 0;
 }
 
 static void write_save(const struct kv *kv, struct buffer *to)
@@ -319,7 +369,9 @@ static const struct section sections[] = {
     {SECTION_QUOTA_STATE, write_quota_state, read_quota_state},
     {SECTION_NOTIFY, write_notify, read_notify},
     {SECTION_ANCHOR, write_anchor, read_anchor},
-    {SECTION_SAVE, write_save, read_save}};
+    {SECTION_SAVE, write_save, read_save},
+    {SECTION_PASSED, write_passed, read_passed},
+    {SECTION_WRITTEN, write_written, read_written}};
 
 _Static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
                "a state that reaches all its limits at once must fit in a snapshot");
@@ -341,7 +393,7 @@ void kv_sections_write(const struct kv *kv, struct buffer *to)
 
 u64 kv_sections_estimate(const struct kv *kv)
 {
-    u64 removal_bytes = (u64)kv->removals.count * RECENT_SIZE;
+    u64 removal_bytes = (u64)kv->removals.count * (RECENT_SIZE + WRITTEN_SIZE);
     if (kv->removals.count == KV_RECENT_REMOVALS_MAX) /* older ones have moved to the groups */
         removal_bytes += KV_REMOVED_GROUPS * REMOVAL_SIZE;
     return kv->scripts.bytes + (kv->users != NULL ? kv->users->size : 0) + kv->sessions.cost +

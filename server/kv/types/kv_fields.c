@@ -171,16 +171,29 @@ void kv_fields_set_due(struct kv_collection *hash, const struct kv_argument *fie
 
 /* ---- timelines ---- */
 
+u64 kv_timeline_count_through(const struct kv_tree *timeline, u64 due_ms)
+{
+    struct kv_forest uncounted = {0};
+    const struct kv_tree tree = {timeline->root, KV_BY_KEY, &uncounted};
+    u8 next[DEADLINE_HEAD_SIZE] = {due_ms < UINT64_MAX ? RECORD_DEADLINE : RECORD_EXPIRY};
+    store_due(next + 1, due_ms + 1);
+    const struct kv_argument key = {next, due_ms < UINT64_MAX ? DEADLINE_HEAD_SIZE : 1};
+    u64 rank = 0;
+    (void)kv_tree_find(&tree, &key, &rank, NULL);
+    return rank;
+}
+
+struct kv_argument kv_timeline_name_at(const struct kv_tree *timeline, u64 rank)
+{
+    const struct kv_entry record = kv_tree_at(timeline, rank);
+    return name_in(&record, DEADLINE_HEAD_SIZE);
+}
+
 struct kv_deadline kv_timeline_first(const struct kv_tree *timeline, bool dated)
 {
     struct kv_forest uncounted = {0};
     const struct kv_tree tree = {timeline->root, KV_BY_KEY, &uncounted};
-    u64 rank = 0;
-    if (dated) { /* dates sort after log times */
-        u8 key[DEADLINE_HEAD_SIZE] = {RECORD_DEADLINE};
-        store_due(key + 1, KV_DUE_DATED);
-        (void)kv_tree_find(&tree, &(struct kv_argument){key, sizeof(key)}, &rank, NULL);
-    }
+    u64 rank = dated ? kv_timeline_count_through(timeline, KV_DUE_MAX) : 0;
     if (rank == kv_tree_count(&tree))
         return (struct kv_deadline){0};
     const struct kv_entry record = kv_tree_at(&tree, rank);

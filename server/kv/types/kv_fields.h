@@ -51,6 +51,11 @@ struct kv_deadline {
 
 /* The earliest date, or else log time. Borrowed until the tree changes. Not counted as work. */
 struct kv_deadline kv_timeline_first(const struct kv_tree *timeline, bool dated);
+/* The number of names with this expiry time or an earlier one. Dates follow all log times. Not
+ * counted as work. */
+u64 kv_timeline_count_through(const struct kv_tree *timeline, u64 due_ms);
+/* The name at a rank below such a number. Borrowed until the tree changes. */
+struct kv_argument kv_timeline_name_at(const struct kv_tree *timeline, u64 rank);
 /* Moves a name from one expiry time to another. Either may be 0. */
 void kv_timeline_move(struct kv_tree *timeline, const struct kv_argument *name, u64 from_ms,
                       u64 to_ms);

@@ -176,8 +176,9 @@ static u32 last_left(struct machine *machine, u32 count)
     u32 left = 0;
     for (u32 i = 0; i < count; i++) {
         char text[64];
-        snprintf(text, sizeof(text), "exists k%05u", i);
-        bool is_there = strcmp(run(machine, text), ":1") == 0;
+        const struct kv_argument key = {(const u8 *)text,
+                                        (u32)snprintf(text, sizeof(text), "k%05u", i)};
+        bool is_there = kv_find_stored(kv_of(machine), &key, kv_hash(machine->seed, &key)) != NULL;
         ck_assert(is_there || left == 0);
         left += is_there;
     }
@@ -200,7 +201,7 @@ START_TEST(lives_end__so_many_with_each_entry_in_order)
     ck_assert_uint_eq(last_left(machine, KEYS), KEYS); /* a read ends nothing */
     run(machine, "set other 1");
     ck_assert_uint_eq(last_left(machine, KEYS), KV_END_EACH_COMMAND + 1);
-    ck_assert_str_eq(run(machine, "pttl k00064"), ":0");
+    ck_assert_str_eq(run(machine, "pttl k00064"), ":-2");
     run(machine, "del other");
     ck_assert_uint_eq(last_left(machine, KEYS), 1);
     ck_assert_uint_eq(machine->ops->due_ns(machine), 1100 * NS_PER_MS);
@@ -472,6 +473,7 @@ static u64 last_removal(struct machine *machine, const char *key)
 /* For each way to go, and through a snapshot; a key of another group is not concerned. */
 START_TEST(kv_was_removed__of_each_kind)
 {
+    context.level = FEATURE_DUE_KEYS - 1; /* check_kv_due.c has the later rule */
     struct machine *machine = kv_create();
     ck_assert_uint_eq(last_removal(machine, "a"), 0);
     pass_to(1000);
@@ -500,6 +502,7 @@ START_TEST(kv_was_removed__of_each_kind)
     ck_assert_uint_eq(last_removal(machine, "b"), context.id.index);
     buffer_deinit(&state);
     machine->ops->destroy(machine);
+    context.level = FEATURE_NEWEST;
 }
 END_TEST
 

@@ -185,7 +185,7 @@ START_TEST(search__of_many_keys_stops_scanning)
     struct kv_removal_search search = {0};
     const u64 names = KV_RECENT_REMOVALS_MAX / 2;
     for (u64 i = 0; i < 2 * names; i++) /* the even names, twice each */
-        kv_removals_add(&removals, (struct kv_removal){2 + i % names * 2, 1 + i});
+        kv_removals_add(&removals, (struct kv_removal){2 + i % names * 2, 1 + i, 1 + i});
     for (u64 name = 0; name < 3 * names; name++) {
         u64 last = name % 2 == 0 && name > 0 && name <= 2 * names ? names + name / 2 : 0;
         ck_assert(!kv_removed_after(&removals, &search, name, last));
