@@ -170,7 +170,9 @@ enum { OUTAGE_MS_MIN = 2000 };
 struct overdue {
     bool is_expired;   /* none of them is left, or none has to be waited for */
     bool is_inherited; /* the previous leader was serving until it handed over */
-    u32 burst;         /* ticks that the hold last appended together (ticks.h); 0: none */
+    u32 burst;         /* ticks that were last appended together (ticks.h); 0: none */
+    u64 tick_index;    /* of the first tick since then that hides them all; 0: none yet */
+    u64 resumed_ns;    /* the log's time at the end of a pause; 0: there was none */
     u64 date_ms;       /* the first majority's date since then; 0: unknown */
     u64 polled_ms;     /* this server's own date at the latest poll */
     u64 expiring_ns;   /* time spent in HOLD_EXPIRING */

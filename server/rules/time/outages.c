@@ -2,6 +2,7 @@
 #include "server/rules/time/outages.h"
 
 #include "server/rules/time/dates.h"
+#include "server/rules/time/overdue.h"
 
 /* If the first replies disagree by more, the leader waits briefly for the other clocks. */
 enum { AGREEMENT_MS = 1000 };
@@ -49,20 +50,22 @@ void outages_prepare_tick(const struct raft *raft, struct leadership *leadership
     store_u64(payload + ANCHOR_AT_SKIPPED, skipped_ns);
 }
 
-static bool is_expiring(const struct raft *raft, const struct outage *outage)
+static bool is_expiring(const struct raft *raft, const struct leadership *leadership)
 {
+    const struct outage *outage = &leadership->outage;
     return raft->last_applied < outage->index ||
-           (raft->due_ns != 0 && raft->due_ns <= outage->end_ns);
+           (raft->due_ns != 0 && raft->due_ns <= outage->end_ns &&
+            !overdue_is_hidden(raft, &leadership->overdue));
 }
 
 void outages_settle(const struct raft *raft, struct leadership *leadership)
 {
-    if (!is_expiring(raft, &leadership->outage))
+    if (!is_expiring(raft, leadership))
         leadership->outage.end_ns = 0;
 }
 
 bool outages_await_expiry(const struct raft *raft, const struct leadership *leadership)
 {
     return outages_are_counted(raft) &&
-           (leadership->outage.may_skip || is_expiring(raft, &leadership->outage));
+           (leadership->outage.may_skip || is_expiring(raft, leadership));
 }

@@ -4,8 +4,8 @@
  * latest pair. A new leader compares that pair with the majority's date, and adds the missing time
  * to its first tick. So all TTLs shrink at once, and apply extends sessions by the same amount.
  *
- * Commands wait until that tick is applied and, after an outage, the overdue keys are gone
- * (overdue.h).
+ * Commands wait until that tick is applied and, after an outage, the overdue keys are hidden or
+ * gone (overdue.h).
  * A command that precedes the tick cancels the skip, which would shorten its new TTL. For the same
  * reason, the state machine drops its anchor when a command follows a no-op that is not an anchor.
  *

@@ -7,6 +7,10 @@
  * The first date ends the wait while more keys keep falling due, and the current one ends it if the
  * clocks are set back. A leader whose process was paused does the same when it resumes.
  *
+ * From FEATURE_DUE_KEYS on, an entry hides whatever is due by its time. The hold then ends with the
+ * first tick that has the majority's date, and the deletions continue while commands run. After a
+ * pause, that tick is also awaited if a TTL has run out.
+ *
  * A transfer is no outage, unless its sender was holding commands itself. So TimeoutNow carries the
  * date at which the sender was serving, and the winner of the next term skips the hold if that date
  * is recent. An older release sends no date.
@@ -25,6 +29,15 @@
 
 /* Call when the leader polls its mail, before its clock advances to `now_ns`. */
 void overdue_note_poll(const struct raft *raft, struct leadership *leadership, u64 now_ns);
+
+/* Call after a tick was appended. */
+void overdue_note_tick(const struct raft *raft, struct leadership *leadership);
+
+/* Whether a tick has hidden what the outage has left. */
+static inline bool overdue_is_hidden(const struct raft *raft, const struct overdue *overdue)
+{
+    return overdue->tick_index != 0 && overdue->tick_index <= raft->last_applied;
+}
 
 /* Whether reads and writes must wait. */
 bool overdue_holds_commands(const struct raft *raft, const struct leadership *leadership);

@@ -18,7 +18,11 @@
  * even if no leader lasts for TICK_NS. */
 #define FIRST_TICK_NS (125 * NS_PER_MS)
 
-enum { BURST_GROWTH = 4, BURST_MAX = 1024 /* ticks, for a million keys */ };
+enum {
+    BURST_GROWTH = 4,
+    HELD_BURST_MAX = 1024, /* ticks, for a million keys */
+    BURST_MAX = 16         /* while commands run: they wait behind a burst, for about 10 ms */
+};
 
 /* When the next expiry date needs a tick. Clocks can jump, so it looks at most TICK_NS ahead. */
 static u64 date_tick_due_ns(const struct raft *raft, const struct leadership *leadership)
@@ -82,22 +86,32 @@ static void append_tick(struct raft *raft, struct leadership *leadership)
     leadership->next_mark_ms = date_marks_now_ms(raft, leadership);
     leadership->tick_index =
         leadership_append_own(raft, leadership, ENTRY_NOOP, payload, payload_size(raft));
+    overdue_note_tick(raft, leadership);
 }
 
 /* Whether the newest tick, which is applied, had more to expire than one entry may. */
 static bool has_left_keys(const struct raft *raft, const struct leadership *leadership)
 {
+    u64 time_ns = raft->configuration.feature >= FEATURE_DUE_KEYS ? leadership->date_mark.time_ns
+                                                                  : leadership->outage.end_ns;
     return (raft->due_date_ms != 0 && raft->due_date_ms <= leadership->tick_date_ms) ||
-           (raft->due_ns != 0 && raft->due_ns <= leadership->outage.end_ns);
+           (raft->due_ns != 0 && raft->due_ns <= time_ns);
 }
 
-/* The leader cannot know how many keys are overdue, so the bursts of a hold grow. */
+/* The leader cannot know how many keys are overdue, so bursts grow. */
 static u32 next_burst(const struct raft *raft, struct leadership *leadership)
 {
     struct overdue *overdue = &leadership->overdue;
-    if (!overdue_holds_commands(raft, leadership) || !has_left_keys(raft, leadership))
+    bool hides_keys = raft->configuration.feature >= FEATURE_DUE_KEYS;
+    /* Commands may be waiting for the tick that hides the keys, so that one goes alone. */
+    bool may_burst =
+        hides_keys ? overdue->tick_index != 0 : overdue_holds_commands(raft, leadership);
+    if (!may_burst || !has_left_keys(raft, leadership)) {
+        overdue->burst = hides_keys ? 0 : overdue->burst;
         return 1;
-    overdue->burst = (u32)u64_min(u64_max(overdue->burst, 1) * BURST_GROWTH, BURST_MAX);
+    }
+    u64 burst = u64_max(overdue->burst, 1) * BURST_GROWTH;
+    overdue->burst = (u32)u64_min(burst, hides_keys ? BURST_MAX : HELD_BURST_MAX);
     return overdue->burst;
 }
 

@@ -34,7 +34,7 @@
  * **Ticks.** When no client writes, no entry comes whose time could end anything. So the leader
  * appends one without a command, a tick, when the machine has something to do, and, while that is
  * yet to come, each second: then the next leader leaves out little more than a second. One at a
- * time is uncommitted, except while commands wait for overdue keys: one round trip then commits a
+ * time is uncommitted, except while overdue keys are being deleted: one round trip then commits a
  * burst of ticks. While the machine waits for nothing there are no ticks, and an idle cluster
  * rests.
  *
@@ -42,7 +42,9 @@
  * any exist, a tick has a payload: a u64 date, in milliseconds since 1970, that a majority's clocks
  * have reached (dates.h). Ticks also serve as date marks (date_marks.h).
  *
- * The setting ttl-counts-outages waives the promise for TTLs (outages.h).
+ * With ttl-counts-outages, the default, a new leader adds what was left out (outages.h). For TTLs,
+ * the promise then also assumes that no majority of the wall clocks jumps ahead between two
+ * leaders.
  *
  * Thread: as raft.h. Never blocks. */
 #ifndef MAILRAFT_RULES_TICKS_H

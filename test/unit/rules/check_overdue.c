@@ -44,6 +44,7 @@ static bool holds(void)
 START_TEST(overdue__waits_for_the_log_the_date_and_the_expiry)
 {
     lead_with_dates();
+    raft.configuration.feature = FEATURE_DUE_KEYS - 1;
     ck_assert(holds());
     apply_all(DATE_MS - 1);
     pass(0);
@@ -163,9 +164,87 @@ START_TEST(overdue__log_time_stands_still_meanwhile)
 }
 END_TEST
 
+START_TEST(overdue__one_dated_tick_ends_the_hold)
+{
+    lead_with_dates();
+    apply_all(DATE_MS - 1);
+    ticks_before_transfer(&raft, &leadership); /* this tick has no date yet */
+    ck_assert_uint_ne(leadership.tick_index, 0);
+    apply_all(DATE_MS - 1);
+    report(DATE_MS);
+    pass(0);
+    u64 last = raft.log.last_index;
+    ck_assert_uint_eq(ticks_settle(&raft, &leadership), last + 1);
+    ck_assert_int_eq(overdue_hold(&raft, &leadership), HOLD_CHECKING);
+    apply_all(DATE_MS - 1);
+    ck_assert(!holds());
+    pass(5000); /* a pause */
+    ck_assert(holds());
+    ck_assert_uint_eq(ticks_settle(&raft, &leadership), last + 2);
+    apply_all(DATE_MS - 1);
+    ck_assert(!holds());
+    release();
+}
+END_TEST
+
+START_TEST(overdue__a_hold_that_crosses_the_rise_needs_a_tick_of_the_new_level)
+{
+    lead_with_dates();
+    raft.configuration.feature = FEATURE_DUE_KEYS - 1;
+    apply_all(DATE_MS - 1);
+    report(DATE_MS);
+    ck_assert_uint_ne(ticks_settle(&raft, &leadership), 0);
+    raft.configuration.feature = FEATURE_DUE_KEYS;
+    apply_all(DATE_MS - 1);
+    ck_assert(holds());
+    ck_assert_uint_ne(ticks_settle(&raft, &leadership), 0);
+    apply_all(DATE_MS - 1);
+    ck_assert(!holds());
+    release();
+}
+END_TEST
+
+START_TEST(overdue__a_ttl_that_ran_out_in_a_pause_needs_a_tick)
+{
+    lead_with_dates();
+    apply_all(0);
+    pass(0);
+    raft.due_ns = leadership_time_ns(&leadership) + 500 * T_MS;
+    pass(1000);
+    ck_assert(!holds());
+    pass(5000);
+    ck_assert(holds());
+    ck_assert_uint_ne(ticks_settle(&raft, &leadership), 0);
+    apply_all(0);
+    ck_assert(!holds());
+    release();
+}
+END_TEST
+
+/* For a backlog of dates, and one of TTLs. */
+START_TEST(overdue__short_bursts_delete_a_backlog_while_commands_run)
+{
+    for (u32 dated = 0; dated <= 1; dated++) {
+        static const u64 bursts[] = {1, 4, 16, 16};
+        lead_with_dates();
+        apply_all(0);
+        report(DATE_MS);
+        pass(100);
+        raft.due_ns = dated ? 0 : leadership_time_ns(&leadership);
+        for (u32 i = 0; i < ARRAY_LENGTH(bursts); i++) {
+            apply_all(dated ? DATE_MS - 1 : 0);
+            ck_assert(!holds());
+            ck_assert_uint_eq(ticks_settle(&raft, &leadership), raft.last_applied + bursts[i]);
+        }
+        release();
+    }
+}
+END_TEST
+
 START_TEST(overdue__a_million_keys_take_six_round_trips)
 {
     lead_with_dates();
+    raft.configuration.feature = FEATURE_DUE_KEYS - 1;
     apply_all(DATE_MS - 1);
     report(DATE_MS);
     u64 trips = 0;

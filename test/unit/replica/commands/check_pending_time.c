@@ -168,9 +168,26 @@ START_TEST(outage__is_skipped_once_in_a_term)
 }
 END_TEST
 
+START_TEST(outage__holds_commands_only_until_its_tick_is_applied)
+{
+    begin_after_an_outage();
+    hear_date(DATE_MS);
+    apply_all();
+    raft.due_ns = OUTAGE_MS * T_MS;
+    check_commands_wait(true);
+    (void)tick();
+    ck_assert_uint_eq(raft.log.last_index, raft.last_applied + 1);
+    check_commands_wait(true);
+    apply_all();
+    check_commands_wait(false);
+    end();
+}
+END_TEST
+
 START_TEST(outage__holds_commands_until_the_overdue_keys_have_expired)
 {
     begin_after_an_outage();
+    raft.configuration.feature = FEATURE_DUE_KEYS - 1;
     hear_date(DATE_MS);
     apply_all();
     check_commands_wait(true);
