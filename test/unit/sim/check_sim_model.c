@@ -158,7 +158,7 @@ START_TEST(model_apply__as_the_machine_does)
         enum kv_command code = draw(&rng);
         const struct machine_context context = {
             .id = {1, i}, .time_ns = i * 700 * NS_PER_US, .level = (u32)(i / 1000)};
-        model_pass_time(&model, &context);
+        model_pass_time(&model, &context, false);
         struct model_answer expected = model_apply(&model, command, command_size);
         buffer_clear(&answer);
         machine->ops->apply(machine, &context, command, command_size, &answer);

@@ -51,7 +51,8 @@ START_TEST(judge__a_lease_that_ends_early)
                                           .level = FEATURE_LIVES};
     struct process *before = process_enter(&cluster->world, leader->process);
     leader->witness.inner->pass_time(machine, &later);
-    model_pass_time(&cluster->checks.acknowledged.model, &later); /* or the oracle fails first */
+    model_pass_time(&cluster->checks.acknowledged.model, &later,
+                    true); /* or the oracle fails first */
     (void)process_enter(&cluster->world, before);
     cluster_run(cluster, 400 * NS_PER_MS);
     end_violating("no early expiry");

@@ -130,6 +130,7 @@ enum comparison { COMPARE_AT_LEAST, COMPARE_AT_MOST, COMPARE_EQUAL, COMPARE_LESS
     X(LOAD, "load")                     \
     X(LEASES, "leases")                 \
     X(DATES, "dates")                   \
+    X(BACKLOGS, "backlogs")             \
     X(TRANSFER, "transfer")             \
     X(READMIT, "readmit")               \
     X(DIVERGE, "diverge")               \

@@ -55,7 +55,8 @@
  *
  *   work        = "elect" , server | "timeout" , servers
  *               | command | ( "async" | "pipe" ) , name , command
- *               | "load" , number "/s" , "for" , time | ( "leases" | "dates" ) , "for" , time
+ *               | "load" , number "/s" , "for" , time
+ *               | ( "leases" | "dates" | "backlogs" ) , "for" , time
  *               | [ "async" , name ] , admin | "client" , name , resp
  *               | ( "snapshot" | "diverge" | "flip" | "repair" ) , servers ;
  *   admin       = "transfer" , server | "readmit" , server

@@ -419,6 +419,7 @@ static const struct step_rule step_rules[] = {
     {"load", STATEMENT_LOAD, parse_load},
     {"leases", STATEMENT_LEASES, parse_leases},
     {"dates", STATEMENT_DATES, parse_leases},
+    {"backlogs", STATEMENT_BACKLOGS, parse_leases},
     {"transfer", STATEMENT_TRANSFER, parse_server},
     {"diverge", STATEMENT_DIVERGE, parse_servers},
     {"flip", STATEMENT_FLIP, parse_servers},

@@ -520,11 +520,12 @@ void acknowledged_answered(struct sim_server *server, const struct flight *fligh
 /* ---- whether it is still there ---- */
 
 /* Whether the reply that read_item got is the item's value. */
-static bool is_value(const struct buffer *answer, const struct model_item *item)
+static bool is_value(const struct buffer *answer, const struct model *model,
+                     const struct model_item *item)
 {
     if (item->type != KV_TYPE_STRING)
         return model_answer_of(answer->data, answer->size, false).number ==
-               model_contents(item).number;
+               model_contents(model, item).number;
     if (item->value == NULL)
         return answer->size == 3 && answer->data[0] == '_';
     char head[32];
@@ -581,11 +582,14 @@ static void keeps_values(struct cluster *cluster, const struct sim_server *serve
     buffer_init(&command);
     buffer_init(&answer);
     for (u32 i = 0; i < model->capacity && !cluster->failed; i++) {
-        const struct model_item *item = &model->items[i];
+        const struct model_item absent = {model->items[i].key,
+                                          .key_size = model->items[i].key_size};
+        const struct model_item *item =
+            model_is_due(model, &model->items[i]) ? &absent : &model->items[i];
         if (item->key == NULL)
             continue;
         read_item(server, item, &command, &answer);
-        if (!is_value(&answer, item))
+        if (!is_value(&answer, model, item))
             cluster_fail(cluster, lost, cluster_set_of(server->id),
                          "server %u has applied all through entry " U64
                          ", and \"%.*s\" does not match the writes up to that entry",

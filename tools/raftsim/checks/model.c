@@ -142,7 +142,12 @@ static bool watched_key_changed(struct model *model, const u8 *at, const u8 *end
     while (at < end) {
         const struct kv_argument key = {at + WATCH_KEY, load_u32(at + WATCH_KEY_SIZE)};
         model_reserve(model);
-        const struct model_item *item = model_item(model, &key);
+        const struct model_item *item = model_stored_item(model, &key);
+        bool exists = item->value != NULL && !model_is_due(model, item);
+        bool has_due_field = model_has_passed(model, model_first_field_ms(item, false, 0), false) ||
+                             model_has_passed(model, model_first_field_ms(item, true, 0), true);
+        if (at[WATCH_EXISTED] != 0 && (!exists || has_due_field))
+            return true;
         u64 removed = u64_max(item->removed, model->removed[model_group(item)]);
         u64 modified = item->value != NULL ? item->modified : u64_max(model->cleared, removed);
         if (modified > load_u64(at))
@@ -211,10 +216,37 @@ static struct model_answer eval_oversized_key(struct model *model, const struct 
         &(const struct model_call){.code = KV_DEL, .arguments = &call->arguments[2], .count = 1});
 }
 
+/* ARGV: the number of keys or fields, "px" or "pxat", and the time. */
+static struct model_answer eval_backlog(struct model *model, const struct model_call *call,
+                                        bool of_fields)
+{
+    struct model_call inner = *call;
+    inner.code = of_fields ? KV_HSETEX : KV_SET;
+    struct model_answer answer =
+        model_is_too_new(model, inner.code) ? model_error("ERR") : model_number(MODEL_NULL);
+    for (u64 i = 1; !answer.refused && i <= model_argument(call, 2); i++) {
+        u8 name[1 + VALUE_NUMBER_SIZE] = "a";
+        const u8 map[] = {'a', '-', (u8)('0' + i % 4)};
+        const struct kv_argument one = {(const u8 *)"1", 1};
+        const struct kv_argument key = {name, 1 + value_format_number((i64)i, name + 1)};
+        const struct kv_argument *due = &call->arguments[3];
+        const struct kv_argument set[] = {key, one, due[0], due[1]};
+        const struct kv_argument hsetex[] = {
+            {map, sizeof(map)}, due[0], due[1], {(const u8 *)"fields", 6}, one, key, one};
+        inner.arguments = of_fields ? hsetex : set;
+        inner.count = of_fields ? ARRAY_LENGTH(hsetex) : ARRAY_LENGTH(set);
+        model_reserve(model);
+        (void)model_key_command(model, &inner);
+    }
+    return answer;
+}
+
 static struct model_answer eval(struct model *model, const struct model_call *call)
 {
     if (is_script(call, MODEL_SCRIPT_PUBLISH))
         return model_number(100 * MODEL_NEWS_SUBSCRIBERS + 10);
+    if (is_script(call, MODEL_SCRIPT_DUE_KEYS) || is_script(call, MODEL_SCRIPT_DUE_FIELDS))
+        return eval_backlog(model, call, is_script(call, MODEL_SCRIPT_DUE_FIELDS));
     if (is_script(call, MODEL_SCRIPT_PACK))
         return eval_pack(model, call);
     if (is_script(call, MODEL_SCRIPT_USAGE))
@@ -231,6 +263,8 @@ static struct model_answer eval(struct model *model, const struct model_call *ca
     inner.code = is_script(call, MODEL_SCRIPT_SWAP) ? KV_GETSET : KV_GETDEL;
     inner.arguments += 2;
     inner.count -= 2;
+    if (inner.code == KV_GETDEL && model_item(model, inner.arguments)->value == NULL)
+        return model_number(MODEL_NULL); /* it has only read the key */
     struct model_answer admitted = admit(model, inner.code);
     return admitted.refused ? admitted : model_key_command(model, &inner);
 }

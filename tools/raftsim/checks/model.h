@@ -32,10 +32,10 @@ struct model_item {
     struct model_consumer_group *group; /* of a stream, in one allocation; NULL: none */
     u64 revision;                       /* index of the entry that wrote the value */
     u64 modified;                       /* the same for the value or the expiry */
-    u64 removed;                        /* of an absent key: index of its removal; 0: none */
-    u64 end_ns;                         /* expiry in log time; 0: none */
-    u64 date_ms;                        /* expiry date; 0: none */
-    u64 session;                        /* that the key is bound to; 0: none */
+    u64 removed; /* of an absent key: a WATCH from before this index has missed a change */
+    u64 end_ns;  /* expiry in log time; 0: none */
+    u64 date_ms; /* expiry date; 0: none */
+    u64 session; /* that the key is bound to; 0: none */
 };
 
 struct model_reply {
@@ -87,12 +87,20 @@ struct model {
     bool has_users; /* a user was created at some time */
 
     struct machine_context now; /* of the current entry or read */
+
+    /* From FEATURE_DUE_KEYS on, what is due by these is hidden. */
+    u64 passed_ns;
+    u64 passed_date_ms;       /* 0 while no date is due */
+    bool is_writing;          /* the current command is a write */
+    struct model_item absent; /* what a read finds in the place of a due key */
 };
 
 void model_deinit(struct model *model);
 
 /* Begins an entry, with or without a command: expires keys and sessions. */
-void model_pass_time(struct model *model, const struct machine_context *context);
+void model_pass_time(struct model *model, const struct machine_context *context, bool is_tick);
+/* Whether the key is hidden, and waits to be deleted. */
+bool model_is_due(const struct model *model, const struct model_item *item);
 /* Executes the entry's command or transaction. */
 struct model_answer model_apply(struct model *model, const u8 *command, size_t size);
 /* Executes a read between entries. */
@@ -100,7 +108,7 @@ struct model_answer model_read(struct model *model, const struct machine_context
                                const u8 *command, size_t size);
 
 /* The reply to a read of a whole collection, with scores for a sorted set. */
-struct model_answer model_contents(const struct model_item *item);
+struct model_answer model_contents(const struct model *model, const struct model_item *item);
 
 /* The fingerprint of a server's reply. `unordered` ignores the order of elements, for SCAN. */
 struct model_answer model_answer_of(const u8 *reply, size_t size, bool unordered);

@@ -104,6 +104,11 @@ static void commit(struct model *model, struct model_item *item)
         (void)model_remove(model, item);
 }
 
+static bool is_due(const struct model *model, const struct element *field)
+{
+    return model_has_passed(model, field->due_ms, field->dated);
+}
+
 /* ---- replies ---- */
 
 static i64 pair(i64 first, i64 second)
@@ -125,11 +130,13 @@ static i64 id_reply(const struct element *element)
     return crc32c(0, text, (size_t)size);
 }
 
-struct model_answer model_contents(const struct model_item *item)
+struct model_answer model_contents(const struct model *model, const struct model_item *item)
 {
     i64 all = 0;
     for (u32 i = 0; i < length_of(item); i++) {
         const struct element *element = &elements_of(item)[i];
+        if (is_due(model, element))
+            continue;
         if (item->type == KV_TYPE_LIST)
             all = model_answer_add(all, element->name);
         else if (item->type == KV_TYPE_ZSET)
@@ -156,7 +163,7 @@ struct access {
 /* Simulated clients always read whole values. */
 static struct model_answer contents(const struct access *access)
 {
-    return model_contents(access->item);
+    return model_contents(access->model, access->item);
 }
 
 static struct model_answer length(const struct access *access)
@@ -205,10 +212,10 @@ static struct model_answer pop_first(const struct access *access)
 /* Between two different lists. */
 static struct model_answer rpoplpush(const struct access *access)
 {
-    struct model_item *target = model_item(access->model, &access->call->arguments[1]);
-    ASSERT(target != access->item);
     if (access->item->value == NULL)
         return model_number(MODEL_NULL);
+    struct model_item *target = model_item(access->model, &access->call->arguments[1]);
+    ASSERT(target != access->item);
     insert(access->model, target, KV_TYPE_LIST, 0,
            elements_of(access->item)[length_of(access->item) - 1]);
     commit(access->model, target);
@@ -254,8 +261,17 @@ static struct model_answer hkeys(const struct access *access)
 {
     i64 all = 0;
     for (u32 i = 0; i < length_of(access->item); i++)
-        all = model_answer_add(all, elements_of(access->item)[i].name);
+        if (!is_due(access->model, &elements_of(access->item)[i]))
+            all = model_answer_add(all, elements_of(access->item)[i].name);
     return model_number(all);
+}
+
+static struct model_answer hget(const struct access *access)
+{
+    u32 at = position_of(access->item, &access->call->arguments[1]);
+    if (at == length_of(access->item) || is_due(access->model, &elements_of(access->item)[at]))
+        return model_number(MODEL_NULL);
+    return model_number(elements_of(access->item)[at].value);
 }
 
 static u64 log_ms(const struct model *model)
@@ -267,13 +283,17 @@ static void set_due(const struct access *access, const struct kv_argument *name,
 {
     struct element *field = &elements_of(access->item)[position_of(access->item, name)];
     field->due_ms = due_ms;
-    field->dated = access->call->code == KV_HPEXPIREAT;
+    field->dated =
+        access->call->code == KV_HPEXPIREAT || kv_word_is(&access->call->arguments[1], "pxat");
+    field->order[1] = 0;
+    for (u32 i = 0; i < sizeof(u64); i++)
+        field->order[1] = field->order[1] << 8 | (i < name->size ? name->data[i] : 0);
     field->name_size = name->size;
     access->model->next_end_ns = 0; /* the next entry computes it */
     commit(access->model, access->item);
 }
 
-/* HSETEX key [PX ttl] FIELDS 1 field value. */
+/* HSETEX key [PX ttl | PXAT date] FIELDS 1 field value. */
 static struct model_answer hsetex(const struct access *access)
 {
     const struct model_call *call = access->call;
@@ -281,6 +301,11 @@ static struct model_answer hsetex(const struct access *access)
     (void)put(&(struct access){access->model, &hset, access->item, KV_TYPE_HASH});
     if (kv_word_is(&call->arguments[1], "px"))
         set_due(access, &hset.arguments[1], log_ms(access->model) + model_argument(call, 2));
+    else if (kv_word_is(&call->arguments[1], "pxat") &&
+             model_argument(call, 2) > call->wall_us / 1000)
+        set_due(access, &hset.arguments[1], model_argument(call, 2));
+    else if (kv_word_is(&call->arguments[1], "pxat"))
+        (void)remove_named(&(struct access){access->model, &hset, access->item, KV_TYPE_HASH});
     return model_number(1);
 }
 
@@ -310,32 +335,54 @@ static struct model_answer change_fields(const struct access *access)
     return model_number(model_answer_add(0, change_field(access)));
 }
 
-void model_expire_fields(struct model *model, struct model_item *item, bool dated)
+static bool expires_before(const struct element *one, const struct element *other)
 {
-    u64 now_ms = dated ? model->now.date_ms : model->now.time_ns / NS_PER_MS;
-    u32 before = length_of(item);
-    for (u32 i = before; item->type == KV_TYPE_HASH && i > 0; i--) {
-        const struct element *field = &elements_of(item)[i - 1];
-        if (field->due_ms == 0 || field->dated != dated)
-            continue;
-        if (field->due_ms <= now_ms)
-            (void)take(model, item, i - 1);
-        else if (!dated)
-            model->next_end_ns = u64_min(model->next_end_ns, field->due_ms * NS_PER_MS);
-    }
-    if (length_of(item) < before)
-        commit(model, item);
+    return one->due_ms != other->due_ms ? one->due_ms < other->due_ms
+                                        : one->order[1] < other->order[1];
 }
 
-u64 model_first_date_ms(const struct model_item *item)
+u32 model_expire_fields(struct model *model, struct model_item *hash, bool dated, u64 now_ms,
+                        u32 limit)
 {
-    u64 first_ms = item->date_ms;
+    u32 count = 0;
+    for (; count < limit; count++) {
+        const struct element *first = NULL;
+        for (u32 i = 0; i < length_of(hash); i++) {
+            const struct element *field = &elements_of(hash)[i];
+            if (field->due_ms != 0 && field->dated == dated && field->due_ms <= now_ms &&
+                (first == NULL || expires_before(field, first)))
+                first = field;
+        }
+        if (first == NULL)
+            break;
+        (void)take(model, hash, (u32)(first - elements_of(hash)));
+    }
+    commit(model, hash);
+    return count;
+}
+
+u64 model_first_field_ms(const struct model_item *item, bool dated, u64 after_ms)
+{
+    u64 first_ms = 0;
     for (u32 i = 0; item->type == KV_TYPE_HASH && i < length_of(item); i++) {
         const struct element *field = &elements_of(item)[i];
-        if (field->dated && field->due_ms != 0 && (first_ms == 0 || field->due_ms < first_ms))
+        if (field->dated == dated && field->due_ms > after_ms &&
+            (first_ms == 0 || field->due_ms < first_ms))
             first_ms = field->due_ms;
     }
     return first_ms;
+}
+
+/* A write first deletes the field that it names, if that is due. */
+static void expire_named_field(const struct access *access)
+{
+    const struct model_call *call = access->call;
+    u32 position = call->code == KV_HSET ? 1 : call->count - 1 - (call->code == KV_HSETEX);
+    u32 at = position_of(access->item, &call->arguments[position]);
+    if (at == length_of(access->item) || !is_due(access->model, &elements_of(access->item)[at]))
+        return;
+    (void)take(access->model, access->item, at);
+    commit(access->model, access->item);
 }
 
 static bool precedes(const struct element *one, const struct element *other)
@@ -458,6 +505,7 @@ static const struct {
     [KV_LRANGE] = {KV_TYPE_LIST, contents},
     [KV_HSET] = {KV_TYPE_HASH, put},
     [KV_HDEL] = {KV_TYPE_HASH, remove_named},
+    [KV_HGET] = {KV_TYPE_HASH, hget},
     [KV_HGETALL] = {KV_TYPE_HASH, contents},
     [KV_HKEYS] = {KV_TYPE_HASH, hkeys},
     [KV_HSETEX] = {KV_TYPE_HASH, hsetex},
@@ -494,6 +542,8 @@ struct model_answer model_collection_command(struct model *model, const struct m
         return model_error("ERR");
     if (access.item->value != NULL && access.item->type != access.type)
         return model_error("WRONGTYPE");
+    if (access.type == KV_TYPE_HASH && model->is_writing)
+        expire_named_field(&access);
     // cppcheck-suppress returnDanglingLifetime ; it takes the call for a constructor
     return commands[call->code].execute(&access);
 }

@@ -60,7 +60,7 @@ static struct model_answer scan(struct model *model, const struct model_call *ca
     (void)call;
     i64 sum = crc32c(0, "0", 1);
     for (u32 i = 0; i < model->capacity; i++)
-        if (model->items[i].value != NULL)
+        if (model->items[i].value != NULL && !model_is_due(model, &model->items[i]))
             sum += crc32c(0, model->items[i].key, model->items[i].key_size);
     return model_number(sum);
 }
@@ -239,13 +239,14 @@ static struct model_answer pttl(struct model *model, const struct model_call *ca
 
 static struct model_answer raft_bind(struct model *model, const struct model_call *call)
 {
-    struct model_item *item = model_item(model, &call->arguments[0]);
-    struct model_answer answer = model_number(item->value != NULL);
+    struct model_answer error = {0};
     u64 id = model_argument(call, 1);
-    if (model_use_session(model, call->user, id, &answer) != NULL && item->value != NULL &&
-        item->session != id)
+    if (model_use_session(model, call->user, id, &error) == NULL)
+        return error;
+    struct model_item *item = model_item(model, &call->arguments[0]);
+    if (item->value != NULL && item->session != id)
         change_expiry(model, item, 0, id);
-    return answer;
+    return model_number(item->value != NULL);
 }
 
 static struct model_answer raft_get(struct model *model, const struct model_call *call)
@@ -293,11 +294,19 @@ static struct model_answer (*const commands[KV_COMMAND_END])(struct model *,
     [KV_RAFT_CAS] = raft_cas,
 };
 
-struct model_answer model_key_command(struct model *model, const struct model_call *call)
+static struct model_answer dispatch(struct model *model, const struct model_call *call)
 {
     if (call->code >= KV_SETBIT && call->code <= KV_PFMERGE)
         return model_bitmap_command(model, call);
     if (commands[call->code] == NULL)
         return model_collection_command(model, call);
     return commands[call->code](model, call);
+}
+
+struct model_answer model_key_command(struct model *model, const struct model_call *call)
+{
+    model->is_writing = kv_command_info(call->code)->writes;
+    struct model_answer answer = dispatch(model, call);
+    model->is_writing = false;
+    return answer;
 }

@@ -14,7 +14,9 @@ enum model_script {
     MODEL_SCRIPT_SCAN,
     MODEL_SCRIPT_OVERSIZED_KEY,
     MODEL_SCRIPT_PERMISSIONS, /* the only one that runs as the client's user */
-    MODEL_SCRIPT_PUBLISH      /* the only one whose entry carries subscriber counts */
+    MODEL_SCRIPT_PUBLISH,     /* the only one whose entry carries subscriber counts */
+    MODEL_SCRIPT_DUE_KEYS,    /* use these two first in a transaction, and */
+    MODEL_SCRIPT_DUE_FIELDS   /* before a command that the quota can refuse */
 };
 
 enum { MODEL_SCRIPT_STEPS = 10000, MODEL_NEWS_SUBSCRIBERS = 3 };
@@ -44,6 +46,10 @@ static inline struct kv_argument model_script_source(enum model_script script)
             "return type(reply) == 'table' and reply.err and 0 or 1 end "
             "return 8 * may('get', KEYS[1]) + 4 * may('llen', 'api0') + 2 * may('ping') + "
             "may('del', KEYS[1])",
+        [MODEL_SCRIPT_DUE_KEYS] =
+            "for i = 1, ARGV[1] do redis.call('set', 'a' .. i, 1, ARGV[2], ARGV[3]) end",
+        [MODEL_SCRIPT_DUE_FIELDS] = "for i = 1, ARGV[1] do redis.call('hsetex', 'a-' .. i % 4, "
+                                    "ARGV[2], ARGV[3], 'fields', 1, 'a' .. i, 1) end",
         [MODEL_SCRIPT_PUBLISH] =
             "return 100 * redis.call('publish', 'news', 'x') + "
             "10 * redis.call('publish', 'unlisted', 'x') + redis.call('spublish', 'news', 'x')"};

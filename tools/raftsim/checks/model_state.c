@@ -8,7 +8,7 @@
 #include "common/value.h"
 #include "tools/raftsim/world/world.h"
 
-enum { SESSIONS_EXPIRED_PER_ENTRY = 16, KEY_OVERHEAD_BYTES = 80 };
+enum { KEY_OVERHEAD_BYTES = 80 };
 
 bool model_parse(const struct kv_argument *text, i64 *number)
 {
@@ -69,7 +69,7 @@ void model_reserve(struct model *model)
     model->capacity = capacity;
 }
 
-struct model_item *model_item(struct model *model, const struct kv_argument *key)
+struct model_item *model_stored_item(struct model *model, const struct kv_argument *key)
 {
     u32 hash = (u32)XXH3_64bits(key->data, key->size);
     struct model_item *item = slot_of(model->items, model->capacity, key->data, key->size, hash);
@@ -79,6 +79,17 @@ struct model_item *model_item(struct model *model, const struct kv_argument *key
         memcpy(item->key, key->data, key->size);
         model->used++;
     }
+    return item;
+}
+
+struct model_item *model_item(struct model *model, const struct kv_argument *key)
+{
+    struct model_item *item = model_stored_item(model, key);
+    if (!model_is_due(model, item))
+        return item;
+    if (!model->is_writing)
+        return &model->absent;
+    (void)model_remove(model, item);
     return item;
 }
 
@@ -170,8 +181,9 @@ bool model_remove(struct model *model, struct model_item *item)
 {
     if (item->value == NULL)
         return false;
+    u64 removed = model->now.level >= FEATURE_DUE_KEYS ? item->modified : model->now.id.index;
     drop_value(model, item);
-    item->removed = model->now.id.index;
+    item->removed = removed;
     if (model->now.level < FEATURE_LIBRARIES)
         model->removed[model_group(item)] = model->now.id.index;
     note_change(model, item);
@@ -223,7 +235,7 @@ struct model_session *model_use_session(struct model *model, u32 user, u64 id,
     if (!model_knows_user(model, user, error))
         return NULL;
     struct model_session *session = model_session(model, id);
-    if (session == NULL || session->end_ns == 0) {
+    if (session == NULL || session->end_ns == 0 || model_session_is_due(model, session)) {
         *error = model_error("NOSESSION");
         return NULL;
     }
@@ -244,45 +256,6 @@ void model_end_session(struct model *model, struct model_session *session)
     sim_free(session->replies);
     const struct model_session *last = &model->sessions[--model->session_count];
     memmove(session, session + 1, (size_t)(last - session) * sizeof(*session));
-}
-
-/* ---- expiry ---- */
-
-static void expire_keys(struct model *model)
-{
-    model->next_end_ns = UINT64_MAX;
-    for (u32 i = 0; i < model->capacity; i++) {
-        struct model_item *item = &model->items[i];
-        if (item->end_ns > model->now.time_ns)
-            model->next_end_ns = u64_min(model->next_end_ns, item->end_ns);
-        else if (item->end_ns != 0)
-            (void)model_remove(model, item);
-        model_expire_fields(model, item, false);
-    }
-}
-
-void model_pass_time(struct model *model, const struct machine_context *context)
-{
-    model->now = *context;
-    for (u32 i = 0; context->skipped_ns != 0 && i < model->session_count; i++)
-        if (model->sessions[i].end_ns != 0)
-            model->sessions[i].end_ns += context->skipped_ns;
-    if (model->next_end_ns <= context->time_ns)
-        expire_keys(model);
-    for (u32 i = 0; context->date_ms != 0 && i < model->capacity; i++) {
-        if (model->items[i].date_ms != 0 && model->items[i].date_ms <= context->date_ms)
-            (void)model_remove(model, &model->items[i]);
-        model_expire_fields(model, &model->items[i], true);
-    }
-    for (u32 ended = 0; ended < SESSIONS_EXPIRED_PER_ENTRY && model->session_count > 0; ended++) {
-        struct model_session *first = &model->sessions[0];
-        for (u32 i = 1; i < model->session_count; i++)
-            if (model->sessions[i].end_ns < first->end_ns)
-                first = &model->sessions[i];
-        if (first->end_ns > context->time_ns)
-            return;
-        model_end_session(model, first);
-    }
 }
 
 void model_deinit(struct model *model)

@@ -37,8 +37,10 @@ u64 model_argument(const struct model_call *call, u32 position);
 
 /* Makes space for the keys of one command, so that items do not move while it runs. */
 void model_reserve(struct model *model);
-/* The key's item; its value is NULL if the key is absent. */
+/* The key's item; its value is NULL if the key is absent or due. A write deletes a due key. */
 struct model_item *model_item(struct model *model, const struct kv_argument *key);
+/* The same, but a due key keeps its value. */
+struct model_item *model_stored_item(struct model *model, const struct kv_argument *key);
 u32 model_group(const struct model_item *item);
 /* Keeps the first `offset` bytes of the value and writes `data` after them. Keeps the expiry. */
 void model_write(struct model *model, struct model_item *item, u32 offset,
@@ -75,10 +77,14 @@ struct model_answer model_try_permissions(struct model *model, const struct mode
 struct model_answer model_key_command(struct model *model, const struct model_call *call);
 /* Executes a command on a collection: model_collections.c. */
 struct model_answer model_collection_command(struct model *model, const struct model_call *call);
-/* If the item is a hash, deletes the fields whose date, or else log time, has come. */
-void model_expire_fields(struct model *model, struct model_item *item, bool dated);
-/* The earliest expiry date of the key or of its fields; 0: none. */
-u64 model_first_date_ms(const struct model_item *item);
+/* Deletes at most `limit` fields whose date, or else log time, has come. Returns their number. */
+u32 model_expire_fields(struct model *model, struct model_item *hash, bool dated, u64 now_ms,
+                        u32 limit);
+/* The earliest such time after `after_ms` among the item's fields; 0: none. */
+u64 model_first_field_ms(const struct model_item *item, bool dated, u64 after_ms);
+/* Whether something is hidden until its deletion: model_expiry.c. */
+bool model_has_passed(const struct model *model, u64 due_ms, bool dated);
+bool model_session_is_due(const struct model *model, const struct model_session *session);
 /* Executes a command on a bitmap or HyperLogLog: model_bitmaps.c. */
 struct model_answer model_bitmap_command(struct model *model, const struct model_call *call);
 /* Executes a command on a consumer group: model_groups.c. */

@@ -107,6 +107,6 @@ struct model_answer model_try_permissions(struct model *model, const struct mode
         allowed = user != NULL ? user->allowed : MAY_PING;
     }
     if ((allowed & MAY_DEL) != 0)
-        (void)model_remove(model, model_item(model, &call->arguments[2]));
+        (void)model_remove(model, model_stored_item(model, &call->arguments[2]));
     return model_number(allowed);
 }

@@ -52,7 +52,7 @@ static struct model_answer replay(const struct oracle *oracle, const struct orac
 {
     model->quota = entry->quota;
     model->port_bytes = entry->port_bytes;
-    model_pass_time(model, &entry->context);
+    model_pass_time(model, &entry->context, entry->size == 0);
     if (entry->size == 0)
         return (struct model_answer){0};
     if (entry->is_over_budget)

@@ -80,6 +80,16 @@ static u64 admitting_term(const struct server *server)
                                 : server->forwarding.read_index.applied.term;
 }
 
+/* Of the key or its fields; 0: none. */
+static u64 first_visible_date_ms(const struct model *model, const struct model_item *item)
+{
+    if (model_is_due(model, item))
+        return 0;
+    u64 field_ms = model_first_field_ms(item, true, model->passed_date_ms);
+    return item->date_ms != 0 && (field_ms == 0 || item->date_ms < field_ms) ? item->date_ms
+                                                                             : field_ms;
+}
+
 void overdue_check(const struct sim_server *server, const struct machine_context *context,
                    const struct model *model)
 {
@@ -98,7 +108,7 @@ void overdue_check(const struct sim_server *server, const struct machine_context
     u64 elected_ms = earliest_date_ms(cluster, term);
     for (u32 i = 0; i < model->capacity; i++) {
         const struct model_item *item = &model->items[i];
-        u64 date_ms = model_first_date_ms(item);
+        u64 date_ms = first_visible_date_ms(model, item);
         if (date_ms == 0 || date_ms + ROUNDING_MS > elected_ms)
             continue;
         cluster_fail(

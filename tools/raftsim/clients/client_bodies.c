@@ -1,5 +1,6 @@
 /* client_bodies.c - what simulated clients ask, in the words of the machine. */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/clock.h"
@@ -62,6 +63,16 @@ static void add_audience(struct command_line *line)
     line->origin.audience = kv_audience_encoded(&line->audience);
 }
 
+static void prepare_script(struct command_line *line, enum model_script script)
+{
+    line->origin.extended = true;
+    if (script == MODEL_SCRIPT_PUBLISH)
+        add_audience(line);
+    if (script == MODEL_SCRIPT_SCAN || script == MODEL_SCRIPT_DUE_KEYS ||
+        script == MODEL_SCRIPT_DUE_FIELDS)
+        line->origin.script = (struct kv_script_limits){KIB, MIB, KV_STEPS_LEAST, 16 * MIB};
+}
+
 /* Parses up to a comma or the end, and returns where it stopped. */
 static const char *parse_line(const char *at, const char *user, u64 wall_ns,
                               struct command_line *line)
@@ -76,12 +87,13 @@ static const char *parse_line(const char *at, const char *user, u64 wall_ns,
         size = strcspn(++at, " ,");
         ASSERT(line->count < WORDS_MAX);
         struct kv_argument word = {(const u8 *)at, (u32)size};
-        line->origin.extended |= *at == '@';
-        names_user |= *at == '@' && at[1] - '0' == MODEL_SCRIPT_PERMISSIONS;
-        if (*at == '@' && at[1] - '0' == MODEL_SCRIPT_PUBLISH)
-            add_audience(line);
-        line->arguments[line->count++] =
-            *at == '@' ? model_script_source((enum model_script)(at[1] - '0')) : word;
+        if (*at == '@') {
+            enum model_script script = (enum model_script)strtoul(at + 1, NULL, 10);
+            names_user |= script == MODEL_SCRIPT_PERMISSIONS;
+            prepare_script(line, script);
+            word = model_script_source(script);
+        }
+        line->arguments[line->count++] = word;
     }
     const struct kv_call call = kv_call_of(info, line->arguments, line->count);
     /* The client port also gives reads a clock, but the model cannot know the date of a read. */

@@ -227,7 +227,8 @@ static void call_answered(struct sim_server *server, struct client_call *call, c
     struct client *client = call->client;
     struct client_connection *connection = &client->connections[server->id];
     struct flight *flight = flight_of(client, call->serial);
-    struct model_answer reply = model_answer_of(data, size, call->request->op == CLIENT_SCAN);
+    bool is_scan = call->request->op == CLIENT_SCAN || call->request->code == KV_SCAN;
+    struct model_answer reply = model_answer_of(data, size, is_scan);
     if (flight != NULL) {
         flight->answered = true;
         flight->reply = reply;

@@ -213,11 +213,27 @@ static void upgrade(struct cluster *cluster, server_id id)
         cluster_restart(cluster, id);
 }
 
+/* So long before a server is upgraded, keys begin to fall due. */
+static u64 backlog_lead_ns(const struct cluster *cluster)
+{
+    return 3 * (2 * cluster->config.latency.max_ns + cluster->config.disk_sync.max_ns);
+}
+
+static void begin_backlog(void *context)
+{
+    const struct chaos_fault *fault = context;
+    cluster_backlog_before_upgrade(fault->cluster, 2 * backlog_lead_ns(fault->cluster));
+}
+
 static void upgrade_next(void *context)
 {
     struct chaos_fault *fault = context;
     upgrade(fault->cluster, chaos_one(fault));
-    chaos_later(fault, fault->for_ns / 8 + 1, upgrade_next);
+    u64 wait_ns = fault->for_ns / 8 + 1;
+    u64 lead_ns = backlog_lead_ns(fault->cluster);
+    if (chaos_allows_backlogs(fault->cluster) && fault->cluster->config.feature >= FEATURE_QUOTAS)
+        chaos_later(fault, wait_ns - u64_min(wait_ns, lead_ns), begin_backlog);
+    chaos_later(fault, wait_ns, upgrade_next);
 }
 
 /* Servers that may join later come first: the cluster would refuse an old build. */

@@ -142,6 +142,8 @@ bool chaos_rollback(struct cluster *cluster);
  * them, they grow once, to the documented size for a load of this many commands. */
 void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan, u64 commands);
 bool chaos_has_sized_disks(const struct cluster *cluster);
+/* Thousands of due keys need more space than such disks have, and a model of all keys. */
+bool chaos_allows_backlogs(const struct cluster *cluster);
 /* Those disks allow for one corrupt segment. If a disk has no space for a segment and its log was
  * corrupted repeatedly in this run, adds a segment for each further corruption. */
 void chaos_add_recovery_space(struct cluster *cluster);

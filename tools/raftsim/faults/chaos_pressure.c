@@ -99,6 +99,11 @@ bool chaos_has_sized_disks(const struct cluster *cluster)
     return cluster->servers[1].disk.size != 0 && cluster->servers[1].disk.planned;
 }
 
+bool chaos_allows_backlogs(const struct cluster *cluster)
+{
+    return cluster->ports == NULL && !cluster_has_guest(cluster) && !chaos_has_sized_disks(cluster);
+}
+
 void chaos_add_recovery_space(struct cluster *cluster)
 {
     u64 bytes = 0;

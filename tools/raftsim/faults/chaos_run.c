@@ -223,6 +223,14 @@ static void load_with_leases(const struct chaos_options *options, struct cluster
         cluster_leases(cluster, options->duration_ns + 2 * NS_PER_S);
 }
 
+static void load_with_backlogs(const struct chaos_options *options, struct cluster *cluster)
+{
+    struct rng rng;
+    rng_init(&rng, options->seed ^ 0x6261636b6c6f67ULL);
+    if (rng_chance(&rng, 1, 6) && chaos_allows_backlogs(cluster))
+        cluster_backlogs(cluster, options->duration_ns);
+}
+
 /* Half of the runs add transactions, sessions and users; half of those add RAFT.WATCH. */
 static void load_with_scripts(const struct chaos_options *options, struct cluster *cluster)
 {
@@ -310,6 +318,7 @@ static u64 run_workloads(struct cluster *cluster, const struct chaos_options *op
         load_with_pipelines(options, cluster);
     if (cluster->ports == NULL && options->guest == NULL) {
         load_with_leases(options, cluster);
+        load_with_backlogs(options, cluster);
         load_with_scripts(options, cluster);
     }
     sim_archiver_start(cluster, options->duration_ns + 2 * NS_PER_S);

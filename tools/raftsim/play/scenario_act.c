@@ -407,7 +407,8 @@ static void act_member(struct player *player, const struct statement *statement,
 
 static void act_as_client(struct player *player, const struct statement *statement, bool wait)
 {
-    bool expires = statement->kind == STATEMENT_LEASES || statement->kind == STATEMENT_DATES;
+    bool expires = statement->kind == STATEMENT_LEASES || statement->kind == STATEMENT_DATES ||
+                   statement->kind == STATEMENT_BACKLOGS;
     if (cluster_has_guest(player->cluster) && expires) {
         player_fail(player, statement, "action", 0, "only the key-value store supports key expiry");
         return;
@@ -422,6 +423,8 @@ static void act_as_client(struct player *player, const struct statement *stateme
         cluster_leases(player->cluster, statement->time_ns);
     else if (statement->kind == STATEMENT_DATES)
         cluster_dates(player->cluster, statement->time_ns);
+    else if (statement->kind == STATEMENT_BACKLOGS)
+        cluster_backlogs(player->cluster, statement->time_ns);
     else
         act_command(player, statement, wait);
 }
@@ -491,6 +494,7 @@ void player_act(struct player *player, const struct statement *statement, bool w
     case STATEMENT_LOAD:
     case STATEMENT_LEASES:
     case STATEMENT_DATES:
+    case STATEMENT_BACKLOGS:
         act_as_client(player, statement, wait);
         break;
     case STATEMENT_CLIENT:

@@ -517,6 +517,10 @@ void cluster_leases(struct cluster *cluster, u64 duration_ns);
 bool cluster_has_leases(const struct cluster *cluster);
 /* For so long, a client stores and reads keys and hash fields that have expiry dates. */
 void cluster_dates(struct cluster *cluster, u64 duration_ns);
+/* For so long, a client lets many keys, fields or sessions fall due at once, and uses them. */
+void cluster_backlogs(struct cluster *cluster, u64 duration_ns);
+/* Keeps a backlog for so long, if the next upgrade of a server may raise the feature level. */
+void cluster_backlog_before_upgrade(struct cluster *cluster, u64 duration_ns);
 /* Whether some load still runs. */
 bool cluster_is_loaded(const struct cluster *cluster);
 
