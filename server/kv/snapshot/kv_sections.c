@@ -393,7 +393,11 @@ void kv_sections_write(const struct kv *kv, struct buffer *to)
 
 u64 kv_sections_estimate(const struct kv *kv)
 {
-    u64 removal_bytes = (u64)kv->removals.count * (RECENT_SIZE + WRITTEN_SIZE);
+    u64 removal_bytes = (u64)kv->removals.count * RECENT_SIZE;
+    if (kv->removals.count > 0) { /* the newest stands for all */
+        const struct kv_removal newest = kv_removals_at(&kv->removals, kv->removals.count - 1);
+        removal_bytes += newest.written != newest.index ? kv->removals.count * WRITTEN_SIZE : 0;
+    }
     if (kv->removals.count == KV_RECENT_REMOVALS_MAX) /* older ones have moved to the groups */
         removal_bytes += KV_REMOVED_GROUPS * REMOVAL_SIZE;
     return kv->scripts.bytes + (kv->users != NULL ? kv->users->size : 0) + kv->sessions.cost +
