@@ -75,6 +75,7 @@ struct operation {
     bool number_known;           /* append alone; an incr that is ok always has its number */
     bool found;                  /* get, del */
     bool ok;                     /* cas: the value was swapped */
+    bool final;                  /* get: a strong read at the end of the test; see isolation.h */
     u64 t0;                      /* when it was invoked */
     u64 t1;                      /* when it was answered, t0 or later; matters for OK alone */
     u32 line;                    /* where it stands in its file, 1 and up; 0: in none */

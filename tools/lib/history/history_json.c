@@ -173,6 +173,7 @@ static bool read_get_answer(struct reader *reader, struct operation *operation)
 {
     bool known;
     if (!read_text(reader, "out", false, &operation->out) ||
+        !read_bool(reader, "final", false, &operation->final, &known) ||
         !read_bool(reader, "found", false, &operation->found, &known))
         return false;
     if (!known && json_object_get(reader->object, "out") == NULL)

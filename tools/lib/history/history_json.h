@@ -10,6 +10,7 @@
  * old  cas: the expected value; null or left out: the key is expected to be absent
  * out  get: the value read; append: the new length; incr: the sum
  * found  get, del: whether the key was there. A get may leave it out: then it is what out says
+ * final  get: true for a strong read at the end of the test (false when left out)
  * ok   cas: whether it swapped
  * t0, t1  invocation and answer, whole numbers; t1 is needed when st is "ok"
  * st   "ok", "unknown" or "fail"
