@@ -3,7 +3,7 @@
  * Reads JSON lines (tools/lib/history/history_json.h) or Jepsen's (history_edn.h), judges them
  * (tools/lib/history/linearizability.h) and prints the verdict: exit 0 linearizable, 1 not, with
  * the smallest contradicting part found, 2 gave up at a limit. Other exits as in sysexits.h. One
- * thread.
+ * thread. Transactions on lists are checked by their dependencies instead (isolation.h).
  *
  * Memory is bounded as a whole: while the file is read, what it has become is compared with the
  * bound; what is left then is the judge's. */
@@ -20,6 +20,7 @@
 #include "server/include/mailraft.h"
 #include "tools/lib/history/history_edn.h"
 #include "tools/lib/history/history_json.h"
+#include "tools/lib/history/isolation.h"
 #include "tools/lib/history/linearizability.h"
 
 enum {
@@ -27,12 +28,14 @@ enum {
     MEMORY_MIB_DEFAULT = 1024,
     EXIT_NOT_LINEARIZABLE = 1,
     EXIT_GAVE_UP = 2,
+    EXIT_NEEDS_SEARCH = -1, /* no exit status: the dependencies do not decide the history */
     KEY_SECONDS = 's',
     KEY_MEMORY = 'm',
     KEY_VERBOSE = 'v',
     KEY_PROGRESS = 'p',
     KEY_FORMAT = 'f',
-    KEY_INITIAL = 'i'
+    KEY_INITIAL = 'i',
+    KEY_ISOLATION = 256
 };
 
 struct options {
@@ -43,6 +46,8 @@ struct options {
     bool progress;
     const char *format; /* NULL: detect it */
     struct history_edn_options edn;
+    enum isolation isolation;
+    bool has_isolation; /* --isolation was given, so the history must be one of lists */
 };
 
 /* What was done so far, told twice a second on a terminal, else every five seconds. */
@@ -70,11 +75,15 @@ static const struct argp_option option_table[] = {
      0},
     {"initial", KEY_INITIAL, "VALUE", 0,
      "Jepsen: the value of every key at the start (default: nil)", 0},
+    {"isolation", KEY_ISOLATION, "LEVEL", 0,
+     "check transactions on lists for read-committed, snapshot-isolation, serializable or "
+     "strictly-serializable (default: the last, which is linearizability)",
+     0},
     {"verbose", KEY_VERBOSE, NULL, 0, "print search statistics", 0},
     {0}};
 
 static const char documentation[] =
-    "Check a client history for linearizability.\v"
+    "Check a client history for linearizability, or for an isolation level.\v"
     "FILE (\"-\" for standard input) has one JSON object per operation and line:\n"
     "  {\"c\":client, \"op\":\"get|put|append|cas|del|incr\", \"k\":key, \"v\":value,\n"
     "   \"old\":expected, \"out\":read, \"found\":bool, \"ok\":bool, \"t0\":ns, \"t1\":ns,\n"
@@ -92,10 +101,16 @@ static const char documentation[] =
     "key could have held, and a small set of contradictory operations. Earlier operations may be "
     "summarised by the value they leave. \"any time, or never\" marks an operation whose outcome "
     "does not matter.\n\n"
+    "With --isolation, every operation must be a read or an append of a list, as in Jepsen's "
+    "list-append test, and no element may be appended to a key twice. In JSON lines, a space ends "
+    "each element: \"v\":\"3 \", \"out\":\"1 2 3 \". A read with \"final\":true must contain "
+    "every append that was committed before it. The report says which levels the history rules "
+    "out, and explains an example of each forbidden anomaly that it has found.\n\n"
     "Examples:\n"
     "  $ raftcheck --max-seconds 600 history.jsonl\n"
-    "  $ raftcheck store/latest/history.edn\n\n"
-    "Exit status: 0 linearizable; 1 not linearizable; 2 gave up, or no operation completed; 64 "
+    "  $ raftcheck store/latest/history.edn\n"
+    "  $ raftcheck --isolation snapshot-isolation transactions.jsonl\n\n"
+    "Exit status: 0 no violation; 1 a violation; 2 gave up, or no operation completed; 64 "
     "usage error; 65 invalid line; "
     "66 no such file.";
 
@@ -144,6 +159,14 @@ static error_t option_parse(int key, char *argument, struct argp_state *state)
         return 0;
     case KEY_INITIAL:
         options->edn.initial = strcmp(argument, "nil") == 0 ? NULL : argument;
+        return 0;
+    case KEY_ISOLATION:
+        options->has_isolation = true;
+        if (!isolation_parse(argument, &options->isolation))
+            argp_error(state,
+                       "--isolation must be read-committed, snapshot-isolation, serializable or "
+                       "strictly-serializable: %s",
+                       argument);
         return 0;
     case ARGP_KEY_ARG:
         if (options->file != NULL)
@@ -277,6 +300,42 @@ static bool has_evidence(const struct history *history)
     return false;
 }
 
+/* Returns the exit status, or EXIT_NEEDS_SEARCH. */
+static int lists_judge(struct run *run, const struct linearizability_limits *limits)
+{
+    const struct options *options = run->options;
+    const char *name = options->has_isolation ? isolation_name(options->isolation) : "linearizable";
+    u64 start_ns = clock_monotonic_ns();
+    struct isolation_result result;
+    isolation_check(&run->history, options->isolation, limits, &result);
+    progress_end(run);
+    bool is_kept = result.verdict == ISOLATION_KEPT;
+    int code = is_kept ? EXIT_SUCCESS : EXIT_NOT_LINEARIZABLE;
+    if (is_kept || result.verdict == ISOLATION_VIOLATED) {
+        printf("%s%s\n", is_kept ? "" : "not ", name);
+        if (!is_kept || options->has_isolation)
+            fwrite(result.text.data, 1, result.text.size, stdout);
+        if (options->verbose)
+            fprintf(stderr,
+                    "raftcheck: %zu operations, %zu committed transactions, %" PRIu64 " ms\n",
+                    run->history.count, result.committed,
+                    (clock_monotonic_ns() - start_ns) / NS_PER_MS);
+    } else if (!options->has_isolation) {
+        code = EXIT_NEEDS_SEARCH;
+    } else if (result.verdict == ISOLATION_GAVE_UP) {
+        printf("gave up at the limit of %s\n", result.limit);
+        code = EXIT_GAVE_UP;
+    } else {
+        fprintf(stderr,
+                "raftcheck: %s:%" PRIu32 ": %.*s; --isolation needs reads and unique appends of "
+                "lists (see --help)\n",
+                options->file, result.line, (int)result.text.size, (const char *)result.text.data);
+        code = error_exit_code(ERROR_FORMAT);
+    }
+    isolation_result_deinit(&result);
+    return code;
+}
+
 static int history_judge(struct run *run)
 {
     if (!has_evidence(&run->history)) {
@@ -296,12 +355,15 @@ static int history_judge(struct run *run)
         .stop = judge_is_late,
         .progress = judge_progress,
         .context = run};
+    int code = lists_judge(run, &limits);
+    if (code != EXIT_NEEDS_SEARCH)
+        return code;
     struct linearizability_result result;
     judge_progress(run, 0, run->history.count, false);
     linearizability_check(&run->history, &limits, &result);
     u64 took_ms = (clock_monotonic_ns() - start_ns) / NS_PER_MS;
     progress_end(run);
-    int code = verdict_print(&result);
+    code = verdict_print(&result);
     if (options->verbose)
         fprintf(stderr,
                 "raftcheck: %zu operations, %zu keys, %" PRIu64 " steps, %zu MiB, %" PRIu64 " ms\n",
@@ -335,7 +397,9 @@ int main(int argc, char **argv)
 {
     static const struct argp parser = {
         .options = option_table, .parser = option_parse, .args_doc = "FILE", .doc = documentation};
-    struct options options = {.seconds_max = SECONDS_DEFAULT, .memory_mib_max = MEMORY_MIB_DEFAULT};
+    struct options options = {.seconds_max = SECONDS_DEFAULT,
+                              .memory_mib_max = MEMORY_MIB_DEFAULT,
+                              .isolation = ISOLATION_STRICT};
     struct run run = {.options = &options, .terminal = isatty(STDERR_FILENO) == 1};
     struct error error;
     process_begin("raftcheck");

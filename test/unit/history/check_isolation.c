@@ -27,10 +27,10 @@ struct access {
 };
 
 struct unit {
-    struct access steps[STEPS_MAX];
-    u32 count;
     u64 t0, t1;
     enum operation_status status;
+    u32 count;
+    struct access steps[STEPS_MAX];
 };
 
 static const struct linearizability_limits no_limits;

@@ -39,8 +39,11 @@ struct list {
 enum dependency_kind {
     WRITE_WRITE, /* `to` appended after `from` */
     WRITE_READ,  /* `to` read an append of `from` */
-    READ_WRITE,  /* `from` read a list without an append of `to`: an anti-dependency */
-    REAL_TIME    /* `from` was acknowledged before `to` began */
+    /* As READ_WRITE, but `from` also appended to that list. From snapshot isolation up, its append
+     * then directly follows what it read, so this counts as WRITE_WRITE. */
+    UPDATE_WRITE,
+    READ_WRITE, /* `from` read a list without an append of `to`: an anti-dependency */
+    REAL_TIME   /* `from` was acknowledged before `to` began */
 };
 
 /* Nodes from transaction_count up are junctions. They connect many transactions to many others with

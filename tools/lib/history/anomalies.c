@@ -128,7 +128,7 @@ static u32 read_with(const struct analysis *analysis, u32 append)
 
 static void write_arrow(struct writer *writer, const struct dependency *arrow)
 {
-    static const char *const kinds[] = {"ww", "wr", "rw", "rt"};
+    static const char *const kinds[] = {"ww", "wr", "ww", "rw", "rt"};
     const struct analysis *analysis = writer->analysis;
     u32 from = writer->names[arrow->from], to = writer->names[arrow->to];
     u32 at[] = {arrow->from_operation, arrow->to_operation, arrow->to_operation};
@@ -139,6 +139,11 @@ static void write_arrow(struct writer *writer, const struct dependency *arrow)
     case REAL_TIME:
         buffer_append_format(
             writer->to, "T%" PRIu32 " was acknowledged before T%" PRIu32 " began.\n", from, to);
+        return;
+    case UPDATE_WRITE:
+        pattern =
+            "%T0 appended to key %k0, and read it as %l0, without the %v1 that %T1 appended.\n";
+        write_pattern(writer, pattern, at, NONE);
         return;
     case READ_WRITE:
         pattern = "%T0 read key %k0 as %l0, without the %v1 that %T1 appended.\n";

@@ -8,15 +8,17 @@
 
 enum { WORK_MAX = 2000000, FURTHER_LENGTH_MAX = 6 };
 
-/* Each graph has only cycles that the one before it has too. */
+/* Each graph has only cycles that the one before it has too. A cycle that the next graph lacks has
+ * a dependency from `first` to `last` that is not REAL_TIME, so the searches start at those. */
 static const struct view {
+    enum dependency_kind first;
     enum dependency_kind last;
     bool split;
-} views[] = {{REAL_TIME, false},
-             {READ_WRITE, false},
-             {READ_WRITE, true},
-             {WRITE_READ, false},
-             {WRITE_WRITE, false}};
+} views[] = {{WRITE_WRITE, REAL_TIME, false},
+             {READ_WRITE, READ_WRITE, false},
+             {UPDATE_WRITE, READ_WRITE, true},
+             {WRITE_READ, WRITE_READ, false},
+             {WRITE_WRITE, WRITE_WRITE, false}};
 
 struct hunt {
     struct analysis *analysis;
@@ -47,7 +49,10 @@ static enum anomaly classify(const struct analysis *analysis, const struct depen
         }
     }
     if (counts[REAL_TIME] > 0)
-        return counts[READ_WRITE] > 0 ? ANOMALY_STALE_SNAPSHOT : ANOMALY_TIME_REVERSAL;
+        return counts[READ_WRITE] + counts[UPDATE_WRITE] > 0 ? ANOMALY_STALE_SNAPSHOT
+                                                             : ANOMALY_TIME_REVERSAL;
+    if (counts[READ_WRITE] == 0 && counts[UPDATE_WRITE] > 0)
+        return counts[WRITE_READ] > 0 ? ANOMALY_READ_SKEW : ANOMALY_LOST_UPDATE;
     if (counts[READ_WRITE] == 0)
         return counts[WRITE_READ] > 0 ? ANOMALY_CIRCULAR_FLOW : ANOMALY_WRITE_CYCLE;
     if (counts[READ_WRITE] > 1)
@@ -89,7 +94,7 @@ static bool can_merge(const struct analysis *analysis, const struct dependency *
     if (a->kind == READ_WRITE)
         return b->kind == WRITE_WRITE && after->kind != READ_WRITE &&
                analysis->steps[b->to_operation].place >= analysis->steps[a->from_operation].place;
-    return a->kind == WRITE_WRITE && b->kind != READ_WRITE &&
+    return a->kind == WRITE_WRITE && b->kind <= WRITE_READ &&
            analysis->steps[b->from_operation].place >= analysis->steps[a->from_operation].place;
 }
 
@@ -164,8 +169,6 @@ static bool close_arc(struct hunt *hunt, u32 from, const struct arc *arc, u32 le
     return true;
 }
 
-/* A cycle that the next view lacks has a dependency of this view's last kind. One with REAL_TIME
- * also has another kind, from which the search is shorter. */
 static void hunt_cycles(struct hunt *hunt)
 {
     struct digraph *graph = &hunt->graph;
@@ -176,8 +179,8 @@ static void hunt_cycles(struct hunt *hunt)
             const struct arc *arc = &graph->arcs[i];
             if (!arc->costs || graph->component[arc->to] != graph->component[node])
                 continue;
-            bool is_last_kind = all[arc->label].kind == hunt->view.last;
-            if (is_last_kind == (hunt->view.last == REAL_TIME))
+            enum dependency_kind kind = all[arc->label].kind;
+            if (kind < hunt->view.first || kind == REAL_TIME)
                 continue;
             if (close_arc(hunt, node, arc, length_max))
                 length_max = FURTHER_LENGTH_MAX;

@@ -82,10 +82,10 @@ static void add_last_reads(struct analysis *analysis, const struct list *list,
             updater = at;
             update = own;
             for (u32 j = 0; j < appends->unread_count; j++)
-                add(analysis, between(analysis, READ_WRITE, at, appends->unread[j]));
+                add(analysis, between(analysis, UPDATE_WRITE, at, appends->unread[j]));
         } else if (own != update) {
-            struct dependency cycle[] = {between(analysis, READ_WRITE, updater, own),
-                                         between(analysis, READ_WRITE, at, update)};
+            struct dependency cycle[] = {between(analysis, UPDATE_WRITE, updater, own),
+                                         between(analysis, UPDATE_WRITE, at, update)};
             cycles_note(analysis, ANOMALY_LOST_UPDATE, cycle, 2);
         }
     }

@@ -72,7 +72,7 @@ static bool backtrack(struct search *search, const struct digraph *graph)
     struct dependency *all = dependencies_in(&search->analysis->dependencies, &count);
     while (graph->component[2 * all[count - 1].from + 1] != graph->component[2 * all[count - 1].to])
         count--;
-    ASSERT(count > search->known);
+    ASSERT(count > search->known && search->flipped.data != NULL);
     struct dependency blamed = all[count - 1];
     while (count > search->known && search->flipped.data[count - 1 - search->known])
         count--;
