@@ -225,12 +225,12 @@ def test_the_books_patch_applies_and_passes_the_unit_tests(tmp_path):
     assert status == 0 and "100%: Checks:" in text, text
 
 
-def stress(tree, faults, seconds):
+def stress(tree, faults, *words):
     if not is_privileged():
         pytest.skip("network namespaces need root and /dev/net/tun")
     return run(sys.executable, os.path.join(TOP, "tools", "raftstress"), "run", "--build", BUILD, "--target",
-               str(tree / "tools/primer/primer.target"), "--nemesis", faults, "--seconds", str(seconds), "--interval",
-               "2s", "--least", "1", "--progress", f"{PATIENCE}s", "--out", str(tree / "out"), timeout=20 * PATIENCE)
+               str(tree / "tools/primer/primer.target"), "--nemesis", faults, *words,
+               "--least", "1", "--progress", f"{PATIENCE}s", "--out", str(tree / "out"), timeout=20 * PATIENCE)
 
 
 @pytest.fixture
@@ -246,7 +246,7 @@ def tree(tmp_path):
 @release_only
 def test_it_passes_partitions_and_kills(tree):
     shutil.copy(PRIMER, tree / "build/release")
-    status, text = stress(tree, "partition,kill", 60)
+    status, text = stress(tree, "partition,kill", "--seconds", "120")
     assert status == 0, text
 
 
@@ -254,5 +254,20 @@ def test_it_passes_partitions_and_kills(tree):
 @release_only
 def test_a_copy_that_reads_locally_is_caught(tree):
     build(mutant("primer-reads-locally"), tree, tree / "build/release/primer")
-    status, text = stress(tree, "partition:leader", 40)
+    status, text = stress(tree, "partition:leader", "--seconds", "40", "--interval", "2s")
+    assert status == 1 and "| the history is linearizable | BROKEN |" in text, text
+
+
+@pytest.mark.nightly
+@release_only
+def test_a_copy_whose_followers_reply_before_they_sync_is_caught(tree):
+    if not os.access("/dev/loop-control", os.W_OK) or Path("/proc/self/uid_map").read_text().split()[2] == "1":
+        pytest.skip("there are no loop devices for this user")
+    [(path, (_, text))] = mutant("primer-reply-before-sync").items()
+    sending = "    for (; server->outbox.first != NULL;"
+    others_wait = ("if (server->outbox.first != NULL && server->outbox.first->message.type != Type_APPEND_REPLY)\n"
+                   "storage_sync(&server->storage);\n")
+    assert text.count(sending) == 1
+    build({path: (None, text.replace(sending, others_wait + sending))}, tree, tree / "build/release/primer")
+    status, text = stress(tree, "power:all", "--rounds", "48", "--interval", "0.2s")
     assert status == 1 and "| the history is linearizable | BROKEN |" in text, text

@@ -56,6 +56,16 @@ def leads(node): return node.id == 1
 def get(node, key): return read(node, key) if key.startswith("trial") else check(node)
 strong_get = read
 '''
+# Only the leader serves, and nothing replaces it.
+ONLY_THE_FIRST = '''
+def leads(node): return node.id == 1
+def lead(node):
+    if not leads(node): raise PermissionError("not the leader")
+    return node
+def get(node, key): return read(lead(node), key)
+def set(node, key, value): write(lead(node), key, value)
+def not_executed(error): return isinstance(error, PermissionError)
+'''
 
 
 class WithAdapter(Case):
@@ -101,6 +111,10 @@ class Loading(WithAdapter):
                 (TARGET + "config a.conf", 65, 'a.conf:2: unknown placeholder {prot}; did you mean "port"'),
                 (TARGET + "user no-such-user", 65, ':3: there is no user "no-such-user"'),
                 (TARGET + "start-seconds 2m", 65, ":3: start-seconds must be a whole number"),
+                (TARGET + "failover manual", 65, ":3: failover must be yes or no"),
+                (TARGET + "isolation snapshot", 65, ':3: unknown isolation "snapshot"; expected one of: read comm'),
+                (TARGET + "isolation REPEATABLE-READ", 65, ":3: systems differ in what"),
+                (TARGET + "Isolation = 'Read_Committed'", 65, "isolation applies only to transactions; add"),
                 (TARGET + "rejected X", 65, "rejected applies only without an adapter"),
                 ("start x\npython x", 65, "python applies only with an adapter")):
             self.write(ADAPTER, target)
@@ -142,8 +156,11 @@ class Running(WithAdapter):
 
     def test_the_template_runs_as_it_is(self):
         self.assertEqual(self.raftstress("new-target", "my system")[0], 0)
-        code, text = self.raftstress("run", "--target", "my system/system.target", *SHORT, "--nemesis", "kill:leader")
+        code, text = self.raftstress("run", "--target", "my system/system.target", *LENIENT, "--nemesis", "kill:leader",
+                                     "--rounds", "1")
         self.assertEqual(code, 0, text)
+        self.assertRegex(text, r"killed by signal 9; server \d took writes after")
+        self.assertRegex(text, r"promised isolation \| kept \| strictly serializable")
         self.assertRegex(text, r"no acknowledged write is lost \| kept \| [1-9]")
         self.assertRegex(text, r"only one compare-and-set replaces a value \| kept")
 
@@ -224,6 +241,41 @@ def setup(node, nodes):
         self.check(2, [r"had an effect \| unclear \| a value went from server"], "--nemesis", "partition:all",
                    "--interval", "2s")
 
+    def test_a_fault_of_the_leader_needs_a_failover(self):
+        for line, status, pattern in (("", 2, "no failover was tested. Raise --interval"), ("failover no", 0, "kept")):
+            self.write(ADAPTER + ONLY_THE_FIRST, TARGET + line)
+            self.check(status, [pattern], "--nemesis", "pause:leader")
+
+    def test_without_an_interval_a_fault_waits_for_the_failover(self):
+        """Server 2 takes over only after the default interval, and without the data."""
+        self.write(ADAPTER + ONLY_THE_FIRST + '''
+def leads(node):
+    if (node.store / "promoted").exists(): return node.id == 2
+    try: check(types.SimpleNamespace(data=node.store / "1"))
+    except OSError:
+        if not (node.store / "down").exists(): (node.store / "down").touch()
+        if time.time() > (node.store / "down").stat().st_mtime + 11 and node.id == 2:
+            for path in node.store.glob("insert*"): path.unlink(missing_ok=True)
+            (node.store / "promoted").touch()
+    return node.id == 1
+import types
+''')
+        code, text = self.raftstress("run", "--target", "my.target", *LENIENT, "--nemesis", "pause:leader", "--rounds",
+                                     "1", "--clients", "3", "--rate", "50")
+        self.assertEqual(code, 1, text)
+        self.assertRegex(text, r"(?s)no acknowledged write is lost \| BROKEN.*server 2 took writes after")
+        self.assertNotIn("--interval", text)
+
+    def test_a_fault_without_load_is_no_pass(self):
+        """Only the probes can write after the first fault."""
+        self.write(ADAPTER + '''
+def set(node, key, value):
+    if key.startswith(("key", "insert")) and (node.store / "again").exists(): raise OSError("stuck")
+    write(node, key, value)
+''', "adapter adapter.py\nstart test -e {data}/pid && touch {data}/../again; sleep 0.1; " + IDLE)
+        self.check(2, [r"had an effect \| unclear .*no client's write was acknowledged in the 2 s before it"],
+                   "--nemesis", "kill:all", "--rounds", "3", "--progress", "2s")
+
     def test_a_cas_that_reads_and_then_writes_is_caught(self):
         self.write(ADAPTER + '''
 def cas(node, key, old, new):
@@ -298,7 +350,7 @@ def get(node, key):
         targets = [word for name in ("plain-reads", "quorum-reads")
                    for word in ("--target", f"{TOP}/tools/examples/zookeeper/{name}.target")]
         code, text = self.raftstress("compare", *targets, "--nemesis", "partition:3/1-2,2-3,kill:leader", "--rounds",
-                                     "2", "--interval", "6s", "--out", "out", *LENIENT)
+                                     "2", "--out", "out", *LENIENT)
         self.assertEqual(code, 0, text)
         self.assertEqual(re.findall(r"\| ZooKeeper[^|]*\| (\d+) of [^|]*\| (0|[1-9])", text)[1], ("0", "0"))
         self.assertRegex(text, r"plain reads \| 0 of [\d,]+ \| [1-9].*fails, as it must")

@@ -111,6 +111,18 @@ def test_a_value_has_one_winner(outcomes, state):
     assert contention.one_winner(attempts).state == state
 
 
+def test_attempts_that_never_overlap_show_nothing():
+    attempts = [operation("cas", 1, t0, t0 + 1, old="a", v=str(t0), ok=t0 == 1) for t0 in (1, 3)]
+    assert contention.one_winner(attempts).state == checks.UNCLEAR
+
+
+def test_a_list_crosses_no_partition(monkeypatch, servers):
+    network = evidence.Timeline()
+    hold(monkeypatch, network, evidence.Barriers(frozenset({(1, 2), (1, 3)}), frozenset()))
+    operations = [operation("append", 1, 11, 12, v="7 ", tx=1), operation("get", 2, 15, 16, out="3 7 ", tx=2)]
+    assert len(evidence.contradictions(operations, servers, network)) == 1
+
+
 def test_markdown_cells_stay_text():
     assert summary.markdown_table(["<b>*a*|_b_"], [["[c](d) &lt; 1<2 not_executed"]]) == [
         r"| \<b>\*a\*\|\_b_ |", "|---|", r"| [c\](d) \&lt; 1<2 not_executed |"]

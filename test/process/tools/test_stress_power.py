@@ -36,6 +36,28 @@ def get(client, key): return serving(client).get(key)
 def set(client, key, value): serving(client).set(key, value)
 def not_executed(error): return "witness" in str(error)
 """
+# A RESP store with a log: store.py DATA PORT WHEN-TO-SYNC
+STORE = """\
+import asyncio, os, sys
+data, port, when = sys.argv[1:]
+log = os.open(data + "/log", os.O_RDWR | os.O_CREAT | os.O_APPEND | (os.O_DSYNC if when == "open" else 0))
+os.fsync(log)
+values = dict(line.split() for line in os.read(log, 1 << 30).splitlines())
+async def serve(reader, writer):
+    while line := await reader.readline():
+        words = [(await reader.readline(), await reader.readline())[1].strip() for _ in range(int(line[1:]))]
+        if len(words) == 2:
+            writer.write(b"+%s\\r\\n" % values[words[1]] if words[1] in values else b"$-1\\r\\n")
+            continue
+        values[words[1]] = words[2]
+        os.write(log, b"%s %s\\n" % (words[1], words[2]))
+        if when == "before": os.fdatasync(log)
+        writer.write(b"+OK\\r\\n")
+        if when == "after": os.fdatasync(log)
+async def main():
+    await (await asyncio.start_server(serve, port=int(port))).serve_forever()
+asyncio.run(main())
+"""
 SQLITE = """\
 config  cluster.conf
 peer    server {{id}} {{host}}:{{peer-port}}
@@ -83,13 +105,33 @@ class Daemons(WithDisks):
         text, _ = self.check(0, self.described(DAEMON + "always\nstart setsid -f sleep 9999"),
                              "power:all,kill:all,pause:all", "--servers", "1")
         for words in ("2 processes killed, 1 disks cut", "2 processes killed by", "2 processes paused",
-                      "missing sync of a directory", "direct I/O", "torn", "just before its sync"):
+                      "missing sync of a directory", "direct I/O", "torn", "syncs held",
+                      "Not held are writes with O_SYNC"):
             self.assertIn(words, text)
 
     def test_unsynced_writes_survive_a_kill_but_no_power_loss(self):
         target = self.described(DAEMON + "no")
         self.assertGreater(self.check(1, target, "power:one", "--servers", "1")[1], 0)
         self.assertEqual(self.check(0, target, "kill:one", "--servers", "1")[1], 0)
+
+    def store(self, when):
+        Path(self.directory, "store.py").write_text(STORE)
+        return self.described(f"start {sys.executable} store.py {{data}} {{port}} {when}")
+
+    def test_a_reply_before_the_sync_is_caught(self):
+        words = "--servers", "1", "--interval", "0.1s", "--rounds"
+        self.assertRegex(self.check(1, self.store("after"), "power:all", *words, "10")[0],
+                         r"is linearizable \| BROKEN")
+        self.check(0, self.store("before"), "power:all", *words, "2")
+
+    def test_the_report_names_the_syncs_that_were_not_held(self):
+        text, _ = self.check(0, self.store("open"), "power:all", "--servers", "1")
+        self.assertIn("0 syncs held (not held: O_SYNC or O_DSYNC)", text)
+
+    def test_a_host_without_power_closes_no_connection(self):
+        """mailraft replaces a leader at once if its connections close, and otherwise after the election timeout."""
+        self.check(2, "mailraft", "power:leader", "--set", "election-timeout 3s..4s", "--interval", "2s")
+        self.assertGreater(json.loads(Path(self.directory, "out/run.json").read_text())["faults"][0]["silence_s"], 2)
 
     def test_data_outside_the_disk_is_no_pass(self):
         target = self.described(DAEMON.replace("--dir {data}", "--dir . --logfile {data}/log --loglevel debug") + "no")
@@ -148,10 +190,11 @@ class Daemons(WithDisks):
 
 @pytest.mark.nightly
 class Systems(WithDisks):
-    CUTS = "power:all,power:majority,power:leader", "--rounds", "2", "--interval", "2s"
+    CUTS = "power:all,power:majority,power:one", "--rounds", "2", "--interval", "2s"
 
     def test_mailraft(self):
         self.check(0, "mailraft", *self.CUTS)
+        self.assertIn("took writes after", self.check(0, "mailraft", "power:leader", "--interval", "20s")[0])
 
     def test_the_primer(self):
         text = Path(TOP, "tools/primer/primer.target").read_text()

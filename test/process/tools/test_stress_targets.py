@@ -147,6 +147,12 @@ class Measures(Case):
             found, reads = target_run.stale_reads(writes + [operation("get", "key", value, t0)])
             self.assertEqual((len(found), reads), (stale, 1), (value, t0))
 
+    def test_only_a_read_after_a_write_can_be_stale(self):
+        reads = [operation("get", key, None, t0) for key, t0 in (("key", 1), ("key", 3), ("other", 3), ("insert", 3))]
+        writes = [operation("set", "key", "a", 0), operation("set", "other", "a", 0, "unknown"),
+                  operation("set", "insert", "a", 0)]
+        self.assertEqual(target_run.count_reads_after_writes(writes + reads), 1)
+
     def test_status_of_a_comparison(self):
         def result(name, state, promise="the history is linearizable", faults=1):
             facts = {"state": state, "verdicts": [[promise, state, ""]], "faults": [{"schedule": "kill:one"}] * faults}
@@ -200,7 +206,7 @@ class Clusters(WithFiles):
     def test_described_systems_on_one_page(self):
         good = Path(self.file(REPLICATED)).rename(Path(self.directory, "good.target"))
         code, text = self.raftstress("compare", "--target", str(good), "--target", self.file(UNREPLICATED), "--nemesis",
-                                     "kill:leader,pause:one", "--interval", "1s", "--out", "out", *LENIENT)
+                                     "kill:one,pause:one", "--interval", "1s", "--out", "out", *LENIENT)
         self.assertEqual(code, 1, text)
         self.assertRegex(text, r"\| good \| 0 of [1-9][\d,]* \| 0 of [1-9][\d,]* \| [\d.]+ s \| "
                                r"not stated \| passes \|")
@@ -229,12 +235,7 @@ class Clusters(WithFiles):
 
     @pytest.mark.nightly
     def test_the_controls_fail_and_the_others_pass(self):
-        """A control is caught only if its failover ends during the fault, so a slow host gets longer faults."""
-        for interval in ("10s", "30s", "150s"):
-            code, text = self.raftstress("compare", "--nemesis", "partition:leader", "--interval", interval,
-                                         "--out", "out", *LENIENT)
-            if code != 2:
-                break
+        code, text = self.raftstress("compare", "--nemesis", "partition:leader", "--out", "out", *LENIENT)
         self.assertEqual(code, 0, text)
         found = {path.parent.name: json.loads(path.read_text())["system"]
                  for path in Path(self.directory, "out").glob("*/run.json")}

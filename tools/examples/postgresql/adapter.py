@@ -2,7 +2,7 @@
 from typing import Any
 
 import psycopg2
-from psycopg2.errors import ReadOnlySqlTransaction
+from psycopg2.errors import DeadlockDetected, FeatureNotSupported, ReadOnlySqlTransaction, SerializationFailure
 
 
 def connect(node: Any) -> Any:
@@ -37,8 +37,26 @@ def cas(client: Any, key: str, old: str, new: str) -> bool:
                       new, key, old))
 
 
+def transact_at(level: str, client: Any, steps: list[tuple[str, str, Any]]) -> list[Any]:
+    """The other adapters in this directory make this their transact(). A standby refuses READ WRITE."""
+    reads = []
+    try:
+        query(client, f"BEGIN ISOLATION LEVEL {level} READ WRITE")
+        for kind, key, value in steps:
+            if kind == "read":
+                reads.append(query(client, "SELECT value FROM registers WHERE name = %s", key))
+            else:
+                query(client, "INSERT INTO registers VALUES (%s, %s) "
+                              "ON CONFLICT (name) DO UPDATE SET value = registers.value || %s", key, value, value)
+    except psycopg2.Error:
+        query(client, "ROLLBACK")
+        raise
+    query(client, "COMMIT")
+    return reads
+
+
 def not_executed(error: Exception) -> bool:
-    return isinstance(error, ReadOnlySqlTransaction)
+    return isinstance(error, (ReadOnlySqlTransaction, FeatureNotSupported, SerializationFailure, DeadlockDetected))
 
 
 def leads(client: Any) -> bool:

@@ -28,6 +28,7 @@ from mailraft.stress.adapters import new_target, processes, target as adapted
 from mailraft.stress.adapters.run import AdapterRun
 from mailraft.stress.overload import command as overload, plan as overload_plan
 from mailraft.stress.partitions import patterns, probes, sweep
+from mailraft.stress.transactions import run as transactions
 
 EXIT = {run.KEPT: 0, run.BROKEN: 1, run.UNCLEAR: 2}
 EXIT_USAGE, EXIT_FORMAT, EXIT_MISSING, EXIT_INTERNAL, EXIT_NOT_SAVED = 64, 65, 66, 70, 73
@@ -127,8 +128,8 @@ def add_run(commands):
     add("--allow-kill", action="store_true",
         help="with --cluster: also kill, pause and restart servers; all must run on this host")
     add("--target", metavar="NAME|FILE",
-        help="test this system with reads and writes of single keys: " + TARGET_HELP + ". Needs root. Changes these defaults: "
-             "--servers 3 --network netns --interval 10s --rate 200 --least 20 --progress 30s --nemesis "
+        help="test this system: " + TARGET_HELP + ". Needs root. Changes these defaults: "
+             "--servers 3 --network netns --rate 200 --least 20 --progress 30s --nemesis "
              + TARGET_FAULTS)
     add("--election-timeout", type=election_timeout, metavar="TIME",
         help="with --target: the silence after which a server suspects its leader (default: the target's own)")
@@ -143,7 +144,9 @@ def add_run(commands):
     add("--network", choices=network.ALL,
         help="where network faults are injected: in the servers (inside, the default), in TCP proxies (proxy), or in "
              "a packet switch between network namespaces (netns; needs root)")
-    add("--interval", type=seconds, metavar="TIME", help="duration of each fault (default: 1s)")
+    add("--interval", type=seconds, metavar="TIME",
+        help="duration of each fault (default: 1s; with --target 10s, and a fault of the leader then lasts until a "
+             "failover, for up to 60s)")
     add("--together", type=count, default=1, metavar="N", help="up to N concurrent faults (default: 1)")
     add("--why", action="store_true",
         help="run raftctl why during each fault, and count the faults that it cannot explain")
@@ -191,7 +194,8 @@ def add_compare(commands):
     add("--servers", type=count, default=3, metavar="N", help="servers of each system (default: 3)")
     add("--nemesis", default=TARGET_FAULTS, metavar="NAME[:TARGET],...", help="faults (default: %(default)s)")
     add("--rounds", type=count, default=1, metavar="N", help="repetitions of each fault (default: 1)")
-    add("--interval", type=seconds, default=10, metavar="TIME", help="duration of each fault (default: 10s)")
+    add("--interval", type=seconds, metavar="TIME",
+        help="duration of each fault (default: 10s, or until a failover, as in raftstress run)")
     add("--election-timeout", type=election_timeout, metavar="TIME",
         help="give every system this timeout for detecting a failed leader (default: each system's own)")
     add("--seed", type=int, default=1, metavar="N", help="seed for the order of faults (default: 1)")
@@ -226,7 +230,7 @@ def add_partitions(commands: argparse._SubParsersAction) -> argparse.ArgumentPar
     add("--network", choices=("inside", "netns"), help="as in raftstress run (default: netns if it is permitted)")
     add("--design", choices=overload_plan.ALL_DESIGNS, default="mixed", help="design of the servers (default: mixed)")
     add("--interval", type=seconds, metavar="TIME",
-        help="duration of each partition (default: 4s; with --target 10s)")
+        help="duration of each partition (default: 4s; with --target 10s, or until a failover)")
     add("--set", type=setting, action="append", default=[], metavar="\"KEY VALUE\"", help="server setting; repeatable")
     add("--out", type=output_directory, default="raftstress-partitions", metavar="DIR",
         help="directory for the report and the logs (default: %(default)s)")
@@ -361,7 +365,7 @@ def check_partitions(parser, options):
         forbid(parser, options, "--target", "design")
         if not set(options.target) <= set(systems.ALL):
             forbid(parser, options, "a description file", "set")
-    options.interval = options.interval or (10 if options.target else 4)
+    options.interval = options.interval or (None if options.target else 4)
 
 
 def parse():
@@ -393,6 +397,7 @@ def parse():
         options.other_build = os.path.realpath(options.other_build)
     if options.command == "run" and options.cluster:
         forbid(kinds["run"], options, "--cluster", "servers", "design", "network", "set", "target")
+    options.has_interval = options.interval is not None
     for name, defaults in DEFAULTS.items():
         if getattr(options, name) is None:
             setattr(options, name, defaults[options.target is not None])
@@ -436,8 +441,9 @@ def keep(options, directory, texts, broken, bytes_max):
             continue
         with open(os.path.join(out, name), "w", encoding="utf-8") as file:
             file.write(text)
-    if os.path.exists(os.path.join(directory, "history.jsonl")):
-        shutil.copy(os.path.join(directory, "history.jsonl"), out)
+    for name in ("history.jsonl", transactions.FILE):
+        if os.path.exists(os.path.join(directory, name)):
+            shutil.copy(os.path.join(directory, name), out)
     if broken and os.path.exists(os.path.join(directory, "cluster")):
         shutil.copytree(os.path.join(directory, "cluster"), os.path.join(out, "cluster"),
                         dirs_exist_ok=True, copy_function=lambda *paths: copy_regular_file(*paths, bytes_max))
@@ -498,10 +504,14 @@ def timeout_words(options):
     return ["--election-timeout", "%dms" % options.election_timeout] if options.election_timeout else []
 
 
+def interval_words(options: argparse.Namespace) -> list[str]:
+    return ["--interval", "%g" % options.interval] if options.interval else []
+
+
 def compare_systems(options):
-    words = [word for name in ("servers", "nemesis", "rounds", "interval", "seed", "least", "progress")
+    words = [word for name in ("servers", "nemesis", "rounds", "seed", "least", "progress")
              for word in ("--" + name, str(getattr(options, name)))] + ["--build", os.path.relpath(options.build)]
-    words += timeout_words(options)
+    words += interval_words(options) + timeout_words(options)
     targets = [(argument, load_target(argument, options.build, [], options.election_timeout))
                for argument in options.target or systems.ALL]
     chosen = [word for argument in options.target or [] for word in ("--target", argument)]
@@ -518,7 +528,7 @@ def require(build: str, *names: str) -> None:
 def chosen_patterns(options: argparse.Namespace) -> list[patterns.Pattern]:
     options.build = os.path.realpath(options.build)
     require(options.build, "raftd", "raftctl", "raftsim", "switch", "tools/page/" + sweep.PAGE)
-    if options.servers not in (None, 3, 5) or options.interval < 2 * probes.SERVED_SECONDS:
+    if options.servers not in (None, 3, 5) or (options.interval or math.inf) < 2 * probes.SERVED_SECONDS:
         raise attach.Refused(EXIT_USAGE, "patterns need --servers 3 or 5, and an --interval of at least 2s")
     try:
         return patterns.select(options.build, options.partitions, options.servers)
@@ -568,9 +578,9 @@ def target_column(name: str, build: str, settings: list[str], timeout_ms: int | 
 
 def sweep_columns(options: argparse.Namespace, chosen: list[patterns.Pattern], columns: list[sweep.Column],
                   network_name: str) -> int:
-    words = [sys.executable, sys.argv[0], "run", "--build", options.build, "--interval", str(options.interval)]
+    words = [sys.executable, sys.argv[0], "run", "--build", options.build, *interval_words(options)]
     method = "Real processes, --network %s. Each partition lasts at least %g s.%s" % (
-        network_name, options.interval,
+        network_name, options.interval or DEFAULTS["interval"][1],
         " Losing the packets of one direction stops TCP in both." if network_name == "netns" else "")
     return sweep.run(chosen, [column._replace(run_words=words + column.run_words) for column in columns],
                      Path(options.out), options.jobs, method)
@@ -605,7 +615,9 @@ def main():
         return EXIT_MISSING
     kind = attach.AttachedRun if options.command == "run" and options.cluster else run.Run
     if options.target:
-        kind = AdapterRun if isinstance(options.system, adapted.Adapted) else target_run.TargetRun
+        kind = target_run.TargetRun
+        if isinstance(options.system, adapted.Adapted):
+            kind = transactions.TransactionRun if options.system.has_transactions else AdapterRun
     if options.command == "play":
         kind = play.Play
         try:
@@ -634,7 +646,8 @@ def again(options):
         words += ["--allow-kill"] if options.allow_kill else []
         words += ["--why"] if options.why else []
         own = () if options.cluster else ("servers", "network")
-        for name in ("seconds", "interval", "together", *own):
+        interval = ("interval",) if options.has_interval or not options.target else ()
+        for name in ("seconds", *interval, "together", *own):
             value = getattr(options, name)
             words += ["--" + name, "%g" % value if isinstance(value, float) else str(value)]
         words += ["--nemesis", ",".join(options.nemesis)] if options.nemesis else []

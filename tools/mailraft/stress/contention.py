@@ -40,6 +40,12 @@ class Contender:
             self.seen = operation[1], reply if isinstance(reply, bytes) else None
 
 
+def has_race(attempts: list[Operation]) -> bool:
+    """Whether two attempts on one value overlapped. Otherwise, even a read followed by a write would pass."""
+    ordered = sorted(attempts, key=lambda attempt: (attempt["k"], attempt["old"], attempt["t0"]))
+    return any((a["k"], a["old"]) == (b["k"], b["old"]) and b["t0"] < a["t1"] for a, b in zip(ordered, ordered[1:]))
+
+
 def one_winner(operations: list[Operation]) -> checks.Verdict:
     """No value is written twice, so it can be replaced only once."""
     attempts = [operation for operation in operations if operation["op"] == "cas" and operation["st"] == resp.DONE]
@@ -50,6 +56,8 @@ def one_winner(operations: list[Operation]) -> checks.Verdict:
     shared = [some for some in winners.values() if len(some) > 1]
     wrong = [finding(f"{len(shared)} of {len(winners)} values were replaced more than once, such as one of "
                      f"{some[0]['k']}", *some[:2]) for some in shared[:1]]
-    verdict: checks.Verdict = checks.decided(checks.ONE_WINNER, wrong, 0 < len(winners) < len(attempts),
-                                             f"{len(winners)} of {len(attempts)} attempts succeeded")
+    raced = has_race(attempts)
+    verdict: checks.Verdict = checks.decided(
+        checks.ONE_WINNER, wrong, raced and 0 < len(winners) < len(attempts),
+        f"{len(winners)} of {len(attempts)} attempts succeeded" + ("" if raced else ", and no two were concurrent"))
     return verdict

@@ -20,6 +20,7 @@ class Step(NamedTuple):
     via: str  # the address of the server; "" if there is none
     client: str
     words: str
+    label: str = ""  # if the finding names its steps itself
 
 
 class Finding(str):
@@ -89,7 +90,8 @@ class Counterexamples:
         self.run = run
         numbers = {server.address: server.number for server in run.cluster.everybody}
         explained = [(promise, steps_of(words)) for promise, _, words in run.verdicts if steps_of(words)]
-        self.marks = {promise: [Mark(f"{letter}{row}", one, numbers.get(one.via)) for row, one in enumerate(steps, 1)]
+        self.marks = {promise: [Mark(one.label or f"{letter}{row}", one, numbers.get(one.via))
+                                for row, one in enumerate(steps, 1)]
                       for letter, (promise, steps) in zip(string.ascii_uppercase, explained)}
 
     def all_marks(self) -> list[Mark]:

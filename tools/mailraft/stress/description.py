@@ -11,14 +11,15 @@ from typing import Any, Iterator
 
 from mailraft.harness import inputs
 from mailraft.harness.resp import STATUS_SECONDS, ask
-from mailraft.stress.target import Target
+from mailraft.stress.target import ISOLATION_LEVELS, STRICT, Target
 
 NODE_FIELDS = ("id", "index", "host", "port", "peer-port")
 COMMAND_FIELDS = (*NODE_FIELDS, "data", "peers", "others", "timeout-ms")
 # Each key, and the placeholders that its value may contain.
 KEYS = {"name": (), "start": COMMAND_FIELDS, "init": COMMAND_FIELDS, "port": (), "peer-port": (), "peer": NODE_FIELDS,
         "leader-command": (), "leader-reply": (), "rejected": (), "timeout-ms": (), "adapter": (), "python": (),
-        "config": (), "bootstrap": COMMAND_FIELDS, "user": (), "start-seconds": (), "call-seconds": (), "control": ()}
+        "config": (), "bootstrap": COMMAND_FIELDS, "user": (), "start-seconds": (), "call-seconds": (), "control": (),
+        "failover": (), "isolation": ()}
 SHELL_KEYS = ("start", "init", "bootstrap")  # the shell interprets their quotes and comments
 REPEATABLE_KEYS = (*SHELL_KEYS, "config")
 RESP_KEYS = ("leader-command", "leader-reply", "rejected")
@@ -65,6 +66,17 @@ def split(key: str, value: str) -> list[str]:
     return shlex.split(match[0])
 
 
+def parse_isolation(value: str) -> str:
+    """Raises ValueError."""
+    level = re.sub(r"[-_ ]+", " ", value.lower()).replace("strict serializable", STRICT)
+    if level == "repeatable read":
+        raise ValueError('systems differ in what "repeatable read" promises; write "snapshot isolation" if yours '
+                         'promises that, and otherwise "read committed"')
+    if level not in ISOLATION_LEVELS:
+        raise ValueError(f'unknown isolation "{value}"; expected one of: {", ".join(ISOLATION_LEVELS)}')
+    return level
+
+
 def parse_statement(statement: str) -> tuple[str, str]:
     """Raises ValueError."""
     match = STATEMENT.match(statement)
@@ -90,14 +102,14 @@ def parse_statement(statement: str) -> tuple[str, str]:
         raise ValueError(f'timeout-ms must be a whole number of milliseconds, such as 300, not "{value}"')
     if key.endswith("-seconds") and not re.fullmatch(r"[1-9][0-9]{0,4}", value):
         raise ValueError(f'{key} must be a whole number of seconds, such as 120, not "{value}"')
-    if key == "control" and value.lower() not in ("yes", "no"):
-        raise ValueError(f'control must be yes or no, not "{value}"')
+    if key in ("control", "failover") and value.lower() not in ("yes", "no"):
+        raise ValueError(f'{key} must be yes or no, not "{value}"')
     if key == "user":
         try:
             pwd.getpwnam(value)
         except KeyError:
             raise ValueError(f'there is no user "{value}" on this host') from None
-    return key, value
+    return key, parse_isolation(value) if key == "isolation" else value
 
 
 def parse(path: str) -> dict[str, list[str]]:
@@ -112,7 +124,7 @@ def parse(path: str) -> dict[str, list[str]]:
         values.setdefault(key, []).append(value)
     if "start" not in values:
         raise inputs.BadInput(f'{path}: start is missing; add a line such as "start ./server --port {{port}}"')
-    for key in RESP_KEYS if "adapter" in values else ("python",):
+    for key in RESP_KEYS if "adapter" in values else ("python", "isolation"):
         if key in values:
             raise inputs.BadInput(f"{path}: {key} applies only {'without' if key in RESP_KEYS else 'with'} an adapter")
     if ("leader-command" in values) != ("leader-reply" in values):
@@ -149,6 +161,8 @@ class Described(Target):
         self.rejections = tuple(word.lstrip("-").encode() for word in re.findall(r"[^\s,]+", self.value("rejected"))
                                 if word.lstrip("-"))
         self.user, self.is_control = self.value("user"), self.value("control").lower() == "yes"
+        self.isolation = self.value("isolation", STRICT)
+        self.fails_over = self.value("failover").lower() != "no"
         self.knows_leader = "leader-command" in self.values
         self.start_seconds = int(self.value("start-seconds", str(self.start_seconds)))
         self.call_seconds = int(self.value("call-seconds", str(self.call_seconds)))

@@ -66,13 +66,18 @@ def replies_of_the_absent(operations: list[Operation], nodes: dict[str, Any], ne
                               operation)
 
 
+def newest_value(read: Operation) -> object:
+    """A transaction reads a list, in which a space ends each element."""
+    return read["out"][:-1].rpartition(" ")[2] + " " if "tx" in read and read.get("out") else read.get("out")
+
+
 def values_across_cuts(operations: list[Operation], nodes: dict[str, Any], network: Timeline[Barriers]
                        ) -> Iterator[str]:
     """Values that were written and read within one partition, at servers that no path connected. Values are unique."""
     writes = {(write["k"], write["v"]): write for write in operations if "v" in write and write.get("via") in nodes}
     servers = [node.number for node in nodes.values()]
     for read in operations:
-        if (write := writes.get((read["k"], read.get("out")))) and read.get("via") in nodes:
+        if (write := writes.get((read["k"], newest_value(read)))) and read.get("via") in nodes:
             source, destination = nodes[write["via"]].number, nodes[read["via"]].number
             barriers = network.throughout(write["t0"], read["t1"]) if write["t0"] < read["t1"] else None
             if barriers and destination not in reachable(source, servers, barriers):

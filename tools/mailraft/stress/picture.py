@@ -20,7 +20,10 @@ rect.fault { fill: var(--dim); opacity: .16; } .work { fill: var(--work); } .los
 .hit { fill: var(--fault); fill-opacity: .22; stroke: var(--fault); } a { color: inherit; }
 .mark { fill: var(--ink); stroke: var(--paper); } .marked { stroke: var(--ink); stroke-width: 2; }
 text.label { font-weight: 700; paint-order: stroke; stroke: var(--paper); stroke-width: 3; }
-.grid { stroke: var(--line); }
+.grid { stroke: var(--line); } h2 { font-size: 19px; margin-top: 28px; }
+.cycle rect { fill: none; stroke: var(--dim); } .cycle text { font-size: 13px; } .cycle .name { font-weight: 700; }
+.cycle .step { font: 12px ui-monospace, "DejaVu Sans Mono", monospace; } .verb { text-anchor: middle; }
+.arrow path { fill: none; stroke: var(--fault); stroke-width: 2; } .arrow .head { fill: var(--fault); stroke: none; }
 </style></head><body>
 %s
 </body></html>

@@ -1,7 +1,8 @@
 """Runs one command of a target, and adopts every process that the command leaves behind: reaper.py MARK JSON
 
 MARK is only there for the guard, which finds reapers by their command lines. JSON has the command's `words`, its
-`identity` as options of Popen, `may_daemonise`, and a descriptor `started` to close once the command runs.
+`identity` as options of Popen, `may_daemonise`, and a descriptor `started` to close once the command runs. With a
+descriptor `held`, the reaper can hold the command's syncs (held_syncs.py).
 
 If the command may daemonise and exits with status 0, the reaper exits when and as the last process does. Otherwise it
 kills the remaining processes, and exits as the command did. SIGTERM makes it kill all of them."""
@@ -17,7 +18,7 @@ from typing import NoReturn
 
 if __name__ == "__main__":
     sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__)))))
-from mailraft.stress import process_tree  # noqa: E402
+from mailraft.stress import held_syncs, process_tree  # noqa: E402
 
 PR_SET_CHILD_SUBREAPER = 36
 SIGNALS = {signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP}
@@ -65,9 +66,12 @@ def main() -> None:
     order = json.loads(sys.argv[2])
     if ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
         sys.exit("raftstress: this kernel does not support PR_SET_CHILD_SUBREAPER")
-    mask = signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
+    mask = signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS | {held_syncs.HOLD})
+    listener = held_syncs.install() if "held" in order else None
     command = subprocess.Popen(order["words"], start_new_session=True, **order["identity"],
                                preexec_fn=lambda: signal.pthread_sigmask(signal.SIG_SETMASK, mask))
+    if listener is not None:
+        held_syncs.serve(listener, order["held"])
     os.close(order["started"])
     code = wait(command.pid, order["may_daemonise"])
     kill_all()

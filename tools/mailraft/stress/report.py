@@ -6,6 +6,7 @@ import json
 from mailraft.harness import history
 from mailraft.stress import checks, counterexample, picture, summary
 from mailraft.stress.summary import TITLES
+from mailraft.stress.transactions.explanation import Explanation
 
 WRITES = {"set", "append", "cas", "incr", "del"}
 
@@ -30,6 +31,7 @@ class Report:
                       key=lambda o: o["t1"])
         self.done, self.system = done, run.system()
         self.counterexamples = counterexample.Counterexamples(run)
+        self.explanations = [words for _, _, words in run.verdicts if isinstance(words, Explanation)]
         begins = [run.began_ns] + [fault.began_ns for fault in run.faults if fault.first]
         self.phases = [Phase(a, max(a, b), done) for a, b in zip(begins, begins[1:] + [run.healed_ns])]
 
@@ -77,7 +79,7 @@ class Report:
         for number, fault in enumerate(self.run.faults, 1):
             felt = self.felt(next(phases)) if fault.first else ("", "", "")  # they are felt together
             rows.append(("%d, at %.1f s" % (number, (fault.began_ns - self.run.began_ns) / 1e9),
-                         fault.words, fault.proof or "none", *felt))
+                         fault.words, "; ".join(filter(None, (fault.proof or "none", fault.failover))), *felt))
         yield ("phase", "fault", "effect", "longest time without a write", "operations/s",
                "latency: p50, p99"), rows
         if self.run.faults:
@@ -111,13 +113,16 @@ class Report:
         lines = ["# " + self.title(), "", summary.text(self.summary())]
         for table in (*self.tables(), *self.counterexamples.tables()):
             lines += ["", *summary.markdown_table(*table)]
+        for explanation in self.explanations:
+            lines += explanation.markdown()
         for title, words in self.evidence():
             lines += ["", summary.text(title), "", *("    " + line for line in words.split("\n"))]
         return "\n".join(lines + ["", "Repeat it: `%s`" % self.command])
 
     def page(self):
         parts = ["<h1>%s</h1><p>%s</p>" % (html.escape(self.title()), html.escape(self.summary())),
-                 self.chart(), *(summary.html_table(*table) for table in self.counterexamples.tables())]
+                 self.chart(), *(explanation.page() for explanation in self.explanations),
+                 *(summary.html_table(*table) for table in self.counterexamples.tables())]
         parts += ["<p>%s</p><pre>%s</pre>" % (html.escape(title), html.escape(words))
                   for title, words in self.evidence()]
         parts += [summary.html_table(*table) for table in self.tables()]

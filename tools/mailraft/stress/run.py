@@ -10,6 +10,7 @@ import threading
 import time
 import traceback
 from multiprocessing.pool import ThreadPool
+from typing import Any
 
 from mailraft.harness import history, inputs, resp, scenario, start_module
 from mailraft.harness.patience import NotSetUp, Patience, Stuck
@@ -107,6 +108,7 @@ class Fault:
         self.name, self.target, self.first = name, target, first
         self.words, self.proof = "", None
         self.excuse = ""  # why there is no proof
+        self.failover = ""  # the evidence of one, if the fault must cause it
         self.hit = set()  # IDs of the affected servers
         self.service = None  # what a partition pattern has measured
         self.began_ns, self.ended_ns = history.now_ns(), None
@@ -269,8 +271,7 @@ class Run:
                 going_on.append((fault, one))
                 self.faults.append(fault)
                 self.say(fault.words)
-            self.pass_time(self.options.interval, " + ".join(fault.words for fault, _ in going_on),
-                           [one.go_on for _, one in going_on])
+            self.sustain(going_on)
             if "partition" in names and self.cluster.leader() is None:
                 self.note_outage(" + ".join(fault.words for fault, _ in going_on))
             if self.options.why:
@@ -290,6 +291,11 @@ class Run:
             self.clients.tell(self.cluster.servers)
             for fault, one in going_on:
                 fault.service = one.aftermath()
+
+    def sustain(self, going_on: list[tuple[Fault, Any]]) -> None:
+        """Lets faults last. Each comes with its nemesis."""
+        self.pass_time(self.options.interval, " + ".join(fault.words for fault, _ in going_on),
+                       [one.go_on for _, one in going_on])
 
     def note_outage(self, fault: str) -> None:
         self.outages.append((fault, "\n".join(self.ask_why()) or "raftctl why did not reply"))

@@ -5,6 +5,9 @@ from typing import Any, Protocol
 
 from mailraft.harness import resp
 
+STRICT = "strictly serializable"
+ISOLATION_LEVELS = ("read committed", "snapshot isolation", "serializable", STRICT)
+
 
 class Store(Protocol):
     """A client connection. Its methods raise OSError or resp.Refusal."""
@@ -51,13 +54,20 @@ class Target:
     directory: str | None = None  # where its commands run; None: in the node's data directory
     user = ""  # runs its commands; "": this process's user
     knows_leader = True  # otherwise every node that accepts a write counts as a leader
+    fails_over = True  # whether another server takes over from a failed leader without an operator
     has_cas = False  # whether its stores have cas(key, old, new), which returns whether it wrote
+    isolation = STRICT  # that its transactions promise, if its stores have transact(steps)
     start_seconds = 60  # the limit for starting the cluster
     call_seconds = 1  # the timeout of a client's operation
     retry_seconds = 0.05  # a client's pause after an error
 
     def __init__(self, build: str, settings: list[str]) -> None:
         self.build, self.given = build, settings
+
+    @property
+    def is_linearizable(self) -> bool:
+        """Weaker isolation allows stale reads of single keys too."""
+        return self.isolation == STRICT
 
     def version(self) -> str:
         return ""

@@ -16,7 +16,7 @@ from typing import Any, Callable
 
 from mailraft.harness import resp
 from mailraft.harness.patience import ANSWER_SECONDS, NotSetUp, Patience, Stuck
-from mailraft.stress import guard, hosts, interrupts, loop_disk, process_tree
+from mailraft.stress import guard, held_syncs, hosts, interrupts, loop_disk, process_tree
 from mailraft.stress.evidence import Timeline
 from mailraft.stress.servers import Cluster, Server
 from mailraft.stress.systems import Mailraft
@@ -38,6 +38,7 @@ class Node(Server):
         os.mkdir(self.data)
         self.disk = None  # the preloaded library works only for raftd
         self.loop_disk = loop_disk.LoopDisk(f"{cluster.images}/{number}", self.data) if cluster.images else None
+        self.held = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC) if self.loop_disk else ()  # a byte for each held sync
         self.environment = {"no_proxy": "*", "NO_PROXY": "*",
                             "PATH": os.environ.get("PATH", os.defpath) + os.pathsep + cluster.build}
         self.identity: dict[str, Any] = {}  # options of Popen
@@ -49,11 +50,12 @@ class Node(Server):
         """Returns the reaper once the command runs, so that no fault can miss the command."""
         ours, theirs = os.pipe()
         order = {"words": ["/bin/sh", "-c", *shell_words], "identity": self.identity, "may_daemonise": may_daemonise,
-                 "started": theirs}
+                 "started": theirs, **({"held": self.held[1]} if self.held else {})}
         with open(ours, "rb") as started, interrupts.deferred():
             with open(theirs, "wb"), self.cluster.network.place(self):
-                self.spawn([sys.executable, "-IBS", REAPER, self.cluster.mark, json.dumps(order)], pass_fds=[theirs],
-                           cwd=self.cluster.target.directory or self.data, start_new_session=True, preexec_fn=None)
+                self.spawn([sys.executable, "-IBS", REAPER, self.cluster.mark, json.dumps(order)],
+                           pass_fds=[theirs, *self.held[1:]], cwd=self.cluster.target.directory or self.data,
+                           start_new_session=True, preexec_fn=None)
             self.reapers.append(self.popen)
             started.read()
         return self.popen
@@ -66,6 +68,17 @@ class Node(Server):
 
     def count_processes(self) -> int:
         return len(self.pids())
+
+    def hold_syncs(self) -> None:
+        """Until its processes are killed."""
+        process_tree.send(self.roots(), held_syncs.HOLD)
+
+    def count_held_syncs(self) -> int:
+        """Since the last call."""
+        with contextlib.suppress(BlockingIOError):
+            for pipe in self.held[:1]:
+                return len(os.read(pipe, 1 << 16))
+        return 0
 
     def is_stopped(self) -> bool:
         pids = self.pids()
@@ -151,6 +164,10 @@ class TargetCluster(Cluster):
         if can_lose_power:
             os.mkdir(self.images)
             loop_disk.enter_mount_namespace()
+            try:
+                held_syncs.try_out()
+            except OSError as error:
+                raise loop_disk.Missing(f"syncs cannot be held ({error})") from None
         self.changes: list[tuple[int, Node, int, bool]] = []
         self.over = threading.Event()
         super().__init__(os.path.join(directory, "cluster"), build, count, "", [], "netns")

@@ -15,15 +15,17 @@ from typing import Any
 
 from mailraft.harness import history, resp
 from mailraft.harness.patience import ANSWER_SECONDS, Patience, Stuck
-from mailraft.stress import checks, contention, evidence, power
+from mailraft.stress import checks, contention, evidence, failover, power
 from mailraft.stress.adapters.processes import tail
 from mailraft.stress.counterexample import Finding, finding, steps_of
-from mailraft.stress.run import OPERATIONS_A_KEY, Run
+from mailraft.stress.partitions.fault import PatternPartition
+from mailraft.stress.run import OPERATIONS_A_KEY, Fault, Run
 from mailraft.stress.target import Store
 from mailraft.stress.target_cluster import TargetCluster
 
 FAULTS = ("kill", "crashes", "pause", "stutter", "partition", "flap", "stall", "delay", "loss", "duplicate", "reorder",
           "reset", "vanish", "power")
+OUTAGES = ("kill", "pause", "partition", "stall", "vanish", "power")  # the faults that make a host useless throughout
 REPLICA_SECONDS = 10
 INSERTED = "insert"  # the prefix of keys
 Operation = dict[str, Any]
@@ -70,6 +72,15 @@ def stale_reads(operations: list[Operation]) -> tuple[list[Example], int]:
     return stale, len(reads)
 
 
+def count_reads_after_writes(operations: list[Operation]) -> int:
+    """The register reads that began after a write to their key was acknowledged. No others can be stale."""
+    written: dict[str, float] = collections.defaultdict(lambda: math.inf)
+    for write in acknowledged(operations, "set"):
+        written[write["k"]] = min(written[write["k"]], write["t1"])
+    return sum(written[read["k"]] < read["t0"] for read in acknowledged(operations, "get")
+               if not read["k"].startswith(INSERTED))
+
+
 def first_of(examples: list[Example], sentence: str) -> list[str]:
     return [finding(f"{len(examples)} of {sentence} {example[0]['k']}", *example) for example in examples[:1]]
 
@@ -83,12 +94,16 @@ class Clients:
         self.first_contender = options.clients + len(cluster.servers)  # the last ones before it only read
         self.contenders = contention.CONTENDERS_A_NODE * len(cluster.servers) * cluster.target.has_cas
         self.rate = options.rate * (1 - contention.SHARE * cluster.target.has_cas)  # of the other clients
-        numbers = range(self.first_contender + self.contenders)
+        numbers = range(self.count_threads())
         self.counts = [dict.fromkeys((resp.DONE, resp.UNKNOWN, resp.REFUSED), 0) for _ in numbers]
         self.finished: list[int] = []
+        self.writes = collections.deque([0] * options.clients, options.clients)  # t0 of the latest successes
         self.threads = [threading.Thread(target=self.work, args=(number,), daemon=True) for number in numbers]
         for thread in self.threads:
             thread.start()
+
+    def count_threads(self) -> int:
+        return int(self.first_contender + self.contenders)
 
     def total(self) -> tuple[int, ...]:
         return tuple(map(sum, zip(*(counts.values() for counts in self.counts))))
@@ -155,10 +170,14 @@ class Clients:
         except OSError:
             status = resp.UNKNOWN
         recorder.add(client, operation, t0, status, value)
+        if status == resp.DONE and operation[0] == "set":
+            self.writes.append(t0)
         return status, value
 
 
 class TargetRun(Run):
+    clients: Any  # None until the cluster has started
+
     def make_cluster(self) -> TargetCluster:
         return TargetCluster(self.directory, self.options.build, self.options.servers, self.options.system,
                              self.cuts_power())
@@ -171,6 +190,41 @@ class TargetRun(Run):
 
     def start_clients(self) -> None:
         self.clients = Clients(self.options, self.cluster, os.path.join(self.directory, "clients"))
+
+    def play(self, chosen: dict[str, str]) -> None:
+        """A fault tests nothing while the clients still wait for their timeouts from the last one."""
+        since = max((fault.ended_ns for fault in self.faults), default=0)
+        patience = Patience(self.progress_limit())
+        while self.clients.writes[0] <= since and patience.is_left():
+            self.show("waiting for the clients' writes")
+        is_idle = self.clients.writes[-1] <= since
+        super().play(chosen)
+        if is_idle:
+            self.faults[-1].excuse = f"no client's write was acknowledged in the {self.progress_limit():g} s before it"
+
+    def needs_failover(self, fault: Fault, one: Any) -> bool:
+        if len(self.cluster.servers) < 3 or not self.cluster.target.fails_over:
+            return False
+        if isinstance(one, PatternPartition):
+            return one.isolates_leader()
+        return fault.name in OUTAGES and fault.target in ("leader", "minority") and len(one.hit) == 1
+
+    def sustain(self, going_on: list[tuple[Fault, Any]]) -> None:
+        """A fault of the leader alone must show a failover. Until then, stalled links deliver nothing."""
+        fault, one = going_on[0]
+        if len(going_on) > 1 or not self.needs_failover(fault, one):
+            super().sustain(going_on)
+            return
+        leader = {one.nodes[1].number} if isinstance(one, PatternPartition) else one.hit
+        others = [node for node in self.cluster.servers if node.number not in leader]
+        limit = self.options.interval if self.options.has_interval else failover.LIMIT_SECONDS
+        excuse, one.excuse = one.excuse, failover.advice(self.options.has_interval)
+        with contextlib.closing(failover.Watch(self.cluster.target, others)) as watch:
+            while not watch.proof and time.monotonic() < watch.began + limit:
+                self.pass_time(0.1, fault.words)
+        if watch.proof:
+            fault.failover, one.excuse = watch.proof, excuse
+        self.pass_time(watch.began + self.options.interval - time.monotonic(), fault.words, [one.go_on])
 
     def rest(self) -> None:
         """Every system meets every fault in a healthy state, however long its recovery takes."""
@@ -246,7 +300,8 @@ class TargetRun(Run):
         self.check([self.progress])
 
     def check_history(self) -> list[Any]:
-        (lost, partial, inserts), (stale, reads) = missing_writes(self.operations), stale_reads(self.operations)
+        operations = [operation for operation in self.operations if "tx" not in operation]
+        (lost, partial, inserts), (stale, reads) = missing_writes(operations), stale_reads(operations)
         self.measures = {"lost": len(lost), "partial": len(partial), "inserts": inserts, "stale": len(stale),
                          "reads": reads}
         return [checks.linearizable(self.options.build, self.history, self.began_ns),
@@ -255,8 +310,8 @@ class TargetRun(Run):
                 checks.decided(checks.NONE_STALE,
                                first_of(stale, f"{reads} reads, such as one of")
                                + first_of(partial, f"{inserts} inserted keys are missing on some servers, such as"),
-                               reads, f"{reads} reads"),
-                *([contention.one_winner(self.operations)] if self.cluster.target.has_cas else [])]
+                               count_reads_after_writes(operations), f"{reads} reads"),
+                *([contention.one_winner(operations)] if self.cluster.target.has_cas else [])]
 
     def complaints(self) -> list[Any]:
         return []

@@ -20,7 +20,8 @@ from typing import Any
 
 REQUIRED = {"connect": ("node",), "get": ("client", "key"), "set": ("client", "key", "value")}
 OPTIONAL = {"setup": ("client", "nodes"), "ready": ("client",), "leads": ("client",), "strong_get": ("client", "key"),
-            "not_executed": ("error",), "cas": ("client", "key", "old", "new")}
+            "not_executed": ("error",), "cas": ("client", "key", "old", "new"), "transact": ("client", "steps")}
+OPERATIONS = ("get", "strong_get", "set", "cas", "transact")
 # If the adapter's own code raises one of these, the system under test is not to blame.
 MISTAKES = (NameError, UnboundLocalError, AttributeError, TypeError, KeyError, IndexError, ZeroDivisionError,
             AssertionError, NotImplementedError, ImportError, ModuleNotFoundError)
@@ -64,14 +65,29 @@ def load(path: str) -> dict[str, Any]:
     return functions
 
 
+def checked_text(name: str, value: object) -> str | None:
+    """Bytes become the characters with their codes."""
+    if isinstance(value, str):
+        value = value.encode("utf-8", "replace")
+    if not (value is None or isinstance(value, (bytes, bytearray, memoryview))):
+        raise Mistake(f"{name}() returned {value!r:.100}; it must return str or bytes, or None for a missing key")
+    return None if value is None else bytes(value).decode("latin-1")
+
+
+def checked_reads(steps: list[tuple[str, ...]], reads: object) -> list[str | None]:
+    """A read may be a list of the appended values."""
+    count = sum(step[0] == "read" for step in steps)
+    if not isinstance(reads, (list, tuple)) or len(reads) != count:
+        raise Mistake(f"transact() returned {reads!r:.100} for {steps}; it must return a list with one item for each "
+                      "read, and raise an exception unless the transaction has committed")
+    return ["".join(checked_text("transact", part) or "" for part in (read if isinstance(read, list) else [read]))
+            or None for read in reads]
+
+
 def checked(name: str, value: object) -> object:
-    """The result of a function, for JSON. Bytes become the characters with their codes."""
+    """The result of a function, for JSON."""
     if name in ("get", "strong_get"):
-        if isinstance(value, str):
-            value = value.encode("utf-8", "replace")
-        if not (value is None or isinstance(value, (bytes, bytearray, memoryview))):
-            raise Mistake(f"{name}() returned {value!r:.100}; it must return str or bytes, or None for a missing key")
-        return None if value is None else bytes(value).decode("latin-1")
+        return checked_text(name, value)
     if name in ("ready", "leads", "not_executed", "cas"):
         if not isinstance(value, bool):
             raise Mistake(f"{name}() returned {value!r:.100}; it must return True or False")
@@ -101,6 +117,9 @@ class Session:
         if name == "connect":
             self.client = self.invoke(name, types.SimpleNamespace(**arguments[0]))
             return checked(name, self.client)
+        if name == "transact":
+            steps = [tuple(step) for step in arguments[0]]
+            return checked_reads(steps, self.invoke(name, self.client, list(steps)))
         if name == "setup":
             arguments = [[types.SimpleNamespace(**node) for node in arguments[0]]]
         return checked(name, self.invoke(name, self.client, *arguments))
@@ -117,7 +136,7 @@ class Session:
                 if self.is_mistake(error):
                     raise
                 failure, text = error, trace(error)
-            is_asked = name in ("get", "strong_get", "set", "cas") and "not_executed" in self.functions
+            is_asked = name in OPERATIONS and "not_executed" in self.functions
             name = "not_executed"
             return {"error": summary(failure), "trace": text,
                     "not_executed": is_asked and checked(name, self.invoke(name, failure))}

@@ -3,9 +3,8 @@ from typing import Any, Callable
 
 from mailraft.harness.patience import NotSetUp
 from mailraft.stress import checks
+from mailraft.stress.adapters.host import OPERATIONS
 from mailraft.stress.target_run import TargetRun, acknowledged
-
-OPERATIONS = ("get", "set", "strong_get", "cas")
 
 
 class AdapterRun(TargetRun):

@@ -14,7 +14,7 @@ from mailraft.stress import description
 from mailraft.stress.adapters.processes import NOT_EXECUTED, Connection, Host, Missing, NotExecuted
 from mailraft.stress.target import Store, Target
 
-IDLE_MAX = 4  # connections to each node
+IDLE_MAX = 8  # connections to each node
 REFUSING_SECONDS = 2  # a connection that gets only refusals is replaced after this long
 
 
@@ -45,6 +45,9 @@ class AdapterStore:
 
     def cas(self, key: str, old: str, new: str) -> bool:
         return bool(self.write("cas", key, old, new))
+
+    def transact(self, steps: list[tuple[str, str, str | None]]) -> list[str | None]:
+        return list(self.connection.call("transact", self.seconds, steps))
 
     def write(self, function: str, key: str, *values: str) -> object:
         try:
@@ -79,6 +82,10 @@ class Adapted(description.Described):
             self.close()
         self.knows_leader = "leads" in self.host.functions
         self.has_cas = "cas" in self.host.functions
+        self.has_transactions = "transact" in self.host.functions
+        if "isolation" in values and not self.has_transactions:
+            raise inputs.BadInput(f'{path}: isolation applies only to transactions; add "def transact(client, steps)" '
+                                  f"to {self.adapter}")
         self.source = inputs.read_text(self.adapter, 1)
 
     def open(self, directory: str) -> None:
@@ -155,6 +162,18 @@ class Adapted(description.Described):
                         raise ConnectionError(f"{read}() returned {found!r} instead of {expected!r} for a key {what}")
         if self.has_cas:
             self.try_out_cas(node, seconds, first, missing)
+        if self.has_transactions:
+            self.try_out_transact(node, seconds, missing)
+
+    def try_out_transact(self, node: Any, seconds: float, missing: str) -> None:
+        key = missing + ".list"
+        for steps, expected in (([("append", key, "1,")], []), ([("append", key, "2,")], []),
+                                ([("read", key, None), ("read", missing, None)], ["1,2,", None])):
+            with contextlib.closing(self.new_connection(node)) as connection:
+                if (found := connection.call("transact", seconds, steps)) != expected:
+                    raise ConnectionError(f"transact() read {found!r} instead of {expected!r}, for a key with two "
+                                          "appends and one without any")
+            time.sleep(self.retry_seconds)  # reads need not be fresh
 
     def try_out_cas(self, node: Any, seconds: float, key: str, missing: str) -> None:
         """`key` holds 2.20. Each call has a new connection, to show that the previous one has committed."""

@@ -81,6 +81,11 @@ class PatternPartition(OnNetwork):
         roles = "" if order == sorted(order) else f" (its servers are {', '.join(map(str, order))} here)"
         return f"partition, {self.pattern.shape or 'pattern'} {target}{roles}"
 
+    def isolates_leader(self) -> bool:
+        """Whether the leader has no link left, while the others can elect a new one."""
+        links = [pair for server in self.nodes if server != 1 for pair in ([1, server], [server, 1])]
+        return self.pattern.must_serve and not self.pattern.mtu and all(pair in self.pattern.cut for pair in links)
+
     def leader(self) -> int:
         """0 if there is none. Without terms, a new leader counts before the old one."""
         terms = self.cluster.claims()

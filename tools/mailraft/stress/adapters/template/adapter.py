@@ -36,8 +36,18 @@ def cas(client: Any, key: str, old: str, new: str) -> bool:
     return bool(client.execute_command("SET", key, new, "IFEQ", old))
 
 
+def transact(client: Any, steps: list[tuple[str, str, Any]]) -> list[Any]:
+    """Runs ("read", key, None) and ("append", key, value) steps as one transaction, and returns the reads.
+
+    The target states the isolation that the system promises. Delete this function if it has no transactions."""
+    transaction = client.pipeline()  # MULTI and EXEC
+    for kind, key, value in steps:
+        transaction.execute_command(*(("GET", key) if kind == "read" else ("APPEND", key, value)))
+    return [reply for step, reply in zip(steps, transaction.execute()) if step[0] == "read"]
+
+
 def not_executed(error: Exception) -> bool:
-    """Whether the system guarantees that the failed get, set or cas had no effect. If in doubt, return False."""
+    """Whether the system guarantees that the failed operation had no effect. If in doubt, return False."""
     return isinstance(error, redis.exceptions.ClusterDownError) or (
         isinstance(error, redis.ResponseError) and str(error).startswith(("CLUSTERDOWN", "BUSY", "TRYAGAIN")))
 

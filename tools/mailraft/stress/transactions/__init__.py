@@ -1,0 +1,1 @@
+"""Tests the transactions of a system whose adapter has transact()."""
