@@ -269,5 +269,5 @@ def test_a_copy_whose_followers_reply_before_they_sync_is_caught(tree):
                    "storage_sync(&server->storage);\n")
     assert text.count(sending) == 1
     build({path: (None, text.replace(sending, others_wait + sending))}, tree, tree / "build/release/primer")
-    status, text = stress(tree, "power:all", "--rounds", "48", "--interval", "0.2s")
+    status, text = stress(tree, "power:all", "--rounds", "24", "--interval", "0.2s")
     assert status == 1 and "| the history is linearizable | BROKEN |" in text, text

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from mailraft.harness.patience import NotSetUp
-from mailraft.stress import interrupts
+from mailraft.stress import interrupts, recovery
 from mailraft.stress.nemesis import Nemesis, numbers
 
 LIMITS = ("What power loss cannot show",
@@ -21,6 +21,7 @@ LIMITS = ("What power loss cannot show",
           "Not held are writes with O_SYNC, O_DSYNC or RWF_DSYNC, and syncs through io_uring or Linux AIO.\n"
           "Files outside {data} lose nothing.")
 HOLD_SECONDS = 0.1
+HEAD_START_SECONDS = 2  # at most, of the others before a leader whose syncs were not held
 VOLATILE = ("/proc/", "/sys/", "/dev/", "/tmp/hsperfdata_")  # the last has the counters of every Java process
 
 
@@ -62,7 +63,7 @@ class Power(Nemesis):
         self.storers = self.cluster.servers if target == "one" else victims
         # A leader that waits for its own sync would hide followers that do not wait for theirs.
         is_leader_spared = self.dice.randrange(2) and len(victims) > 1
-        spared = self.cluster.leader() if is_leader_spared else None
+        spared = self.spared = self.cluster.leader() if is_leader_spared else None
         with interrupts.deferred():  # a server must never resume on a disk that was shut down
             for victim in victims:
                 if victim is not spared:
@@ -107,6 +108,13 @@ class Power(Nemesis):
         return proof + (f" (not held: {', '.join(unheld)})" if unheld else "") if victims and not self.excuse else None
 
     def end(self) -> str | None:
+        """If a leader that has synced everything were elected again, it would repair its followers."""
         self.cluster.network.heal()
+        others = [node for node in self.cluster.servers if node is not self.spared]
+        if self.spared and len(others) > 1 and self.cluster.target.fails_over:
+            for node in others:
+                if node.process is None:
+                    node.start()
+            recovery.first_write(others, self.cluster.write, HEAD_START_SECONDS)
         self.cluster.start_all()
         return self.proof
