@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/backup_date.h"
 #include "common/clock.h"
 #include "common/crc32c.h"
 #include "common/permissions.h"
@@ -237,30 +238,35 @@ static void path_split(const char *path, char directory[PATH_BYTES], const char 
                        path);
 }
 
+/* A backup in memory. */
+struct tried_backup {
+    struct machine *machine;
+    u64 time_ns; /* of its last entry */
+    struct snapshot_info info;
+};
+
 static bool try_head(void *context, const struct snapshot_head *head)
 {
-    (void)context;
-    (void)head;
+    struct tried_backup *backup = context;
+    backup->time_ns = head->time_ns;
     return true;
 }
 
 static bool try_piece(void *context, const u8 *data, size_t size)
 {
-    struct machine *machine = context;
-    return machine->ops->restore(machine, data, size);
+    const struct tried_backup *backup = context;
+    return backup->machine->ops->restore(backup->machine, data, size);
 }
 
 /* Whether it is a whole snapshot of this machine's state, which is tried out. */
-static enum error_code try_snapshot(const struct machine *empty, struct vfs *vfs, const char *path,
-                                    struct snapshot_info *info, struct error *error)
+static enum error_code try_snapshot(struct vfs *vfs, const char *path, struct tried_backup *backup,
+                                    struct error *error)
 {
-    struct machine *machine = empty->ops->create_empty(empty);
-    const struct snapshot_taker taker = {try_head, try_piece, machine};
-    enum error_code code = snapshot_load_file(vfs, path, &taker, info, error);
-    if (code == ERROR_NONE && !machine->ops->restore_end(machine))
+    const struct snapshot_taker taker = {try_head, try_piece, backup};
+    enum error_code code = snapshot_load_file(vfs, path, &taker, &backup->info, error);
+    if (code == ERROR_NONE && !backup->machine->ops->restore_end(backup->machine))
         code = error_set(error, ERROR_CORRUPT,
                          "%s: corrupt: the loaded state differs from the saved state", path);
-    machine->ops->destroy(machine);
     return code;
 }
 
@@ -279,29 +285,54 @@ static u64 recovery_index(const struct making *making, u64 last_index)
     return index;
 }
 
-static enum error_code restore_from(struct making *making, struct vfs *from, const char *name,
-                                    struct error *error)
+/* What to subtract from TTLs and sessions. By default, the first leader then subtracts any further
+ * time since the backup's anchor (rules/time/outages.h). */
+static u64 age_of_backup_ms(const struct making *making)
 {
+    struct backup_date date;
+    if (making->age_ms != 0 || making->empty->ops->anchor == NULL ||
+        !backup_date_read(making->from, &date) || !date.is_stored)
+        return making->age_ms;
+    u64 now_ms = clock_wall_ns() / NS_PER_MS;
+    return now_ms - u64_min(now_ms, date.date_ms);
+}
+
+/* An explicit age is the whole age, so the anchor must go. */
+static bool must_drop_anchor(const struct making *making, const struct machine *machine)
+{
+    return making->age_ms != 0 && machine->ops->anchor != NULL &&
+           machine->ops->anchor(machine).date_ms != 0;
+}
+
+static enum error_code restore_tried(struct making *making, struct vfs *from, const char *name,
+                                     const struct tried_backup *backup, struct error *error)
+{
+    const struct snapshot_info info = backup->info;
+    u64 age_ms = age_of_backup_ms(making);
     const struct settings_values *values = &making->settings->values;
     struct metadata identity = new_identity(making);
     struct configuration configuration = new_configuration(&values->configuration, &identity);
     char source[PATH_MAX];
     struct storage_options options = {.segment_bytes = values->server.segment_bytes,
-                                      .restore_age_ns = making->age_ms * NS_PER_MS,
+                                      .restore_age_ns = age_ms * NS_PER_MS,
                                       .source_name = source_entry(making, source)};
-    struct snapshot_info info;
-    enum error_code code = try_snapshot(making->empty, from, name, &info, error);
-    if (code != ERROR_NONE)
-        return snapshot_explain_foreign(from, name, error);
     configuration.index = recovery_index(making, info.last.index);
     u8 checksum[sizeof(info.checksum)];
     store_u32(checksum, info.checksum);
     identity.origin.restore_id = crc32c(identity.seed_crc, checksum, sizeof(checksum)) | 1;
     identity.origin.provisional_index = configuration.index;
-    code = open_new_directory(making, error);
-    if (code == ERROR_NONE)
+    enum error_code code = ERROR_NONE;
+    if (must_drop_anchor(making, backup->machine)) {
+        struct snapshot_head head = {.last = {.term = info.last.term, .index = configuration.index},
+                                     .time_ns = backup->time_ns + options.restore_age_ns,
+                                     .configuration = configuration};
+        identity.current_term = info.last.term;
+        kv_forget_anchor(backup->machine);
+        code = found_with_state(making, &identity, &head, backup->machine, error);
+    } else if ((code = open_new_directory(making, error)) == ERROR_NONE) {
         code = storage_restore(making->vfs, &options, &identity, &configuration, from, name, &info,
                                error);
+    }
     if (code == ERROR_NONE)
         buffer_append_format(
             making->told,
@@ -309,9 +340,20 @@ static enum error_code restore_from(struct making *making, struct vfs *from, con
             ") with the state of entry %" PRIu64 " in %s%s\n",
             making->data, making->self->id, values->cluster_id, configuration.incarnation,
             info.last.index, making->from, about_others(&configuration));
-    if (code == ERROR_NONE && making->age_ms != 0)
+    if (code == ERROR_NONE && age_ms >= 1000)
         buffer_append_format(making->told, "Every TTL and session is shortened by %" PRIu64 " s.\n",
-                             making->age_ms / 1000);
+                             age_ms / 1000);
+    return code;
+}
+
+static enum error_code restore_from(struct making *making, struct vfs *from, const char *name,
+                                    struct error *error)
+{
+    struct tried_backup backup = {.machine = making->empty->ops->create_empty(making->empty)};
+    enum error_code code = try_snapshot(from, name, &backup, error) == ERROR_NONE
+                               ? restore_tried(making, from, name, &backup, error)
+                               : snapshot_explain_foreign(from, name, error);
+    backup.machine->ops->destroy(backup.machine);
     return code;
 }
 

@@ -115,8 +115,9 @@ static const struct argp_option argp_options[] = {
      "configuration file",
      0},
     {"subtract-age", OPTION_SUBTRACT_AGE, "AGE", 0,
-     "with --restore, shorten every TTL by the backup's age: a duration such as 36h, or 'file' for "
-     "the time since the backup was taken (default: TTLs resume where they were)",
+     "with --restore, shorten every TTL by this duration, such as 36h, or with 'file' by the "
+     "file's "
+     "age; 0s resumes them where they were (default: the time since the backup was taken)",
      0},
     {"force-new-cluster", OPTION_FORCE_NEW_CLUSTER, "DIR", 0,
      "after permanent loss of a majority, create a one-server cluster from the old data directory "
@@ -177,7 +178,7 @@ static void resolve_age(struct arguments *arguments, const struct argp_state *st
         age_ns = file_age_ns(arguments->restore, state);
     else if (!quantity_parse_duration(text, &age_ns))
         argp_error(state, "--subtract-age %s: expected a duration such as 36h, or 'file'", text);
-    arguments->restore_age_ms = age_ns / NS_PER_MS;
+    arguments->restore_age_ms = u64_max(age_ns / NS_PER_MS, 1); /* 0 selects the default */
 }
 
 static void check_ways(const struct arguments *arguments, const struct argp_state *state)

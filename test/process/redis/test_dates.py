@@ -52,7 +52,7 @@ class Dates(Case):
         times = wait_until("the leader stays", times_of_one_term)
         self.assertEqual([pair for pair in zip(times, times[1:]) if pair[0] >= pair[1]][:3], [])
 
-    def test_a_restore_can_subtract_the_age_of_the_backup(self):
+    def test_a_restore_subtracts_the_age_of_the_backup(self):
         old = self.cluster(1, name="old").start()
         client = old[1].client()
         client.set("hour", 1, ex=3600)
@@ -61,8 +61,8 @@ class Dates(Case):
         code, text = run(RAFTCTL, "--config", old.config, "backup", path)
         self.assertEqual(code, 0, text)
         set_date(path, time.time() - 7200)
-        for number, (options, age) in enumerate([((), 0), (("--subtract-age", "file"), 7200),
-                                                 (("--subtract-age", "5h"), 18000)]):
+        for number, (options, age) in enumerate([((), 7200), (("--subtract-age", "file"), 7200),
+                                                 (("--subtract-age", "5h"), 18000), (("--subtract-age", "0s"), 0)]):
             server = self.cluster(1, name=f"new{number}")[1]
             code, text = run(*server.words("--restore", path, *options))
             self.assertEqual(code, 0, text)

@@ -46,6 +46,8 @@ class StoredData(Case):
         cluster = fixture_cluster(self.cluster(), level, scripts, version)
         subprocess.run(["tar", "--no-same-owner", "-xf", fixture_file(level, scripts, version)],
                        cwd=cluster.directory, check=True)
+        with open(cluster.config, "a") as config:  # the fixture's TTLs must not depend on its age
+            config.write("ttl-counts-outages no\n")
         expected = json.loads(Path(cluster.directory, "expected.json").read_text())
         for server in cluster.servers:
             self.succeeds(RAFTDUMP, server.data)
@@ -87,7 +89,7 @@ class StoredData(Case):
     def check_backup(self, backup, level, expected):
         self.succeeds(RAFTCTL, "backup", "--verify", backup)
         restored = self.cluster(count=1, name="restored-" + Path(backup).stem)
-        self.succeeds(*restored[1].words("--restore", backup))
+        self.succeeds(*restored[1].words("--restore", backup, "--subtract-age", "0s"))
         restored[1].start()
         self.compare(restored.wait_for_leader(), level, expected)
 

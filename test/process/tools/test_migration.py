@@ -12,6 +12,7 @@ import time
 import pytest
 import redis
 
+from backup_dates import set_date
 from cluster import RAFTCTL, free_ports, run, wait_until
 from mailraft.harness import launcher
 from mailraft.harness.authority import Authority
@@ -353,6 +354,26 @@ class Export(Migration):
         with open("/dev/full", "wb") as full:
             failed = subprocess.run([RAFTCTL, "export", backup], stdout=full, stderr=subprocess.PIPE, text=True)
         self.assert_result((failed.returncode, failed.stderr), 74, "standard output: No space")
+
+    def test_ttls_count_the_age_of_the_backup(self):
+        ours, theirs = connect(self.one.port), connect(self.redis_port)
+        ours.set("code", 1, ex=600)
+        ours.set("day", 1, ex=86400)
+        ours.xadd("stream", {"a": 1})
+        ours.expire("stream", 86400)
+        ours.execute_command("HSETEX", "codes", "EX", 600, "FIELDS", 1, "a", 1)
+        backup = os.path.join(self.directory, "backup.snap")
+        self.assertEqual(run(RAFTCTL, "--server", f"127.0.0.1:{self.one.port}", "backup", backup)[0], 0)
+        set_date(backup, time.time() - 7200)
+        for options, age in ((), 7200), (("--subtract-age", "5h"), 18000):
+            exported = subprocess.run([RAFTCTL, "export", backup, *options], capture_output=True, check=True).stdout
+            self.assertNotIn(b"code", exported)
+            self.assertEqual(b"PXAT" in exported, not options)  # a date also counts the time until the import
+            subprocess.run(["redis-cli", "-p", str(self.redis_port), "--pipe"], input=exported, capture_output=True,
+                           check=True)
+            for key in "day", "stream":
+                self.assertAlmostEqual(theirs.ttl(key), 86400 - age, delta=120)
+        self.assert_result(run(RAFTCTL, "export", backup, "--subtract-age", "old"), 64, "expected a duration")
 
     def test_an_rdb_file_points_to_import(self):
         connect(self.redis_port).save()

@@ -191,8 +191,8 @@ static void print_plan(const struct restore_job *job)
                          "has them once all servers have stopped."
                        : "Lost: all later writes, including changes to users.");
     if (options->age == NULL)
-        printf("TTLs and sessions resume where they were. If logins or locks must not outlive "
-               "their TTL, add --subtract-age file.\n");
+        printf("TTLs and sessions are shortened by the state's age. To resume them where they "
+               "were, add --subtract-age 0s.\n");
     for (u32 i = 0; i < job->host_count; i++) {
         const struct restore_host *host = &job->hosts[i];
         const char *plan = "stop it";
@@ -270,7 +270,8 @@ static enum error_code replace_data(const struct restore_job *job, const struct 
     struct buffer aside = {0};
     struct buffer warnings = {0};
     bool is_seed = host == job->seed;
-    const char *const call[] = {"replace_data", is_seed ? "restore" : "init", "--subtract-age", age,
+    const char *const call[] = {"replace_data", is_seed ? "restore" : "init",
+                                job->options->restore.age != NULL ? "--subtract-age" : NULL, age,
                                 NULL};
     struct run_io io = {
         .input_path = is_seed ? RESTORE_STATE : NULL, .output = &aside, .errors = &warnings};

@@ -15,7 +15,7 @@ static const struct argp_option option_table[] = {
      "restore the archive's state before this log index or time, such as " DATE_EXAMPLE, 0},
     {"through", OPTION_THROUGH, "POINT", 0, "the same, but including that point", 0},
     {"subtract-age", OPTION_AGE, "AGE", 0,
-     "shorten every TTL by a duration such as 36h, or with 'file' by the age of the state", 0},
+     "shorten every TTL by this duration, such as 36h or 0s (default: by the age of the state)", 0},
     {"fenced", OPTION_FENCED, "HOST,...", 0,
      "go on without these unreachable hosts, which you keep off or cut off", 0},
     {0}};

@@ -4,7 +4,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/backup_date.h"
+#include "common/clock.h"
 #include "common/progress_bar.h"
+#include "common/quantity.h"
 #include "server/kv/snapshot/kv_export.h"
 #include "tools/raftctl/backup/backup.h"
 #include "tools/raftctl/migrate/key_writer.h"
@@ -12,7 +15,18 @@
 
 static struct {
     const char *file;
+    bool has_age;
+    u64 age_ns;
 } options;
+
+enum { OPTION_AGE = 256 };
+
+static const struct argp_option option_table[] = {
+    {"subtract-age", OPTION_AGE, "TIME", 0,
+     "shorten TTLs by TIME, and let them run from the import (default: they become the dates at "
+     "which they would have expired)",
+     0},
+    {0}};
 
 struct export
 {
@@ -29,6 +43,12 @@ struct export
 
 static error_t parse_option(int key, char *value, struct argp_state *state)
 {
+    if (key == OPTION_AGE) {
+        options.has_age = true;
+        if (!quantity_parse_duration(value, &options.age_ns) || options.age_ns > INT64_MAX)
+            argp_error(state, "--subtract-age %s: expected a duration, such as 36h", value);
+        return 0;
+    }
     if (key == ARGP_KEY_NO_ARGS)
         argp_error(state, "FILE is missing: create one with \"raftctl backup FILE\"");
     if (key != ARGP_KEY_ARG)
@@ -84,7 +104,7 @@ static enum error_code export_key(struct export *export, const struct kv_exporte
         key_writer_select(&export->writer, exported->database);
     export->backup.database = exported->database;
     enum error_code code = keys_describe(&export->backup, &key, 1, error);
-    key.date_ms = exported->date_ms;
+    key.date_ms = key_writer_date_ms(&export->writer, exported->date_ms, key.ttl_ms);
     /* An expiry before the RENAME would make that fail, so it is set afterwards. */
     const struct key described = key;
     export->writer.alias = (struct kv_argument){0};
@@ -114,6 +134,51 @@ static bool visit_key(void *context, const struct kv_exported *exported)
     return export->code == ERROR_NONE;
 }
 
+/* The date of the backup's last entry, by the earlier of its stored date and its anchor; 0: it has
+ * neither. */
+static u64 date_of_state_ms(const struct loaded_backup *loaded)
+{
+    struct backup_date stored = {0};
+    u64 date_ms = backup_date_read(options.file, &stored) && stored.is_stored ? stored.date_ms : 0;
+    const struct machine_anchor anchor = loaded->machine->ops->anchor(loaded->machine);
+    if (anchor.date_ms == 0 || anchor.time_ns > loaded->time_ns)
+        return date_ms;
+    u64 anchored_ms = anchor.date_ms + (loaded->time_ns - anchor.time_ns) / NS_PER_MS;
+    return date_ms != 0 ? u64_min(date_ms, anchored_ms) : anchored_ms;
+}
+
+static bool has_due_keys(const struct machine *machine, const struct machine_context *now)
+{
+    u64 due_ns = machine->ops->due_ns(machine);
+    u64 due_date_ms = machine->ops->due_date_ms(machine);
+    return (due_ns != 0 && due_ns <= now->time_ns) ||
+           (due_date_ms != 0 && due_date_ms <= now->date_ms);
+}
+
+/* Advances the state by its age, and deletes what has expired since. An explicit age does not trust
+ * this host's clock, so the destination judges the expiry dates. */
+static void subtract_age(struct export *export, const struct loaded_backup *loaded)
+{
+    struct machine_context now = {.id = loaded->info.last, .level = FEATURE_NEWEST};
+    u64 date_ms = options.has_age ? 0 : date_of_state_ms(loaded);
+    u64 age_ns = options.age_ns;
+    now.date_ms = options.has_age ? 1 : clock_wall_ns() / NS_PER_MS;
+    if (date_ms != 0) {
+        export->writer.ttl_start_ms = u64_max(date_ms, now.date_ms);
+        age_ns = (export->writer.ttl_start_ms - date_ms) * NS_PER_MS;
+    } else if (!options.has_age && loaded->machine->ops->due_ns(loaded->machine) != 0) {
+        (void)fprintf(stderr,
+                      "raftctl: warning: %s stores no date, so TTLs resume where they were; give "
+                      "its age with --subtract-age\n",
+                      options.file);
+    }
+    now.time_ns = loaded->time_ns + age_ns;
+    while (has_due_keys(loaded->machine, &now))
+        loaded->machine->ops->pass_time(loaded->machine, &now);
+    now.date_ms = 0;
+    export->backup.context = now;
+}
+
 static enum error_code export_all(const struct loaded_backup *loaded, struct error *error)
 {
     struct export export = {
@@ -124,8 +189,7 @@ static enum error_code export_all(const struct loaded_backup *loaded, struct err
                    .guards_field_ttls = true},
         .error = error,
     };
-    export.backup.context = (struct machine_context){
-        .id = loaded->info.last, .time_ns = loaded->time_ns, .level = FEATURE_NEWEST};
+    subtract_age(&export, loaded);
     progress_bar_begin(&export.progress, "export", 0, kv_key_count(loaded->machine));
     export.progress.counts_keys = true;
     kv_export(loaded->machine, visit_key, &export);
@@ -174,13 +238,14 @@ const struct subcommand export_command = {
     .run = export_run,
     .is_offline = always_offline,
     .argp = {
+        .options = option_table,
         .parser = parse_option,
         .args_doc = "FILE",
         .doc = "Write the keys of a backup to standard output, as commands for redis-cli --pipe.\v"
                "FILE comes from \"raftctl backup\" and is loaded into memory. No server is "
                "contacted. The "
-               "commands replace keys of the same name. Users, sessions and scripts are not "
-               "exported.\n\n"
+               "commands replace keys of the same name. Users, sessions, scripts and expired "
+               "keys are not exported.\n\n"
                "Example:\n"
                "  $ raftctl export backup.snap | redis-cli -h 10.0.0.9 --pipe\n\n"
                "Exit status: 0 success; 65 corrupt data; 66 no such file; 74 cannot write; 64 "

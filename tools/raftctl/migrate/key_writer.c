@@ -22,6 +22,12 @@ static struct kv_argument number_word(i64 number, u8 digits[VALUE_NUMBER_SIZE])
     return (struct kv_argument){digits, value_format_number(number, digits)};
 }
 
+u64 key_writer_date_ms(const struct key_writer *writer, u64 date_ms, i64 ttl_ms)
+{
+    bool converts = date_ms == 0 && ttl_ms >= 0 && writer->ttl_start_ms != 0;
+    return converts ? writer->ttl_start_ms + (u64)ttl_ms : date_ms;
+}
+
 void key_writer_put(struct key_writer *writer, const struct kv_argument *words, u32 count)
 {
     command_encode(&writer->commands, words, count);
@@ -120,8 +126,9 @@ static void put_gathered(struct key_writer *writer, const struct key *key)
 static void expire_field(struct key_writer *writer, struct key *key, struct kv_argument field)
 {
     u8 digits[VALUE_NUMBER_SIZE];
-    bool is_dated = key->field_date_ms != 0;
-    i64 expiry_ms = is_dated ? (i64)key->field_date_ms : key_field_ttl_ms(key);
+    u64 date_ms = key_writer_date_ms(writer, key->field_date_ms, key->field_ttl_ms);
+    bool is_dated = date_ms != 0;
+    i64 expiry_ms = is_dated ? (i64)date_ms : key_field_ttl_ms(key);
     const struct kv_argument words[] = {word_of(is_dated ? "HPEXPIREAT" : "HPEXPIRE"),
                                         name_of(writer, key),
                                         number_word(expiry_ms, digits),

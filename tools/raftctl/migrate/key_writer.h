@@ -20,6 +20,7 @@ struct key_writer {
     /* Add fields and their TTLs in one transaction, so that an unknown destination takes both or
      * neither. */
     bool guards_field_ttls;
+    u64 ttl_start_ms;         /* write each TTL as a date, counted from this one; 0: as a TTL */
     struct kv_argument alias; /* write the key under this name; borrowed; size 0: under its own */
     u64 bytes;                /* of all elements so far */
 
@@ -33,6 +34,8 @@ struct key_writer {
 };
 
 struct key_visitor key_writer_visitor(struct key_writer *writer);
+/* The date to write for a key or field with this date and TTL; 0: none. */
+u64 key_writer_date_ms(const struct key_writer *writer, u64 date_ms, i64 ttl_ms);
 void key_writer_put(struct key_writer *writer, const struct kv_argument *words, u32 count);
 void key_writer_select(struct key_writer *writer, u32 database);
 void key_writer_delete(struct key_writer *writer, const struct key *key);
