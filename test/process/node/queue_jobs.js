@@ -22,7 +22,7 @@ async function produce() {
 
 function work() {
   const record = async job => fs.appendFileSync(process.env.QUEUE_DONE, `${String(job.data).padStart(7, "0")}\n`);
-  const options = {connection, concurrency: 4, lockDuration: 5000, stalledInterval: 2000, maxStalledCount: 20};
+  const options = {connection, concurrency: 4, stalledInterval: 2000, maxStalledCount: 20};
   new Worker("jobs", record, options).on("error", logError);
   new QueueEvents("jobs", {connection}).on("error", logError).on("completed", () => console.log("completed"));
 }

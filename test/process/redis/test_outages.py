@@ -1,21 +1,26 @@
 """Expiry dates and ttl-counts-outages. The servers restart with their clocks a night ahead."""
 import os
 import signal
+import subprocess
 import time
 
 import cluster
 import pytest
+from backup_dates import set_date
 from cluster import CALM, PATIENCE, RAFTCTL, SLOW, Case, run, wait_until
+from fixtures import fixture_cluster, fixture_file
 from wire import Wire
 
 pytestmark = pytest.mark.extended
 COUNTS = "ttl-counts-outages yes\n"
+PAUSES = "ttl-counts-outages no\n"
+PATIENT = "leader-wait 30s\nforward-timeout 30s\n"
 HOUR = 3600
 
 
 class Restarts(Case):
     def start(self, count, settings):
-        self.group = self.cluster(count, CALM + "leader-wait 30s\nforward-timeout 30s\n" + settings).start()
+        self.group = self.cluster(count, CALM + PATIENT + (settings or COUNTS)).start()
         return Wire(self, self.group[1])
 
     def restart(self, hours, *options, waiting=None, delay_ms=0):
@@ -46,7 +51,7 @@ class Restarts(Case):
 
 class Dates(Restarts):
     def test_the_first_command_finds_no_overdue_key_or_field(self):
-        wire = self.start(3, "")
+        wire = self.start(3, PAUSES)
         self.assertEqual(wire("SET lock 1 EX 600"), "+OK")
         firsts = "GET code", "GETDEL code", "HGET codes a", ("EVAL", "return redis.call('hget', 'codes', 'a')", 0)
         for hours, first in enumerate(firsts, 1):
@@ -56,7 +61,8 @@ class Dates(Restarts):
                              ["+OK", 1])
             wire = self.restart(hours, waiting=first)
             self.assertEqual([waiter.read() for waiter in self.waiters], [None] * 3)
-            self.assertEqual(wire("KEYS *"), ["lock"])
+            self.assertEqual(wire("KEYS [^c]*"), ["lock"])
+            wait_until("the overdue keys are deleted", lambda: wire("DBSIZE") == 1)
         self.group.wait_until_equal()
 
     def test_a_sole_voter_that_was_paused_serves_no_overdue_key(self):
@@ -71,33 +77,52 @@ class Dates(Restarts):
         self.group[1].signal(signal.SIGCONT)
         self.assertEqual([wire.read(), writer.read()], [None, None])
 
+    def test_a_sole_voter_that_was_paused_serves_no_key_whose_ttl_has_run_out(self):
+        wire = self.start(1, "")
+        self.assertEqual(wire("SET a 1 PX 2500"), "+OK")
+        self.group[1].signal(signal.SIGSTOP)
+        time.sleep(3)
+        wire.send("GET a")
+        self.group[1].signal(signal.SIGCONT)
+        self.assertIsNone(wire.read())
+
     @pytest.mark.nightly
-    def test_a_session_outlasts_the_expiry_of_a_million_keys(self):
+    def test_a_million_overdue_keys_delay_no_command(self):
         wire = self.start(3, "")
         self.store(wire, 10 ** 6, int(time.time()) + HOUR)
         ttl_ms = int(5000 * SLOW)
         session = wire(f"RAFT.SESSION OPEN TTL {ttl_ms}")
         self.assertEqual(wire(f"SET lock 1 SESSION {session}"), "+OK")
-        # Six bursts of ticks, each with a delayed round trip, take longer than the TTL.
+        # The deletions, with a delayed round trip for each burst of ticks, take longer than the TTL.
         self.restart(8, "--forward-timeout", "600s", waiting=f"RAFT.SESSION KEEPALIVE {session}",
                      delay_ms=ttl_ms // 10)
-        began = time.monotonic()
         self.waiters[0].socket.settimeout(600)
         self.assertEqual([waiter.read() for waiter in self.waiters], ["+OK"] * 3)
-        held_ms = (time.monotonic() - began) * 1000
-        self.assertEqual(self.waiters[0].pipeline("DBSIZE", "GET lock"), [1, "1"])
-        print(f"keep-alives were held for {held_ms:.0f} ms")
-        self.assertGreater(held_ms, ttl_ms, "the test must hold them for longer than the session's TTL")
+        left, last, lock = self.waiters[0].pipeline("DBSIZE", "GET 999999", "GET lock")
+        self.assertEqual([last, lock], [None, "1"])
+        self.assertGreater(left, 500000, "the commands have waited for the deletions")
 
 
 class MassExpiry(Restarts):
     KEYS = 100000
 
-    def prepare(self):
+    def start_at_level_11(self):
+        """Only below level 12 do commands wait until the overdue keys are deleted."""
+        group = fixture_cluster(self.cluster(), 11, scripts=False)
+        subprocess.run(["tar", "--no-same-owner", "-xf", fixture_file(11, False, "")], cwd=group.directory, check=True)
+        with open(group.config, "a") as config:
+            config.write(PATIENT + "hold-feature-level yes\n")
+        for server in group.servers:
+            server.start("--allow-faults")
+        group.wait_until_joined()
+        self.assertEqual(Wire(self, group.wait_for_leader()).pipeline("FLUSHALL", "RAFT.MAXMEMORY auto"), ["+OK"] * 2)
+        return group
+
+    def prepare(self, holds=False):
         """Stores keys that expire in an hour, on one server of each design. Elections do not happen by themselves."""
         self.addCleanup(setattr, cluster, "DESIGN", cluster.DESIGN)
         cluster.DESIGN = "mixed"
-        self.group = self.cluster(3, CALM + "leader-wait 30s\nforward-timeout 30s\n").start("--allow-faults")
+        self.group = self.start_at_level_11() if holds else self.cluster(3, CALM + PATIENT).start("--allow-faults")
         self.leader = self.group.wait_for_leader()
         self.wires = {server: Wire(self, server) for server in (*self.group.followers(), self.leader)}
         for wire in self.wires.values():
@@ -119,8 +144,9 @@ class MassExpiry(Restarts):
             self.assertEqual(self.wires[self.group.wait_for_leader()]("RAFT.TRANSFER", server.number), server.number)
             self.assertGreater(wire("DBSIZE"), 0, "the command has waited for the expiry")
 
+    @pytest.mark.nightly  # test_compat.py uses the ports of this fixture
     def test_a_long_hold_is_reported_and_passes_no_pop(self):
-        self.prepare()
+        self.prepare(holds=True)
         followers, ask = self.group.others(self.leader), self.wires[self.leader]
         self.assertEqual(ask("RPUSH jobs a"), 1)
         for follower in followers:
@@ -149,7 +175,7 @@ class MassExpiry(Restarts):
 
 class Outages(Restarts):
     def test_the_first_command_finds_no_overdue_key_and_sessions_survive(self):
-        wire = self.start(3, COUNTS)
+        wire = self.start(3, "")
         session = wire("RAFT.SESSION OPEN TTL 600000")
         wire.pipeline(f"SET lock 1 SESSION {session}", f"SET day 1 EX {24 * HOUR}",
                       f"HSETEX hash EX {24 * HOUR} FIELDS 1 day 1")
@@ -158,23 +184,27 @@ class Outages(Restarts):
             self.assertEqual(wire("HSETEX codes EX 600 FIELDS 1 a 1"), 1)
             self.assertEqual(wire.pipeline("SET code 1 EX 600", "SAVE"), ["+OK", "+OK"])
             wire = self.restart(hours)
-            self.assertEqual(wire.pipeline(first, "DBSIZE", "GET lock"), [None, 3, "1"])
+            self.assertEqual(wire.pipeline(first, "HGET codes a", "GET lock"), [None, None, "1"])
+            wait_until("the overdue keys are deleted", lambda: wire("DBSIZE") == 3)
             self.assertAlmostEqual(wire("TTL day"), (24 - hours) * HOUR, delta=300)
             self.assertAlmostEqual(wire("HTTL hash FIELDS 1 day")[0], (24 - hours) * HOUR, delta=300)
             self.assertAlmostEqual(wire("TTL lock"), 450, delta=150)
         self.group.wait_until_equal()
 
     def test_an_outage_that_was_not_counted_is_not_counted_later(self):
-        self.start(1, COUNTS)("SET old 1 EX 600")
+        self.start(1, "")("SET old 1 EX 600")
         wire = self.restart(8, "--ttl-counts-outages", "no")
         self.assertEqual(wire.pipeline("GET old", "SET new 1 EX 600"), ["1", "+OK"])
         self.assertEqual(self.restart(8)("MGET old new"), ["1", "1"])
         self.assertEqual(self.restart(9)("MGET old new"), [None, None])
 
     def test_the_age_of_a_backup_counts_once(self):
-        self.start(1, COUNTS)(f"SET day 1 EX {24 * HOUR}")
+        self.start(1, "")(f"SET day 1 EX {24 * HOUR}")
         path = os.path.join(self.directory, "backup")
         self.assertEqual(run(RAFTCTL, "--config", self.group.config, "backup", path)[0], 0)
-        self.group = self.cluster(1, COUNTS + "leader-wait 30s\n", name="restored")
-        self.assertEqual(run(*self.group[1].words("--restore", path, "--subtract-age", "5h"))[0], 0)
-        self.assertAlmostEqual(self.restart(8)("TTL day"), 16 * HOUR, delta=300)
+        set_date(path, time.time() - 2 * HOUR)
+        # By default the anchor counts the rest of the 8 hours. An explicit age is the whole age.
+        for name, options, hours in ("default", (), 8), ("explicit", ("--subtract-age", "5h"), 5):
+            self.group = self.cluster(1, COUNTS + "leader-wait 30s\n", name=name)
+            self.assertEqual(run(*self.group[1].words("--restore", path, *options))[0], 0)
+            self.assertAlmostEqual(self.restart(8)("TTL day"), (24 - hours) * HOUR, delta=300)

@@ -14,7 +14,7 @@ static const char *flat(const char *reply)
     size_t size = 0;
     for (; *reply != '\0' && size + 1 < sizeof(text); reply++)
         if (*reply != '\r')
-            text[size++] = *reply == '\n' ? ' ' : *reply;
+            text[size++] = (char)(*reply == '\n' ? ' ' : *reply);
     text[size] = '\0';
     return text;
 }

@@ -26,7 +26,7 @@ static const struct {
     {"read-lease", {"0ms", "20ms", "100ms", "250ms"}, NULL},
     {"message-entries", {"0", "0", "4", "16"}, NULL},
     {"background-sync", {"0ms", "1us", "1us", "1ms"}, NULL},
-    {"ttl-counts-outages", {"no", "no", "no", "yes"}, NULL},
+    {"ttl-counts-outages", {"yes", "yes", "yes", "no"}, NULL},
 };
 
 /* The client port reads these when it starts. Its limits are small, so that they are reached. */

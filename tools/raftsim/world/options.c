@@ -121,11 +121,14 @@ enum error_code cluster_option_check(const char *key, const char *value, struct 
  * entries are read from the disk, and the log has many segments. Snapshots and background syncs
  * happen only on request. Existing scenarios depend on these values. */
 static const struct cluster_option defaults[] = {
-    {"leader-wait", "1s"},          {"forward-timeout", "2s"},      {"message-bytes", "16KiB"},
-    {"window-bytes", "256KiB"},     {"uncommitted-bytes", "16MiB"}, {"log-memory-bytes", "64KiB"},
-    {"peer-mail-bytes", "4MiB"},    {"client-mail-bytes", "4MiB"},  {"segment-bytes", "128KiB"},
-    {"snapshot-log-bytes", "1TiB"}, {"snapshot-ratio", "0"},        {"trailing-entries", "0"},
+    {"leader-wait", "1s"},          {"forward-timeout", "2s"},
+    {"message-bytes", "16KiB"},     {"window-bytes", "256KiB"},
+    {"uncommitted-bytes", "16MiB"}, {"log-memory-bytes", "64KiB"},
+    {"peer-mail-bytes", "4MiB"},    {"client-mail-bytes", "4MiB"},
+    {"segment-bytes", "128KiB"},    {"snapshot-log-bytes", "1TiB"},
+    {"snapshot-ratio", "0"},        {"trailing-entries", "0"},
     {"slow-sync", "0ms"},           {"background-sync", "0ms"},
+    {"ttl-counts-outages", "no"}, /* its tick would shift the log indexes that scenarios name */
 };
 
 enum error_code options_of(const struct cluster_config *config, struct server_options *options,
