@@ -63,12 +63,14 @@ struct command {
                         others: that of the newest before it. Numbered when the server takes its
                         mail */
     u64 session;     /* WRITE: its taker's when it was last handed to a leader; 0: there was none */
-    bool again;     /* WRITE: a leader that was lost may have taken it. It is in a session, and goes
-                       to the next one under the same serial */
-    u64 wait_index; /* free for whoever holds the command: the log index that it waits for */
-    u64 wait_round; /* the same for a confirming round */
-    u32 answer_size; /* bytes, for answer_all; until then, what the sink expects */
-    u32 arrival;     /* order in which the server took its commands; wraps around */
+    bool again; /* WRITE: a leader that was lost may have taken it. It is in a session, and goes
+                   to the next one under the same serial */
+    bool is_patient;  /* WRITE: a blocking pop. It has no deadline once it may be in a log */
+    bool takes_turns; /* the sink's: its client has waited for an earlier reply */
+    u64 wait_index;   /* free for whoever holds the command: the log index that it waits for */
+    u64 wait_round;   /* the same for a confirming round */
+    u32 answer_size;  /* bytes, for answer_all; until then, what the sink expects */
+    u32 arrival;      /* order in which the server took its commands; wraps around */
 };
 
 /* A local read sees every write that completed this long before it was sent. */
@@ -99,6 +101,9 @@ struct command_sink_ops {
     /* As `answer` for many at once: each takes the next `answer_size` bytes of `answers`. Leaves
      * the list empty. NULL: each is answered by itself, and at once. */
     void (*answer_all)(struct command_sink *sink, struct command_list *commands, const u8 *answers);
+    /* Whether the client has left, and executing this delayed write could only harm it. NULL: no
+     * write is ever abandoned. */
+    bool (*is_abandoned)(struct command_sink *sink, const struct command *command);
 };
 
 struct command_sink {

@@ -18,6 +18,7 @@
 #include "server/mail/mailbox.h"
 #include "server/mail/transport.h"
 #include "server/replica/commands/forward.h"
+#include "server/replica/commands/parked.h"
 #include "server/replica/commands/pending.h"
 #include "server/replica/commands/reply_chunks.h"
 #include "server/replica/commands/way_back.h"
@@ -414,7 +415,7 @@ static inline u64 server_deadline_ns(const struct server *server, const struct c
 /* For how long the oldest parked command may wait for a leader. */
 static inline u64 server_leader_wait_ns(const struct server *server)
 {
-    const struct command *oldest = server->parked.first;
+    const struct command *oldest = parked_oldest(&server->parked);
     return server->options.leader_wait_ns +
            (oldest != NULL ? pauses_since(&server->pauses, oldest->arrived_ns) : 0);
 }

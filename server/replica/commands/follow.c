@@ -48,7 +48,7 @@ void follow_take_command(struct server *server, struct command *command)
     bool concluded = command->class == COMMAND_TRANSFER && !hold_waits_for_leader(server, command);
     if (command_is_local(command) || concluded || server->raft.leader == SERVER_NONE)
         hold_command(server, command);
-    else if (own_writes_end_passed(server, command))
+    else if (own_writes_end_passed(server, command) || own_writes_end_abandoned(server, command))
         return;
     else if (command->may_redirect && !command->again)
         server_redirect(server, command);
@@ -108,6 +108,19 @@ static void choose_read_path(struct server *server)
     forwarding_choose_path(forwarding, serves, &server->parked);
 }
 
+static void take_parked(struct server *server, u64 now_ns)
+{
+    if (server->parked.first == NULL)
+        return;
+    hold_expire_retries(server, now_ns);
+    struct command_list waiting = server->parked;
+    server->parked = (struct command_list){0};
+    forwarding_take_back(&server->forwarding, &waiting); /* they came later, and go later */
+    struct command *command;
+    while ((command = command_list_take(&waiting)) != NULL)
+        follow_take_command(server, command);
+}
+
 void follow_forward(struct server *server, u64 now_ns)
 {
     struct forwarding *forwarding = &server->forwarding;
@@ -118,24 +131,19 @@ void follow_forward(struct server *server, u64 now_ns)
     forwarding_retry_deferred(forwarding, &server->raft, now_ns, &server->parked);
     bool holds = forwarding_awaits_session(forwarding, &server->raft, now_ns) ||
                  server->raft.leader == SERVER_NONE || forwarding_is_closed(forwarding);
-    if (!holds && server->parked.first != NULL) {
-        hold_expire_retries(server, now_ns);
-        struct command_list waiting = server->parked;
-        server->parked = (struct command_list){0};
-        forwarding_take_back(forwarding, &waiting); /* they came later, and go later */
-        struct command *command;
-        while ((command = command_list_take(&waiting)) != NULL)
-            follow_take_command(server, command);
-    }
+    if (!holds)
+        take_parked(server, now_ns);
     struct forwarding_outcome outcome = outcome_of(server);
     outcome.fail = outcome_time_out;
-    forwarding_expire(forwarding, now_ns, &outcome);
+    bool resends = forwarding_expire(forwarding, now_ns, &outcome);
     if (holds) {
         /* It was known when they came, and later mail of the same pile has said otherwise; or it
          * takes nothing any more. */
         forwarding_take_back(forwarding, &server->parked);
         return;
     }
+    if (resends)
+        take_parked(server, now_ns);
     struct message message;
     while (forwarding_next(forwarding, &server->raft, server->options.message_bytes_max,
                            now_ns + server->options.forward_timeout_ns, &message))

@@ -604,24 +604,40 @@ static u64 batch_deadline_ns(const struct forwarding *forwarding)
     return forwarding->first != NULL ? deadline_of(forwarding, forwarding->first) : UINT64_MAX;
 }
 
-void forwarding_expire(struct forwarding *forwarding, u64 now_ns,
+/* Only a session makes it safe to send a write again. */
+static void expire(struct command *command, struct command_list *patient,
+                   const struct forwarding_outcome *outcome)
+{
+    if (command->is_patient && command->session != 0) {
+        command->again = true;
+        parked_put(patient, command);
+        return;
+    }
+    outcome->fail(outcome->context, command,
+                  command_goes_once(command) ? COMMAND_UNKNOWN_OUTCOME : COMMAND_LEADER_LOST);
+}
+
+bool forwarding_expire(struct forwarding *forwarding, u64 now_ns,
                        const struct forwarding_outcome *outcome)
 {
+    struct command_list patient = {0};
     while (forwarding->open.first != NULL && open_deadline_ns(forwarding) <= now_ns)
-        outcome->fail(outcome->context, command_list_take(&forwarding->open),
-                      COMMAND_UNKNOWN_OUTCOME);
+        expire(command_list_take(&forwarding->open), &patient, outcome);
     /* Deadlines rise from batch to batch. */
     while (forwarding->first != NULL && batch_deadline_ns(forwarding) <= now_ns) {
         struct forward_batch *batch = take_behind(forwarding, NULL);
         struct command *command;
         while ((command = command_list_take(&batch->commands)) != NULL)
-            outcome->fail(outcome->context, command,
-                          command_goes_once(command) ? COMMAND_UNKNOWN_OUTCOME
-                                                     : COMMAND_LEADER_LOST);
+            expire(command, &patient, outcome);
         if (batch->writes)
             begin_attempt(forwarding); /* should it still arrive, it arrives too late */
         memory_free(batch);
     }
+    if (patient.first == NULL)
+        return false;
+    command_list_merge(outcome->again, &patient);
+    lose_all(forwarding, outcome);
+    return true;
 }
 
 u64 forwarding_deadline_ns(const struct forwarding *forwarding)

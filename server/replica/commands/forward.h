@@ -158,8 +158,9 @@ void forwarding_unsent(struct forwarding *forwarding, u64 call,
 void forwarding_retry_deferred(struct forwarding *forwarding, const struct raft *raft, u64 now_ns,
                                struct command_list *again);
 
-/* Fails what has waited beyond its deadline. */
-void forwarding_expire(struct forwarding *forwarding, u64 now_ns,
+/* Fails what has waited beyond its deadline. A patient write is to be sent again instead, and with
+ * it all that is in flight, to keep the order. Returns whether that is so. */
+bool forwarding_expire(struct forwarding *forwarding, u64 now_ns,
                        const struct forwarding_outcome *outcome);
 /* UINT64_MAX when nothing waits. */
 u64 forwarding_deadline_ns(const struct forwarding *forwarding);

@@ -103,7 +103,7 @@ static void note_appended(struct server *server, const struct leader_pending *le
 static void take_write(struct server *server, struct leader_pending *lead, struct command *command)
 {
     enum command_failure why;
-    if (own_writes_end_passed(server, command))
+    if (own_writes_end_passed(server, command) || own_writes_end_abandoned(server, command))
         return;
     switch (pending_take_write(&server->raft, lead, command, &why)) {
     case PENDING_APPENDED:
@@ -282,6 +282,7 @@ static void fail_overdue(struct server *server, struct command_list *commands, b
     *commands = (struct command_list){0};
     while ((command = command_list_take(&waiting)) != NULL) {
         if ((command->forwarded && command->class != COMMAND_READ) ||
+            (command->is_patient && (begun || command->again)) ||
             now_ns < server_deadline_ns(server, command) ||
             (begun && awaits_only_execution(server, command)))
             command_list_put(commands, command);

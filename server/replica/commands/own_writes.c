@@ -54,6 +54,20 @@ bool own_writes_end_passed(struct server *server, struct command *command)
     return true;
 }
 
+bool own_writes_end_abandoned(struct server *server, struct command *command)
+{
+    if (command->class != COMMAND_WRITE || command->forwarded)
+        return false;
+    struct command_sink *sink = command->sink;
+    bool is_delayed =
+        command->again ||
+        server->loop_time.began_ns > command->arrived_ns + server->raft.election_timeout_ns_max;
+    if (!is_delayed || sink->ops->is_abandoned == NULL || !sink->ops->is_abandoned(sink, command))
+        return false;
+    server_fail(server, command, command->is_patient ? COMMAND_LEADER_LOST : COMMAND_STALLED);
+    return true;
+}
+
 void own_writes_note_skipped(struct server *server)
 {
     const struct session *session = sessions_of(&server->raft.sessions, server->raft.self);

@@ -21,6 +21,10 @@ bool own_writes_may_await(const struct server *server, const struct leader_pendi
  * been executed, so that it never will be any more. Then it is failed. */
 bool own_writes_end_passed(struct server *server, struct command *command);
 
+/* Whether this write, which is about to be handed to a leader, was delayed and has been abandoned
+ * by its client. Then it is failed. */
+bool own_writes_end_abandoned(struct server *server, struct command *command);
+
 /* A snapshot has taken the place of entries that were not applied here. */
 void own_writes_note_skipped(struct server *server);
 

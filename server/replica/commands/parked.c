@@ -8,12 +8,30 @@ void parked_put(struct command_list *parked, struct command *command)
     command_list_merge(parked, &one);
 }
 
+const struct command *parked_oldest(const struct command_list *parked)
+{
+    const struct command *oldest = parked->first;
+    while (oldest != NULL && oldest->is_patient && oldest->again)
+        oldest = oldest->next;
+    return oldest;
+}
+
 u64 parked_until_ns(const struct command_list *parked, u64 wait_ns)
 {
-    return parked->first != NULL ? parked->first->arrived_ns + wait_ns : UINT64_MAX;
+    const struct command *oldest = parked_oldest(parked);
+    return oldest != NULL ? oldest->arrived_ns + wait_ns : UINT64_MAX;
 }
 
 struct command *parked_expired(struct command_list *parked, u64 wait_ns, u64 now_ns)
 {
-    return parked_until_ns(parked, wait_ns) <= now_ns ? command_list_take(parked) : NULL;
+    const struct command *oldest = parked_oldest(parked);
+    if (oldest == NULL || now_ns < oldest->arrived_ns + wait_ns)
+        return NULL;
+    struct command_list kept = {0};
+    struct command *command;
+    while ((command = command_list_take(parked)) != oldest)
+        command_list_put(&kept, command);
+    command_list_move(&kept, parked);
+    *parked = kept;
+    return command;
 }

@@ -9,6 +9,10 @@
 /* Takes the command in. */
 void parked_put(struct command_list *parked, struct command *command);
 
+/* The oldest that can expire, or NULL. A patient write that may be in a log cannot, so the calls
+ * below pass over it. */
+const struct command *parked_oldest(const struct command_list *parked);
+
 /* When the first of them will have waited for `wait_ns`; UINT64_MAX when there is none. */
 u64 parked_until_ns(const struct command_list *parked, u64 wait_ns);
 

@@ -123,18 +123,26 @@ static void flush(struct command_sink *sink)
     sim_poller_probe_soon(port);
 }
 
+static bool is_abandoned(struct command_sink *sink, const struct command *command)
+{
+    sink = CONTAINER_OF(sink, struct sim_port, sink)->inner_sink;
+    return sink->ops->is_abandoned(sink, command);
+}
+
 /* The server must find the same optional functions as in the port's sink. */
 static void wrap_sink(struct sim_port *port, struct command_sink *inner)
 {
     const struct command_sink_ops *ops = inner->ops;
     port->inner_sink = inner;
     port->sink.ops = &port->sink_ops;
-    port->sink_ops = (struct command_sink_ops){.answer = answer,
-                                               .answer_all = answer_all,
-                                               .fail = ops->fail ? fail : NULL,
-                                               .redirect = ops->redirect ? redirect : NULL,
-                                               .tell_status = ops->tell_status ? tell_status : NULL,
-                                               .flush = flush};
+    port->sink_ops =
+        (struct command_sink_ops){.answer = answer,
+                                  .answer_all = answer_all,
+                                  .fail = ops->fail ? fail : NULL,
+                                  .redirect = ops->redirect ? redirect : NULL,
+                                  .tell_status = ops->tell_status ? tell_status : NULL,
+                                  .is_abandoned = ops->is_abandoned ? is_abandoned : NULL,
+                                  .flush = flush};
 }
 
 /* ---- commands ---- */
