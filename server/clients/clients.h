@@ -69,6 +69,21 @@ void clients_tell_event(struct clients *clients, const struct mailraft_event *ev
 /* From now on clients of other machines are let in without a password, or not. Thread: any. */
 void clients_protect(struct clients *clients, bool is_protected);
 
+enum balancer_advice {
+    BALANCER_OPEN,  /* send new connections */
+    BALANCER_DRAIN, /* send none, but keep the open ones */
+    BALANCER_CLOSE  /* send none, and close the open ones */
+};
+
+struct balancer_check {
+    bool is_ready;    /* as in struct health */
+    bool is_stopping; /* or removed */
+    bool can_drain;   /* the balancer knows BALANCER_DRAIN */
+};
+
+/* Answers a load balancer's health check. Thread: any. */
+enum balancer_advice clients_advise_balancer(struct clients *clients, struct balancer_check check);
+
 /* The TCP port that it listens on: of use when port 0 was asked for. */
 u16 clients_port(const struct clients *clients);
 

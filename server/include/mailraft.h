@@ -492,6 +492,18 @@ struct mailraft_health {
 enum mailraft_result mailraft_health(struct mailraft *server, struct mailraft_health *health,
                                      struct mailraft_error *error);
 
+/* What a load balancer should do with a server's client port. */
+enum mailraft_routing {
+    MAILRAFT_ROUTING_OPEN,  /* send it new connections */
+    MAILRAFT_ROUTING_DRAIN, /* send none, but keep the open ones: the server closes them itself */
+    MAILRAFT_ROUTING_CLOSE  /* send none, and close the open ones */
+};
+
+/* Answers a load balancer's health check, given the result of mailraft_health. If the balancer
+ * cannot drain, the server learns that it must close its connections early when it stops. */
+enum mailraft_routing mailraft_routing(struct mailraft *server,
+                                       const struct mailraft_health *health, bool can_drain);
+
 /* Returns the metrics in Prometheus text format 0.0.4, to be served by the application's HTTP
  * server. Otherwise like mailraft_health. */
 enum mailraft_result mailraft_metrics(struct mailraft *server, struct mailraft_answer *text,

@@ -142,6 +142,25 @@ enum mailraft_result mailraft_health(struct mailraft *server, struct mailraft_he
                 : error_say(error, MAILRAFT_STOPPED, "this server is not running");
 }
 
+enum mailraft_routing mailraft_routing(struct mailraft *server,
+                                       const struct mailraft_health *health, bool can_drain)
+{
+    static const enum mailraft_routing routings[] = {[BALANCER_OPEN] = MAILRAFT_ROUTING_OPEN,
+                                                     [BALANCER_DRAIN] = MAILRAFT_ROUTING_DRAIN,
+                                                     [BALANCER_CLOSE] = MAILRAFT_ROUTING_CLOSE};
+    if (misuse_server(server, NULL) || MISUSE_NULL(health, NULL) || !server_hold(server))
+        return MAILRAFT_ROUTING_CLOSE;
+    const struct balancer_check check = {.is_ready = health->ready,
+                                         .is_stopping = !mailraft_running(server),
+                                         .can_drain = can_drain};
+    enum balancer_advice advice =
+        check.is_ready && !check.is_stopping ? BALANCER_OPEN : BALANCER_CLOSE;
+    if (server->clients != NULL)
+        advice = clients_advise_balancer(server->clients, check);
+    server_release(server);
+    return routings[advice];
+}
+
 /* ---- for Prometheus ---- */
 
 static void write_metrics(struct mailraft *server, struct buffer *text)

@@ -80,6 +80,10 @@ static void tell_ready(struct web *web, struct MHD_Connection *request, struct p
 {
     static const char *const words[] = {
         [MAILRAFT_CHECK_OK] = "ok", [MAILRAFT_CHECK_WARN] = "warn", [MAILRAFT_CHECK_FAIL] = "fail"};
+    /* With "http-check disable-on-404", HAProxy keeps the open connections. */
+    static const unsigned statuses[] = {[MAILRAFT_ROUTING_OPEN] = MHD_HTTP_OK,
+                                        [MAILRAFT_ROUTING_DRAIN] = MHD_HTTP_NOT_FOUND,
+                                        [MAILRAFT_ROUTING_CLOSE] = MHD_HTTP_SERVICE_UNAVAILABLE};
     struct mailraft_health health = MAILRAFT_HEALTH;
     (void)mailraft_health(web->server, &health, NULL);
     bool ready = health.ready && mailraft_running(web->server);
@@ -89,7 +93,11 @@ static void tell_ready(struct web *web, struct MHD_Connection *request, struct p
         buffer_append_string(&page->text,
                              "voter fail: this server has no vote, or has not caught up\n");
     }
-    page->status = ready ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
+    if (has_parameter(request, "voter"))
+        page->status = ready ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
+    else
+        page->status =
+            statuses[mailraft_routing(web->server, &health, has_parameter(request, "balancer"))];
     for (u32 i = 0; i < health.check_count; i++) {
         const struct mailraft_check *check = &health.checks[i];
         if (verbose || check->verdict == MAILRAFT_CHECK_FAIL)

@@ -117,7 +117,7 @@ static const struct config_key keys[] = {
     NUMBER("slowlog-max-len", RUNTIME, clients.slow_log.length_max, "128", 0, SLOW_LENGTH_MAX),
     WORD("redis-mode", 0, clients.mode, "all", mode_words),
     WORD("redis-version", 0, clients.version, "7.0", version_words),
-    YES_NO("shed-clients", RUNTIME, clients.sheds_clients, "no"),
+    YES_NO("shed-clients", RUNTIME, clients.sheds_clients, "yes"),
     CUSTOM("sentinel-port", 0, clients.sentinel.port, "0", settings_sentinel_port_syntax),
     YES_NO("sentinel-open", 0, clients.sentinel.is_open, "no"),
     STRING("sentinel-name", 0, sentinel_name, "", 0, CLUSTER_ID_SIZE - 1),

@@ -90,8 +90,6 @@ spec:
               valueFrom:
                 secretKeyRef: {name: mailraft, key: cluster-id, optional: true}
             - {name: MAILRAFT_SENTINEL_NAME, value: mailraft}
-            # The Service steers only new connections.
-            - {name: MAILRAFT_SHED_CLIENTS, value: "yes"}
             # Both IPv6 and IPv4.
             - {name: MAILRAFT_PEER_BIND, value: "::"}
             - {name: MAILRAFT_CLIENT_BIND, value: "::"}

@@ -72,8 +72,6 @@ static void put_master(const struct clients *clients, struct reply *reply)
 static void write_master(struct clients *clients, u32 query, struct reply *reply,
                          struct command_outcome *outcome)
 {
-    static const struct kv_argument hello = {(const u8 *)SENTINEL_HELLO,
-                                             sizeof(SENTINEL_HELLO) - 1};
     const struct sentinel *sentinel = &clients->sentinel;
     sentinel_refresh(clients);
     bool down = sentinel->down_since_ns != 0;
@@ -95,13 +93,12 @@ static void write_master(struct clients *clients, u32 query, struct reply *reply
         reply_string(reply, host);
         reply_format(reply, "%u", port);
     }
-    if (!clients->stopping)
-        pubsub_send_to_peers(&clients->feeds.pubsub, &hello,
-                             &(const struct kv_argument){hello.data, 0}, false);
+    sentinel_greet_peers(clients);
 }
 
 static void resume_master(struct completion *completion)
 {
+    completion->connection->input.asks_master = false;
     write_master(completion->clients, completion->argument, &completion->reply,
                  &completion->outcome);
 }
@@ -167,6 +164,16 @@ static bool check_name(struct call *call, enum query query)
     return false;
 }
 
+static void ask_for_master(struct call *call, enum query query)
+{
+    static const struct continuation master = {.resume = resume_master};
+    call->connection->input.asks_master = true;
+    call_submit(call, (struct submission){.class = COMMAND_READ,
+                                          .body = submit_probe_body(call->clients),
+                                          .then = &master,
+                                          .argument = query});
+}
+
 static void submit_query(struct call *call, enum query query)
 {
     struct clients *clients = call->clients;
@@ -175,17 +182,13 @@ static void submit_query(struct call *call, enum query query)
     sentinel_refresh(clients);
     clients->sentinel.in_use = true;
     static const struct continuation members = {.resume = write_members};
-    static const struct continuation master = {.resume = resume_master};
     if (query == QUERY_REPLICAS || query == QUERY_SENTINELS)
         call_request_status(call, &members, query);
     else if (clients->stalled || drain_refuses(clients) || sentinel_is_cut_off(clients) ||
              replies_refuse_pipeline(&call->connection->replies, NULL))
         write_master(clients, query, &call->reply, &call->outcome);
     else
-        call_submit(call, (struct submission){.class = COMMAND_READ,
-                                              .body = submit_probe_body(clients),
-                                              .then = &master,
-                                              .argument = query});
+        ask_for_master(call, query);
 }
 
 static void query_masters(struct call *call)

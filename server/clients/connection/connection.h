@@ -20,6 +20,9 @@ enum {
     SCRATCH_SIZE = 64 * 1024 /* a read of a connection that holds little input */
 };
 
+/* The longest pause that is expected inside a pipeline. Linux holds a corked reply for 200 ms. */
+#define PIPELINE_PAUSE_NS (50 * NS_PER_MS)
+
 /* What stands between the socket and the commands (secure.c). */
 enum connection_guard {
     GUARD_NONE,
@@ -41,8 +44,15 @@ struct input {
     bool hung_up : 1;           /* the client has closed its side, after input that is not read */
     bool is_reset : 1;          /* the socket has failed, and has left the poller */
     bool has_effect : 1;        /* the latest pipeline has submitted a write or a message */
-    bool is_unblocked : 1;      /* by the drain: further commands get an error */
-    bool is_cut : 1;            /* by the drain: what is held is not parsed either */
+    bool has_message : 1;       /* it has published one that does not go through the log */
+    bool had_effect : 1;      /* an earlier pipeline had one, and the client has not paused since */
+    bool takes_turns : 1;     /* the client has sent more after it had all its replies */
+    bool follows_silence : 1; /* the latest bytes may have been retransmitted */
+    bool uses_data : 1;       /* it has sent a data, transaction or publishing command */
+    bool is_held : 1;      /* its data commands wait for a switch of the master (master_switch.h) */
+    bool asks_master : 1;  /* a Sentinel query for the master is in flight */
+    bool is_unblocked : 1; /* by the drain: further commands get an error */
+    bool is_cut : 1;       /* by the drain: what is held is not parsed either */
 };
 
 /* How far a client has come. */

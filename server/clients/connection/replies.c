@@ -87,6 +87,7 @@ u32 replies_give_slots(struct replies *replies, struct command *first,
                           .logged_read = command->logged_read,
                           .local_read = command->is_local_read,
                           .muted = muted,
+                          .patient = command->is_patient,
                           .expected_bytes = command->answer_size,
                           .command_bytes = COMMAND_SIZE + command->body.size,
                           .given_ms = (u32)(command->arrived_ns / NS_PER_MS)};
@@ -177,6 +178,7 @@ void replies_settle_locked(struct replies *replies, u64 number, const struct slo
         replies_begin_refusing(replies, reply->outcome.why);
     } else if (slot->command_bytes > 0 && slot->class == COMMAND_WRITE) {
         refusals->executed_end = u64_max(refusals->executed_end, number + 1);
+        refusals->has_effect |= reply->size > 0 || slot->muted; /* else a pop has found nothing */
     }
     if (number == replies->first && !slot->refused && slot->revision == 0) {
         size_t sent = send_directly_locked(replies, slot, reply->value, size);
@@ -193,6 +195,11 @@ void replies_release_refusals_locked(struct replies *replies)
         struct slot *slot = slot_at(replies, replies->first);
         if (!slot->refused)
             return;
+        if (replies->refusals.is_final ||
+            (replies->refusals.may_close && !replies->refusals.has_effect)) {
+            replies->refusals.is_final = replies->closing = true;
+            return;
+        }
         slot->refused = false;
         replies->refusals.count--;
         if (replies->refusals.executed_end > replies->first) {

@@ -35,7 +35,8 @@
  * Refusals. go-redis resends a whole pipeline if its first reply is -CLUSTERDOWN. So that reply
  * promises that no write which was sent with it runs either. The port refuses further commands
  * until it has consumed all input, and only the port releases the reply: after the connection's
- * writes in flight have ended, and as -BUSY if one of those may have been executed.
+ * writes in flight have ended, and as -BUSY if one of those may have been executed. If the
+ * whole pipeline has had no effect, the port may close the connection instead (shedding.h).
  *
  * Thread: the port's, except where noted. Every function takes the lock. */
 #ifndef MAILRAFT_CLIENTS_REPLIES_H
@@ -90,6 +91,7 @@ struct slot {
     bool after_write : 1; /* of a deferred read */
     bool muted : 1;       /* by CLIENT REPLY */
     bool given_up : 1;    /* the server has stalled, and its reply will be dropped */
+    bool patient : 1;     /* as in struct command, so it is not given up */
     bool refused : 1;     /* holds a -CLUSTERDOWN that the port has not released */
 
     struct command_outcome outcome; /* while SLOT_COMPLETED */
@@ -114,7 +116,7 @@ enum connection_wait {
     WAIT_OUTPUT, /* the client has read some of its replies */
     WAIT_TURN,   /* flow control has released the connection */
     WAIT_OVER,   /* nothing any more, but its input has yet to be parsed */
-    WAIT_BLOCKED /* the blocking command has ended */
+    WAIT_BLOCKED /* the blocking command has ended, or the hold of master_switch.h */
 };
 
 /* What kind of command wants to be taken. */
@@ -153,9 +155,12 @@ struct deferrals {
 };
 
 struct refusals {
-    u32 count;          /* slots that are `refused` */
-    _Atomic u32 reason; /* 1 + the failure for further commands; 0: none */
-    u64 executed_end;   /* 1 + the slot of the newest write that may have been executed */
+    u16 count;       /* slots that are `refused` */
+    bool has_effect; /* a write of the latest pipeline may have been executed */
+    bool is_final;   /* the first slot is refused, and a close replaces it and all later replies */
+    _Atomic u16 reason;     /* 1 + the failure for further commands; 0: none */
+    _Atomic bool may_close; /* a refusal is final unless `has_effect` */
+    u64 executed_end;       /* 1 + the slot of the newest write that may have been executed */
 };
 
 /* `lock` guards all but the atomics, which the port also reads without it. */
@@ -265,7 +270,7 @@ static inline bool replies_refuse_pipeline(const struct replies *replies, enum c
 
 static inline void replies_begin_refusing(struct replies *replies, enum command_failure why)
 {
-    replies->refusals.reason = 1 + (u32)why;
+    replies->refusals.reason = (u16)(1 + why);
 }
 
 /* ---- replies_server.c: what the server thread delivers. These return enum connection_notice. */
@@ -345,6 +350,8 @@ bool replies_push(struct replies *replies, const struct push_message *message, b
 u32 replies_flush(struct replies *replies, u64 *sent_bytes);
 /* Sends what the socket takes. `holds_input`: the port has input that it has not parsed. */
 enum connection_sent replies_send(struct replies *replies, bool holds_input);
+/* Whether either side has closed, even behind unread input. Thread: any. */
+bool replies_has_lost_client(struct replies *replies);
 /* The socket has failed. */
 void replies_note_reset(struct replies *replies);
 /* From now on the server thread leaves all sending to the port. */
@@ -367,6 +374,8 @@ void replies_set_input_bytes(struct replies *replies, u64 bytes);
 
 /* Hands over what was watched; the caller owns the buffer. No WATCH may be in flight. */
 struct watched replies_take_watched(struct replies *replies);
+/* The client has had all its replies, and begins a new pipeline. */
+void replies_forget_effects(struct replies *replies);
 /* A WATCH was rejected, so the next EXEC aborts. */
 void replies_fail_watch(struct replies *replies);
 

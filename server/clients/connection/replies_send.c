@@ -90,7 +90,8 @@ static enum connection_sent send_locked(struct replies *replies, u64 *sent_bytes
     if (replies_unsent_locked(replies) == 0)
         replies->popped_bytes = 0;
     replies_charge_locked(replies, 0);
-    bool is_done = replies->closing && replies->first == replies->end && result != SENT_PARTLY;
+    bool owes_replies = replies->first != replies->end && !replies->refusals.is_final;
+    bool is_done = replies->closing && !owes_replies && result != SENT_PARTLY;
     return is_done ? SENT_LAST : result;
 }
 
@@ -138,6 +139,14 @@ enum connection_sent replies_send(struct replies *replies, bool holds_input)
 }
 
 /* ---- the end ---- */
+
+bool replies_has_lost_client(struct replies *replies)
+{
+    mutex_lock(&replies->lock);
+    bool is_lost = replies->closed || sockets_has_hung_up(replies->fd);
+    mutex_unlock(&replies->lock);
+    return is_lost;
+}
 
 void replies_note_reset(struct replies *replies)
 {

@@ -312,7 +312,7 @@ u32 replies_deliver_status(struct replies *replies, u64 number, const struct ser
 
 static bool has_timed_out(const struct slot *slot, const struct stall_replies *stall)
 {
-    if (slot->state != SLOT_IN_FLIGHT)
+    if (slot->state != SLOT_IN_FLIGHT || slot->patient)
         return false;
     u64 timeout_ns =
         continuation_is_internal(slot->then) ? stall->internal_timeout_ns : stall->timeout_ns;

@@ -50,6 +50,13 @@ struct watched replies_take_watched(struct replies *replies)
     return watched;
 }
 
+void replies_forget_effects(struct replies *replies)
+{
+    mutex_lock(&replies->lock);
+    replies->refusals.has_effect = false;
+    mutex_unlock(&replies->lock);
+}
+
 void replies_fail_watch(struct replies *replies)
 {
     mutex_lock(&replies->lock);

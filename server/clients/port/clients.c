@@ -13,6 +13,7 @@
 #include "server/clients/commands/fan_out.h"
 #include "server/clients/port/admission.h"
 #include "server/clients/requests/login.h"
+#include "server/clients/requests/master_switch.h"
 #include "server/clients/requests/publishing.h"
 
 /* ---- settings ---- */
@@ -180,6 +181,7 @@ static void init_push(struct clients *clients)
     subscribers_init(&clients->feeds.sentinel_pubsub.subscribers);
     census_init(&clients->feeds.census, &clients->feeds.pubsub, options->self, options->mode);
     fan_out_init(clients, client_run_for_peer);
+    master_switch_init(clients);
     clients->feeds.keyspace =
         (struct keyspace){.history = options->history, .pubsub = &clients->feeds.pubsub};
     clients->feeds.keyspace.configured = options->keyspace_classes;

@@ -10,10 +10,13 @@
  *                  connection closed before its next use. Replies that the port gives by itself end
  *                  nothing, since AUTH, HELLO and PING prepare a command. An idle connection stays,
  *                  because its next command could cross the close.
- *   PERIOD_EMPTY   Cuts wherever no input waits.
- *   PERIOD_LAST    Cuts inside waiting input, before a load balancer resets the connection. This is
- *                  the last resort: redis-py and go-redis resend a whole pipeline, including the
- *                  commands that have a reply.
+ *   PERIOD_PAUSED  Cuts where no input waits and none has just come. Only a connection whose
+ *                  pipeline has had an effect gets this period, which lasts until shortly before
+ * the deadline. A connection that is merely busy with writes looks the same. There is no such
+ * period if a balancer would close the connection first. PERIOD_EMPTY   Cuts wherever no input
+ * waits. PERIOD_LAST    Cuts inside waiting input, before a load balancer resets the connection.
+ * This is the last resort: redis-py and go-redis resend a whole pipeline, including the commands
+ * that have a reply.
  *
  * An open transaction or a partial command counts as waiting input. A blocked client with no pop in
  * flight counts as idle, and gets no reply, because an error would stop Celery and RQ. But if its
@@ -37,12 +40,13 @@
 #include "common/tls.h"
 #include "server/clients/port/port.h"
 #include "server/clients/requests/blocked.h"
+#include "server/clients/requests/master_switch.h"
 
 #define IDLE_MIN_NS (100 * NS_PER_MS)
-/* The longest pause that is expected inside a pipeline. Linux holds a corked reply for 200 ms. */
-#define PIPELINE_PAUSE_NS (50 * NS_PER_MS)
-/* After the default grace period, this leaves 250 ms before the manual's HAProxy can give up. */
+/* After the default grace period, this leaves 250 ms before an impatient HAProxy can give up. */
 #define PERIOD_EMPTY_MIN_NS (250 * NS_PER_MS)
+/* For the replies to the commands that are in flight at the last cut. */
+#define PERIOD_LAST_MIN_NS (500 * NS_PER_MS)
 /* For a Sentinel client that has just been told that this server leads. */
 #define SENTINEL_DELAY_NS (100 * NS_PER_MS)
 /* For a client that has sent more after the cut, and so is about to notice the end. */
@@ -50,7 +54,7 @@
 
 enum { POLL_MS = 10, DISCARDS_MAX = 16 /* reads of one lingering socket in a round */ };
 
-enum period { PERIOD_GRACE, PERIOD_EMPTY, PERIOD_LAST };
+enum period { PERIOD_GRACE, PERIOD_PAUSED, PERIOD_EMPTY, PERIOD_LAST };
 
 struct lingering {
     struct lingering *next;
@@ -113,12 +117,17 @@ static void close_lingering(struct clients *clients, bool all)
 
 /* ---- where to cut ---- */
 
-static enum period current_period(const struct clients *clients)
+static enum period current_period(const struct clients *clients,
+                                  const struct connection *connection)
 {
     const struct drain_state *drain = &clients->drain;
     if (drain->refuses || clients->now_ns < drain->grace_ends_ns)
         return PERIOD_GRACE;
-    return clients->now_ns < drain->last_resort_ns ? PERIOD_EMPTY : PERIOD_LAST;
+    if (!connection->input.has_effect && !connection->input.had_effect)
+        return clients->now_ns < drain->last_resort_ns ? PERIOD_EMPTY : PERIOD_LAST;
+    if (clients->now_ns < drain->late_empty_ns)
+        return PERIOD_PAUSED;
+    return clients->now_ns < drain->late_last_resort_ns ? PERIOD_EMPTY : PERIOD_LAST;
 }
 
 /* The commands behind a blocked one may never get their turn, so they do not count. */
@@ -154,9 +163,12 @@ static bool has_fallen_silent(const struct clients *clients, const struct connec
 
 static bool should_cut(const struct clients *clients, struct connection *connection)
 {
-    switch (current_period(clients)) {
+    switch (current_period(clients, connection)) {
     case PERIOD_GRACE:
         return has_fallen_silent(clients, connection) && !has_waiting_input(connection);
+    case PERIOD_PAUSED:
+        return clients->now_ns >= connection->input.heard_ns + PIPELINE_PAUSE_NS &&
+               !has_waiting_input(connection);
     case PERIOD_EMPTY:
         return !has_waiting_input(connection);
     case PERIOD_LAST:
@@ -167,7 +179,7 @@ static bool should_cut(const struct clients *clients, struct connection *connect
 
 static void cut(struct clients *clients, struct connection *connection)
 {
-    bool is_last_resort = current_period(clients) == PERIOD_LAST;
+    bool is_last_resort = current_period(clients, connection) == PERIOD_LAST;
     bool owes_error = connection->blocked != NULL && connection->blocked->follows_effect;
     if (owes_error && !is_last_resort) {
         blocked_fail_stopping(clients, connection); /* a later round cuts after the errors */
@@ -243,6 +255,12 @@ static void begin(struct clients *clients, const struct drain_plan *plan)
     u64 left_ns = plan->deadline_ns - u64_min(plan->deadline_ns, drain->grace_ends_ns);
     drain->last_resort_ns = drain->grace_ends_ns +
                             u64_min(u64_max(PERIOD_EMPTY_MIN_NS, plan->grace_ns / 4), left_ns / 2);
+    u64 spare_ns = plan->deadline_ns - u64_min(plan->deadline_ns, drain->last_resort_ns);
+    u64 reserve_ns = u64_max(PERIOD_LAST_MIN_NS, spare_ns / 8);
+    u64 extension_ns =
+        balancer_is_impatient(clients) ? 0 : spare_ns - u64_min(spare_ns, reserve_ns);
+    drain->late_empty_ns = drain->grace_ends_ns + extension_ns;
+    drain->late_last_resort_ns = drain->last_resort_ns + extension_ns;
     for (struct connection *at = clients->connections; at != NULL; at = at->next)
         replies_begin_leaving(&at->replies);
 }
@@ -252,6 +270,8 @@ static bool may_begin(struct clients *clients, const struct drain_plan *plan)
     struct drain_state *drain = &clients->drain;
     if (drain->asked_ns == 0)
         drain->asked_ns = clients->now_ns;
+    if (master_switch_holds_input(clients) && clients->now_ns < plan->began_ns + plan->grace_ns)
+        return false;
     return !clients->sentinel.in_use ||
            clients->now_ns >= drain->asked_ns + u64_min(SENTINEL_DELAY_NS, plan->grace_ns);
 }
@@ -287,7 +307,7 @@ void drain_end(struct clients *clients)
     if (clients->drain.forced_cuts > 0)
         REPORT(clients->report, REPORT_WARN, "clients",
                "connections cut inside a pipeline or transaction: %u; their clients may repeat "
-               "commands, which a longer stop-grace avoids",
+               "commands, which a longer stop-timeout or stop-grace avoids",
                clients->drain.forced_cuts);
     if (clients->drain.late_senders > 0)
         REPORT(clients->report, REPORT_INFO, "clients",

@@ -5,9 +5,12 @@
 #include "server/clients/port/admission.h"
 #include "server/clients/port/pushes.h"
 #include "server/clients/port/shedding.h"
+#include "server/clients/port/thaw.h"
+#include "server/clients/requests/master_switch.h"
 #include "server/clients/requests/publishing.h"
 #include "server/clients/requests/readonly.h"
 #include "server/clients/requests/revocation.h"
+#include "server/clients/requests/sentinel.h"
 
 /* ---- the chores that have no module of their own ---- */
 
@@ -66,7 +69,8 @@ static void serve_handed_over(struct clients *clients)
         if (!connection->replies.closed) {
             if (clients->drain.active)
                 drain_note_answer(clients, connection);
-            dispatch_resume(clients, connection);
+            if (!sentinel_defers_reply(clients, connection))
+                dispatch_resume(clients, connection);
             port_serve(clients, connection);
         }
         connection_release(connection, 1);
@@ -96,6 +100,7 @@ struct chore {
 /* Every round runs all of them, in this order. */
 static const struct chore chores[] = {
     {begin_round, NULL},
+    {thaw_work, thaw_timeout_ms},
     {accept_work, accept_timeout_ms},
     {users_take, NULL},
     {revocation_work, revocation_timeout_ms},
@@ -112,6 +117,7 @@ static const struct chore chores[] = {
     {pushes_serve_watches, pushes_watches_timeout_ms},
     {pushes_invalidate_caches, pushes_caches_timeout_ms},
     {pushes_notify, pushes_notify_timeout_ms},
+    {held_input_work, master_switch_timeout_ms},
     {shedding_work, shedding_timeout_ms},
     {pushes_send, pushes_send_timeout_ms},
     {fan_out_work, fan_out_timeout_ms},

@@ -7,6 +7,7 @@
 #include "common/memory.h"
 #include "server/clients/port/port.h"
 #include "server/clients/requests/budgets.h"
+#include "server/clients/requests/master_switch.h"
 #include "server/clients/requests/submit.h"
 
 enum {
@@ -15,6 +16,9 @@ enum {
     INPUT_KEPT = 256 * 1024     /* room that is kept for little input */
 };
 
+/* Input that comes after this silence may be a retransmission. */
+#define SILENCE_NS (200 * NS_PER_MS)
+
 static const struct resp_limits stranger_limits = {STRANGER_ARGUMENTS_MAX, STRANGER_BYTES_MAX,
                                                    true};
 
@@ -22,6 +26,16 @@ void input_end(struct connection *connection)
 {
     connection->input.has_ended = true;
     replies_close_when_done(&connection->replies);
+}
+
+/* A first command has not been sent elsewhere: its client may be `printf ... | nc`. */
+void input_end_if_abandoned(struct clients *clients, struct connection *connection)
+{
+    if (connection->commands == 0 || connection->replies.closing ||
+        !sockets_has_hung_up(connection->replies.fd))
+        return;
+    input_end(connection);
+    push_schedule(&clients->feeds.push, connection);
 }
 
 bool input_may_finish(const struct clients *clients, const struct connection *connection)
@@ -186,14 +200,33 @@ static bool has_ended_pipeline(struct connection *connection)
            connection_is_quiet(connection);
 }
 
+/* Bytes have come: notes whether they begin a new pipeline. */
+static void note_pipeline(const struct clients *clients, struct connection *connection)
+{
+    struct input *input = &connection->input;
+    bool is_unknown = !input->takes_turns && connection->commands > 0;
+    if ((input->has_effect || is_unknown) && has_ended_pipeline(connection)) {
+        input->takes_turns = true;
+        input->had_effect |= input->has_effect;
+        input->has_effect = input->has_message = false;
+        replies_forget_effects(&connection->replies);
+    }
+    if (clients->now_ns >= input->heard_ns + PIPELINE_PAUSE_NS)
+        input->had_effect = false;
+    if (master_switch_holds_input(clients) && connection_unparsed(connection) == 0 &&
+        input->parser == NULL && !connection_is_in_transaction(connection))
+        input->is_held = true;
+}
+
 static enum got receive(struct clients *clients, struct connection *connection, u8 *to, size_t room,
                         size_t *size)
 {
     ssize_t got = sockets_receive(connection->replies.fd, to, secure_room(connection, room));
     if (got > 0) {
         *size = (size_t)got;
-        if (connection->input.has_effect && has_ended_pipeline(connection))
-            connection->input.has_effect = false;
+        note_pipeline(clients, connection);
+        connection->input.follows_silence =
+            clients->now_ns > connection->input.heard_ns + SILENCE_NS;
         crowd_hear(&clients->port->crowd, connection->input.heard_ns);
         connection->input.heard_ns = clients->now_ns;
         if (connection->replies.wait == WAIT_NOTHING) /* it holds no complete command */

@@ -35,6 +35,14 @@ struct eviction {
     struct report_limit stall_lines;
 };
 
+/* balancer.c. Any thread reads and writes it. */
+struct balancer {
+    _Atomic u64 drains_from_ns; /* shedding.c: when new connections should stop; 0: not due */
+    _Atomic u64 impatient_ns;   /* the latest check by a balancer that cannot drain; 0: none */
+    _Atomic bool is_open;       /* by the latest advice to one that can */
+    _Atomic bool has_failed; /* that advice was to close, which counts only when it is repeated */
+};
+
 struct port {
     struct thread thread;
     _Atomic enum tls_mode tls_mode; /* any thread may set it */
@@ -47,6 +55,7 @@ struct port {
     struct hosts hosts;
     struct crowd crowd;
     struct eviction eviction;
+    struct balancer balancer;
     struct connection *buried;  /* closed in this round; events may still refer to them */
     u8 *scratch;                /* SCRATCH_SIZE bytes of input */
     struct resp_parser *parser; /* for connections without a partial command */
@@ -85,6 +94,8 @@ void input_read(struct clients *clients, struct connection *connection);
 void input_parse_held(struct clients *clients, struct connection *connection);
 /* Nothing more is read or dispatched, and the connection closes after its replies. */
 void input_end(struct connection *connection);
+/* The same, if the client has closed its side and may have sent that input to another server. */
+void input_end_if_abandoned(struct clients *clients, struct connection *connection);
 /* Whether commands are still dispatched after a reset (serve.c). A late one could undo what the
  * client has since done on another connection. */
 bool input_may_finish(const struct clients *clients, const struct connection *connection);
@@ -155,6 +166,16 @@ bool users_keep_out(struct clients *clients, int fd);
 /* Makes requirepass the cluster's password, if the cluster has no users yet. */
 void users_seed(struct clients *clients);
 int users_timeout_ms(struct clients *clients);
+
+/* ---- balancer.c ---- */
+
+/* Whether a balancer is checking this server that closes its connections once it is unready. */
+bool balancer_is_impatient(const struct clients *clients);
+
+/* ---- held_input.c ---- */
+
+/* Resumes the commands and replies that have waited for a switch of the master. */
+void held_input_work(struct clients *clients);
 
 /* ---- drain.c ---- */
 

@@ -5,6 +5,7 @@
 #include "server/clients/port/shedding.h"
 #include "server/clients/push/blocking_steps.h"
 #include "server/clients/requests/blocking.h"
+#include "server/clients/requests/master_switch.h"
 #include "server/clients/requests/publishing.h"
 #include "server/clients/requests/sentinel.h"
 
@@ -18,7 +19,7 @@ static int sooner(int one, int other)
 
 void pushes_resume_blocked(struct clients *clients)
 {
-    if (clients->feeds.waiters.count == 0)
+    if (clients->feeds.waiters.count == 0 || master_switch_holds_input(clients))
         return;
     waiters_deliver(&clients->feeds.waiters);
     users_take(clients); /* a change of users may precede the push that wakes a client */
@@ -27,6 +28,8 @@ void pushes_resume_blocked(struct clients *clients)
 
 int pushes_blocked_timeout_ms(struct clients *clients)
 {
+    if (master_switch_holds_input(clients))
+        return -1;
     return blocking_steps_timeout_ms(&clients->feeds.waiters, clients->now_ns,
                                      stall_stale_from_ns(clients));
 }

@@ -130,8 +130,10 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
         !checks_has_turn(clients, connection, is_exec ? LANE_LOG : LANE_READS, REPLY_DATA))
         return DISPATCH_WAIT;
     connection->last_command = command->name;
-    if (command->access.keys == PORT_KEYS_CHANNEL)
+    if (command->access.keys == PORT_KEYS_CHANNEL) {
         connection->delivery.has_published = connection->input.has_effect = true;
+        connection->input.has_message |= !is_logged;
+    }
     buffer_clear(&clients->reply);
     struct call call = {
         .clients = clients,
@@ -333,16 +335,31 @@ static enum dispatched dispatch_over_limit(struct clients *clients, struct conne
 
 /* Ends a connection that sends a data or pub/sub command while the server sheds its clients.
  * Pub/sub gets no error: libraries repeat a subscription only if the connection has failed, and
- * socket.io does not handle an error from PUBLISH. */
+ * socket.io does not handle an error from PUBLISH. A pipeline that has had an effect gets all its
+ * errors first. */
 static enum dispatched dispatch_shed(struct clients *clients, struct connection *connection,
-                                     bool is_data)
+                                     const struct kv_command_info *info)
 {
-    if (!checks_may_take(clients, connection, TAKE_LOCAL))
-        return DISPATCH_WAIT;
-    if (is_data)
-        dispatch_reply(clients, connection,
-                       slot_reply_of_failure(&clients->reply, clients->shedding.why).outcome);
-    return DISPATCH_END;
+    if (info == NULL)
+        return checks_may_take(clients, connection, TAKE_LOCAL) ? DISPATCH_END : DISPATCH_WAIT;
+    fail_watch(connection, info);
+    enum dispatched result = dispatch_denied(
+        clients, connection, slot_reply_of_failure(&clients->reply, clients->shedding.why).outcome);
+    return result == DISPATCH_DONE && !connection->input.has_effect ? DISPATCH_END : result;
+}
+
+static bool is_data_command(const struct kv_command_info *info, const struct local_command *local)
+{
+    return info != NULL || (local != NULL && (local->access.keys == PORT_KEYS_CHANNEL ||
+                                              local->run == command_run_multi));
+}
+
+/* held_input_work ends the wait. */
+static enum dispatched dispatch_held(struct clients *clients, struct connection *connection)
+{
+    dispatch_row_ends(clients);
+    replies_set_wait(&connection->replies, WAIT_BLOCKED);
+    return DISPATCH_WAIT;
 }
 
 static bool is_shed(const struct clients *clients, const struct kv_command_info *info,
@@ -388,8 +405,13 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
                     ADMIN_ONLY_ERROR);
         return dispatch_denied(clients, connection, (struct command_outcome){0});
     }
+    if (is_data_command(info, local)) {
+        connection->input.uses_data = true;
+        if (connection->input.is_held && !connection_is_in_transaction(connection))
+            return dispatch_held(clients, connection);
+    }
     if (is_shed(clients, info, local))
-        return dispatch_shed(clients, connection, info != NULL);
+        return dispatch_shed(clients, connection, info);
     /* A malformed command gets its own error, with or without a quorum. */
     bool may_be_due =
         local != NULL ? command_arity_fits(local->arity, count)

@@ -7,7 +7,7 @@
  * before its last commands have had their turn. So a connection outlives its socket until the
  * complete commands that were read are dispatched, or are too old. Nothing more
  * is read: a server that was frozen would run an old write over a newer one. */
-#include "server/clients/port/port.h"
+#include "server/clients/port/shedding.h"
 #include "server/clients/requests/blocked.h"
 #include "server/clients/requests/publishing.h"
 
@@ -55,6 +55,7 @@ static bool send_and_parse(struct clients *clients, struct connection *connectio
 {
     struct replies *replies = &connection->replies;
     (void)publishing_release(clients, connection);
+    shedding_choose_refusal(clients, connection);
     enum connection_sent sent =
         connection->tracked != NULL ? tracking_flush(connection) : connection_send(connection);
     if (publishing_release(clients, connection)) /* the flush has released a held reply */

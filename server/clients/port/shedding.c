@@ -6,6 +6,13 @@
 
 enum { CHECK_INTERVAL_MS = 100, IDLE_INTERVAL_MS = 500 };
 
+#define POP_PATIENCE_NS       (60 * NS_PER_S)
+#define POP_CHECK_INTERVAL_NS NS_PER_S
+/* A failure is brief for this long, or for four election timeouts. */
+#define BRIEF_MIN_NS (1500 * NS_PER_MS)
+/* A balancer that checks twice a second must know before shedding begins. */
+#define BALANCER_NOTICE_NS (800 * NS_PER_MS)
+
 /* A leader that this server hears but cannot send to is of no use to its clients. */
 static bool has_leader(struct clients *clients)
 {
@@ -49,28 +56,68 @@ static void log_change(const struct clients *clients)
                                      : "has no leader");
 }
 
+/* From when on a balancer should send no new connections; 0: this server will close none. */
+static u64 drains_from_ns(const struct clients *clients, u64 limit_ns)
+{
+    const struct shedding *shedding = &clients->shedding;
+    if (shedding->failing_since_ns == 0 || !clients->tunables.sheds_clients)
+        return 0;
+    if (shedding->why == COMMAND_DIVERGED || !shedding->has_served)
+        return shedding->failing_since_ns;
+    u64 brief_ns = u64_max(BRIEF_MIN_NS, 4 * clients->tunables.election_ns);
+    return shedding->failing_since_ns +
+           u64_min(brief_ns, limit_ns - u64_min(BALANCER_NOTICE_NS, limit_ns / 2));
+}
+
 void shedding_refresh(struct clients *clients)
 {
     struct shedding *shedding = &clients->shedding;
     u64 limit_ns = clients->tunables.election_ns + clients->tunables.leader_wait_ns;
-    bool was_leaderless = shedding->failing_since_ns != 0 && shedding->why == COMMAND_NO_LEADER;
+    bool was_failing = shedding->failing_since_ns != 0;
+    bool was_leaderless = was_failing && shedding->why == COMMAND_NO_LEADER;
     if (clients->tunables.election_ns == 0 || !find_failure(clients, &shedding->why))
         shedding->failing_since_ns = 0;
     else if (shedding->failing_since_ns == 0)
         shedding->failing_since_ns = clients->now_ns;
     if (was_leaderless || (shedding->failing_since_ns != 0 && shedding->why == COMMAND_NO_LEADER))
         shedding->leaderless_ns = clients->now_ns;
+    shedding->has_served |= shedding->failing_since_ns == 0;
+    if (was_failing || shedding->failing_since_ns != 0) {
+        shedding->failed_ns = clients->now_ns;
+        clients->port->balancer.drains_from_ns = drains_from_ns(clients, limit_ns);
+    }
     shedding->is_cut_off =
         shedding->failing_since_ns != 0 && clients->now_ns - shedding->failing_since_ns >= limit_ns;
     bool was_active = shedding->is_active;
     shedding->is_active = shedding->is_cut_off && clients->tunables.sheds_clients;
-    if (shedding->is_active != was_active)
-        log_change(clients);
+    if (shedding->is_active == was_active)
+        return;
+    shedding->active_since_ns = clients->now_ns;
+    log_change(clients);
+}
+
+/* An operator who has set longer timeouts wants clients to wait longer. */
+static void close_overdue_pops(struct clients *clients)
+{
+    const struct liveness *liveness = clients->options.liveness;
+    u64 limit_ns = u64_max(POP_PATIENCE_NS, clients->tunables.leader_wait_ns +
+                                                (liveness != NULL ? liveness->patience_ns : 0));
+    for (struct connection *at = clients->connections, *next = NULL; at != NULL; at = next) {
+        next = at->next;
+        if (at->blocked != NULL && at->blocked->is_popping &&
+            clients->now_ns >= at->blocked->active_ns + limit_ns)
+            port_close(clients, at);
+    }
 }
 
 void shedding_work(struct clients *clients)
 {
     struct shedding *shedding = &clients->shedding;
+    if (clients->feeds.waiters.count > 0 && !clients->stopping &&
+        clients->now_ns >= shedding->next_pop_check_ns) {
+        shedding->next_pop_check_ns = clients->now_ns + POP_CHECK_INTERVAL_NS;
+        close_overdue_pops(clients);
+    }
     if (!shedding->is_active || clients->stopping || clients->now_ns < shedding->next_check_ns)
         return;
     shedding->next_check_ns = clients->now_ns + CHECK_INTERVAL_MS * NS_PER_MS;
@@ -89,6 +136,19 @@ int shedding_timeout_ms(struct clients *clients)
     return clients->tunables.sheds_clients ? IDLE_INTERVAL_MS : -1;
 }
 
+/* A refusal can reach the port just after the server has recovered. */
+void shedding_choose_refusal(const struct clients *clients, struct connection *connection)
+{
+    const struct shedding *shedding = &clients->shedding;
+    const struct input *input = &connection->input;
+    bool has_failed = shedding->has_served &&
+                      clients->now_ns < shedding->failed_ns + clients->tunables.election_ns;
+    bool is_new = shedding->is_active && connection->created_ns >= shedding->active_since_ns;
+    bool closes = (has_failed || drain_refuses(clients)) && clients->tunables.sheds_clients &&
+                  !is_new && input->uses_data && !input->has_message;
+    atomic_store_explicit(&connection->replies.refusals.may_close, closes, memory_order_relaxed);
+}
+
 /* Publishers, subscribers and broadcast trackers may never have confirmed their login. */
 static bool needs_cluster(const struct connection *connection)
 {
@@ -104,13 +164,27 @@ static bool is_shed_later(const struct clients *clients, const struct connection
                                            suspension_follows(connection, STEP_USERS_BARRIER));
 }
 
+static bool is_attempting(const struct connection *connection)
+{
+    return connection->blocked != NULL && connection->blocked->steps.waiter.state == WAITER_BUSY;
+}
+
+/* Unless the rest of such a pipeline gets its errors, the client resends all of it. */
+static bool owes_errors(const struct clients *clients, const struct connection *connection)
+{
+    return clients->shedding.is_active && connection->input.has_effect &&
+           connection->replies.wait != WAIT_NOTHING && !connection_is_streaming(connection);
+}
+
 void shedding_close_connections(struct clients *clients)
 {
     for (struct connection *at = clients->connections; at != NULL; at = at->next) {
-        if (at->replies.closing || !needs_cluster(at) || is_shed_later(clients, at))
+        if (at->replies.closing || !needs_cluster(at) || is_shed_later(clients, at) ||
+            is_attempting(at))
             continue;
         blocked_fail_stale(clients, at);
-        replies_close_when_done(&at->replies);
+        if (!owes_errors(clients, at))
+            replies_close_when_done(&at->replies);
         push_schedule(&clients->feeds.push, at);
     }
 }

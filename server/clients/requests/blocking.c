@@ -32,6 +32,7 @@ static void submit_step(struct clients *clients, struct blocked *blocked)
                                            request.command, request.arguments, request.count);
     step.then = &then;
     step.is_probe = request.may_be_stale && has_recent_quorum(clients, connection);
+    step.is_patient = blocked->is_popping = step.class == COMMAND_WRITE;
     submit(clients, connection, &step);
     blocked->active_ns = clients->now_ns;
 }
@@ -50,13 +51,15 @@ static bool is_late(const struct clients *clients, const struct blocked *blocked
 }
 
 /* A client that has closed only its sending side looks like one that has left. It is served if the
- * first attempt is prompt. The socket is asked too, because the port may not have seen the end. */
+ * first attempt is prompt, and it has never waited for a reply. The socket is asked too, because
+ * the port may not have seen the end. */
 static bool is_abandoned(const struct clients *clients, const struct blocked *blocked)
 {
     const struct connection *connection = blocked->connection;
     bool closed = connection->replies.closing || connection->input.hung_up ||
                   sockets_has_hung_up(connection->replies.fd);
-    return closed && (blocked->steps.waiter.has_waited || is_late(clients, blocked));
+    return closed && (blocked->steps.waiter.has_waited || connection->input.takes_turns ||
+                      is_late(clients, blocked));
 }
 
 /* Submits the next step, unless permissions or the server's condition have changed since the
@@ -78,6 +81,15 @@ static bool proceed(struct clients *clients, struct blocked *blocked, struct rep
 
 /* ---- the beginning ---- */
 
+/* After a retransmission, the client's host sends the end of its stream only once it has an ACK.
+ * Corking sends that at once. */
+static void prompt_for_close(const struct connection *connection)
+{
+    if (connection->input.follows_silence && connection->input.takes_turns &&
+        connection->departure.held_at == 0 && sockets_cork(connection->replies.fd, true))
+        (void)sockets_cork(connection->replies.fd, false);
+}
+
 void blocking_begin(struct clients *clients, struct connection *connection,
                     const struct kv_command_info *info, const struct kv_argument *arguments,
                     u32 count, const struct blocking_form *form)
@@ -88,6 +100,7 @@ void blocking_begin(struct clients *clients, struct connection *connection,
                                 .follows_effect = connection->input.has_effect,
                                 .muted = connection_is_muted(connection)};
     connection->blocked = blocked;
+    prompt_for_close(connection);
     connection->holdings.blocked =
         sizeof(*blocked) + blocking_steps_begin(&blocked->steps, &clients->feeds.waiters,
                                                 connection->database, info, arguments, count, form,
@@ -110,6 +123,7 @@ static void take_reply(struct completion *completion)
         return;
     enum blocking_next next = blocking_steps_take_reply(&blocked->steps, &clients->feeds.waiters,
                                                         value, size, clients->now_ns);
+    blocked->is_popping = false;
     if (next == BLOCKING_REPLY) {
         completion_relay(completion);
         blocked_finish(clients, blocked, reply->to, value[0] != '-');

@@ -10,7 +10,8 @@
  * server's applied state first (probe.h), unless others wait for its keys.
  *
  * Nothing but the end of the connection interrupts a command in flight. Timeouts and CLIENT UNBLOCK
- * take effect after it has found nothing, so they cannot lose an element.
+ * take effect after it has found nothing, so they cannot lose an element. For the same reason, a
+ * pop that may be in the log gets no -TIMEOUT: it waits for its outcome, until shedding.h ends it.
  *
  * Thread: the port's. */
 #ifndef MAILRAFT_CLIENTS_BLOCKING_H

@@ -30,7 +30,8 @@ bool revocation_stops_pubsub(const struct clients *clients)
 {
     u64 leaderless_ns = clients->shedding.leaderless_ns;
     return clients->access.guarded && revocation_doubts_users(clients) &&
-           (leaderless_ns == 0 || clients->now_ns > leaderless_ns + clients->tunables.election_ns);
+           (leaderless_ns == 0 || clients->shedding.is_active ||
+            clients->now_ns > leaderless_ns + clients->tunables.election_ns);
 }
 
 void revocation_note_check(struct clients *clients, u64 submitted_ns)

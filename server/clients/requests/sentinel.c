@@ -2,6 +2,7 @@
 #include "server/clients/requests/sentinel.h"
 
 #include "server/clients/requests/locations.h"
+#include "server/clients/requests/master_switch.h"
 #include "server/clients/requests/submit.h"
 
 enum { CHECK_INTERVAL_MS = 100, CUT_OFF_ELECTION_TIMEOUTS = 3 };
@@ -104,6 +105,36 @@ static void delay_events(struct clients *clients)
         sentinel->settles_ns = clients->now_ns + (waits ? EVENT_DELAY_MS * NS_PER_MS : 0);
 }
 
+void sentinel_greet_peers(struct clients *clients)
+{
+    static const struct kv_argument hello = {(const u8 *)SENTINEL_HELLO,
+                                             sizeof(SENTINEL_HELLO) - 1};
+    if (!clients->stopping)
+        pubsub_send_to_peers(&clients->feeds.pubsub, &hello,
+                             &(const struct kv_argument){hello.data, 0}, false);
+}
+
+/* Returns false if that must wait. */
+static bool announce_switch(struct clients *clients, const struct member *leader)
+{
+    struct sentinel *sentinel = &clients->sentinel;
+    enum master_switch_state state =
+        leader->id != sentinel->master ? master_switch_advance(clients) : MASTER_SWITCH_FORCED;
+    delay_events(clients);
+    if (state == MASTER_SWITCH_PENDING)
+        return false;
+    publish_switch(clients, sentinel->address, leader->client_address);
+    memcpy(sentinel->replaced, sentinel->address, ADDRESS_SIZE);
+    sentinel->is_down_published = false;
+    if (state == MASTER_SWITCH_RELEASED)
+        sentinel->settles_ns = clients->now_ns;
+    else if (clients->master_switch.began_ns != 0) /* the wait counts as part of the delay */
+        sentinel->settles_ns -= clients->now_ns - clients->master_switch.began_ns;
+    if (sentinel->in_use) /* the new master may have restarted since the last query */
+        sentinel_greet_peers(clients);
+    return true;
+}
+
 static void track_leader(struct clients *clients)
 {
     struct sentinel *sentinel = &clients->sentinel;
@@ -112,18 +143,21 @@ static void track_leader(struct clients *clients)
     if (leader == NULL || leader->client_address[0] == '\0') {
         if (sentinel->down_since_ns != 0)
             return;
+        master_switch_end(clients);
         sentinel->down_since_ns = clients->now_ns;
         delay_events(clients);
         return;
     }
     if (sentinel->master != SERVER_NONE && strcmp(sentinel->address, leader->client_address) != 0) {
-        publish_switch(clients, sentinel->address, leader->client_address);
-        memcpy(sentinel->replaced, sentinel->address, ADDRESS_SIZE);
-        sentinel->is_down_published = false;
-        delay_events(clients);
+        sentinel->down_since_ns = 0;
+        if (!announce_switch(clients, leader))
+            return;
     } else if (sentinel->down_since_ns != 0) {
         delay_events(clients);
     }
+    master_switch_end(clients);
+    if (sentinel->master == SERVER_NONE)
+        clients->master_switch.first_ns = clients->now_ns;
     sentinel->master = leader->id;
     sentinel->down_since_ns = 0;
     memcpy(sentinel->address, leader->client_address, ADDRESS_SIZE);
@@ -134,6 +168,16 @@ void sentinel_refresh(struct clients *clients)
     dispatch_take_members(clients);
     track_leader(clients);
     publish_delayed_events(clients);
+}
+
+bool sentinel_defers_reply(struct clients *clients, const struct connection *connection)
+{
+    if (!connection->input.asks_master)
+        return false;
+    sentinel_refresh(clients);
+    bool defers = master_switch_defers_queries(clients);
+    clients->master_switch.has_deferred |= defers;
+    return defers;
 }
 
 bool sentinel_is_cut_off(const struct clients *clients)

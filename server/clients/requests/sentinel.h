@@ -9,8 +9,8 @@
  * query by publishing to SENTINEL_HELLO.
  *
  * node-redis ignores +switch-master. At +sdown or +slave, it drops its connection to the old master
- * and resends the commands in flight, which then run twice. So these events wait until a leader
- * that is stopping has replied to its clients and closed their connections.
+ * and resends the commands in flight. So these events follow the old master's release
+ * (master_switch.h). Without one, they wait until a stopping leader has closed its connections.
  *
  * Thread: the port's, except for sentinel_note_event. */
 #ifndef MAILRAFT_CLIENTS_SENTINEL_H
@@ -22,6 +22,10 @@
 bool sentinel_note_event(struct sentinel *sentinel, const struct mailraft_event *event);
 /* Brings `master` and `down_since_ns` up to date, and publishes what has changed. */
 void sentinel_refresh(struct clients *clients);
+/* Tells the peers that Sentinel is in use. */
+void sentinel_greet_peers(struct clients *clients);
+/* Whether the reply to the connection's query must wait for a switch of the master. */
+bool sentinel_defers_reply(struct clients *clients, const struct connection *connection);
 /* Whether this server has been without a leader for longer than an election takes. */
 bool sentinel_is_cut_off(const struct clients *clients);
 /* Called in each round. Returns whether the data connections must be closed now. */

@@ -3,6 +3,7 @@
  * The sink runs in the server thread. It takes two locks, one after the other, never one in the
  * other: the connection's, to put the answer in its place; and the lists', to remember whom to
  * send to or whom to hand to the port. */
+#include "common/clock.h"
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/clients/access/redact.h"
@@ -188,9 +189,28 @@ static void sink_tell_status(struct command_sink *sink, struct command *command,
     command_destroy(command);
 }
 
+/* The port may not have run since the thaw. */
+static bool was_frozen_since(const struct clients *clients, u64 since_ns)
+{
+    u64 limit_ns = clients->tunables.election_ns;
+    u64 round_ns = clients->thaw.round_ns; /* first: the port stores it last */
+    return limit_ns != 0 && clients->shared.newest.count > 1 &&
+           (clock_monotonic_ns() > round_ns + limit_ns || clients->thaw.thawed_ns > since_ns);
+}
+
+/* A pop would take a job for nobody. For other writes, see port/thaw.h. */
+static bool sink_is_abandoned(struct command_sink *sink, const struct command *command)
+{
+    struct connection *connection = command->owner;
+    return (command->is_patient ||
+            (command->takes_turns && was_frozen_since(clients_of(sink), command->arrived_ns))) &&
+           replies_has_lost_client(&connection->replies);
+}
+
 const struct command_sink_ops clients_sink_ops = {.answer = sink_answer,
                                                   .answer_all = sink_answer_all,
                                                   .fail = sink_fail,
                                                   .redirect = sink_redirect,
                                                   .flush = sink_flush,
+                                                  .is_abandoned = sink_is_abandoned,
                                                   .tell_status = sink_tell_status};

@@ -93,6 +93,8 @@ struct drain_state {
     u64 asked_ns; /* when the port noticed the request; 0: it has not */
     u64 grace_ends_ns;
     u64 last_resort_ns;
+    u64 late_empty_ns; /* those two for a connection whose pipeline has had an effect */
+    u64 late_last_resort_ns;
     u32 forced_cuts;  /* inside waiting input */
     u32 late_senders; /* that were cut after a write, and then sent more */
     struct lingering *lingering;
@@ -138,6 +140,24 @@ struct sentinel {
     bool is_down_published;
 };
 
+/* See master_switch.h. */
+struct master_switch {
+    u64 began_ns;       /* since when the switch is due but not announced; 0: it is not */
+    u64 busy_ns;        /* at the old master: when a client last awaited a reply */
+    u64 holds_until_ns; /* at the old master; 0: no input is held */
+    server_id released_by;
+    u64 released_ns;
+    u64 first_ns;      /* when this server first knew a master; 0: it knows none */
+    bool has_deferred; /* the reply to a query */
+    void (*take_other)(void *context, const struct kv_argument *message);
+};
+
+/* See thaw.h. The server thread reads both. */
+struct thaw {
+    _Atomic u64 round_ns;  /* when the port's latest round began */
+    _Atomic u64 thawed_ns; /* when the latest freeze ended; 0: there was none */
+};
+
 /* See shedding.h. */
 struct shedding {
     u64 failing_since_ns;     /* 0: the server can serve */
@@ -147,6 +167,10 @@ struct shedding {
     server_id unreachable; /* the leader, if nothing can be sent to it */
     bool is_cut_off;
     bool is_active; /* it is cut off, and shed-clients is on */
+    u64 active_since_ns;
+    bool has_served; /* at some time since the start */
+    u64 failed_ns;   /* when it last could not serve; 0: never */
+    u64 next_pop_check_ns;
     u64 next_check_ns;
 };
 
@@ -220,6 +244,8 @@ struct clients {
     struct feeds feeds;
     struct publishing publishing;
     struct sentinel sentinel;
+    struct master_switch master_switch;
+    struct thaw thaw;
     struct shedding shedding;
     struct fan_out fan_out;
 };

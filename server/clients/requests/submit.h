@@ -38,6 +38,7 @@ struct submission {
     enum reply_kind reply_kind;      /* of a write */
     bool logged_read;                /* a read with the class of a write (ordering.h) */
     bool is_probe;                   /* as in struct command */
+    bool is_patient;                 /* likewise */
     bool is_local_read;              /* likewise */
     bool by_own_log;                 /* a write that completes when this server has applied it */
     bool to_config_writer;           /* goes to options.config.rewrite, not to the server thread */

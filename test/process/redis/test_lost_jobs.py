@@ -64,6 +64,6 @@ class LostJobs(Case):
         for worker in workers:
             worker.socket.shutdown(socket.SHUT_WR)  # the server sees the same as after a close
         server.signal(signal.SIGCONT)
-        for worker in workers:
-            self.assertRegex(worker.read(), "^-UNBLOCKED")
+        replies = [worker.read().partition(" ")[0] for worker in workers]
+        self.assertEqual(replies, [""] * len(POPS) + ["-UNBLOCKED"] * len(POPS))  # a first command is not dropped
         self.assert_nothing_popped()

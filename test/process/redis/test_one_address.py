@@ -55,7 +55,7 @@ class Shedding(Case):
         self.assertIn("ready:0", monitor("RAFT.HEALTH"))
 
     def test_an_isolated_server(self):
-        cluster = self.cluster(3, STANDALONE).start("--allow-faults")
+        cluster = self.cluster(3, STANDALONE + "shed-clients no\n").start("--allow-faults")
         server = cluster.followers()[0]
         monitor, writer, publisher, tracker = (Wire(self, server) for _ in range(4))
         wait_until("a write succeeds", lambda: writer("SET key 1") == "+OK")
@@ -64,12 +64,12 @@ class Shedding(Case):
         fault(cluster, "isolate", server.number)
         self.assertEqual(monitor("CONFIG SET leader-wait 300ms"), "+OK")
         self.expect_cut_off(monitor)
-        self.assertEqual([writer("PING"), subscriber("PING")], ["+PONG", ["pong", ""]], "shedding is off by default")
+        self.assertEqual([writer("PING"), subscriber("PING")], ["+PONG", ["pong", ""]], "shedding is off")
 
         writer.send("SET key 2")
         wait_until("the write has arrived", lambda: " cmd=set " in monitor("CLIENT LIST"))
         self.assertEqual(monitor("CONFIG SET shed-clients yes"), "+OK")
-        self.assertRegex(writer.read(), "^-CLUSTERDOWN")
+        self.assertRegex(writer.read(), "^(-CLUSTERDOWN|$)")  # the error, if it came before the setting
         self.assertEqual([wire.read() for wire in (writer, publisher, tracker, subscriber)], [""] * 4)
         late = Wire(self, server)
         self.assertRegex(late("SET key 3"), "^-CLUSTERDOWN")
@@ -100,7 +100,7 @@ class Shedding(Case):
         subscriber, writer, monitor = self.subscriber(server), Wire(self, server), Wire(self, server)
         self.assertEqual([writer("SET key 1"), monitor("CONFIG SET leader-wait 300ms forward-timeout 1s")], ["+OK"] * 2)
         server.disk.order(stalled=1)
-        self.assertRegex(writer("SET key 2"), "^-(TIMEOUT|CLUSTERDOWN)")
+        self.assertRegex(writer("SET key 2"), "^(-TIMEOUT|$)")
         self.assertEqual([writer.read(), subscriber.read()], ["", ""])
         self.expect_cut_off(monitor)
 

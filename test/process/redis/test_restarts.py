@@ -129,16 +129,13 @@ class Short(Trial):
 class Long(Trial):
     def restart(self, access):
         """Celery's duplicates do not count as written twice: it requeues a job that it has begun if one of its
-        connections closes. In Sentinel mode, go-redis closes connections that are in use, and redis-py does not retry.
+        connections closes. In Sentinel mode, redis-py does not retry.
         Sidekiq's library does not resend a pipeline after its first reply. With TLS it also leaves Nagle's algorithm
         on, so its pipelines pause for a round trip and a delayed acknowledgement, and can be cut there."""
         accounts = self.measure(access, all_libraries(), signal.SIGTERM, FAULTS)
         uses_sentinel = access.mode == "sentinel"
         resenders = ["ioredis", "BullMQ", "Celery", *(["node-redis"] if uses_sentinel else ["redis-py", "RQ"])]
-        self.expect_none(accounts, "refusals unanswered lost")
-        # In Sentinel mode, node-redis resends a transaction without its WATCH.
-        self.expect_none(accounts, "lost_updates", but=["node-redis"] * uses_sentinel)
-        self.expect_none(accounts, "written_twice", but=["go-redis"] * uses_sentinel)
+        self.expect_none(accounts, "refusals unanswered lost lost_updates written_twice")
         self.expect_none(accounts, "exits", but=["Pub/sub in redis-py"] * uses_sentinel)
         self.expect_none(accounts, "errors", among=resenders + ["Sidekiq"] * (not access.members.tls))
 

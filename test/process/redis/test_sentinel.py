@@ -85,16 +85,17 @@ class Protocol(Case):
         old.start()
         wait_until("the mark is cleared", lambda: not failed_ports(new))
 
-    def test_the_events_that_move_node_redis_leave_time_for_a_drain(self):
+    def test_the_events_that_move_node_redis_are_delayed_without_a_release(self):
         cluster = self.cluster(3, CALM)
         old = start(cluster)
-        old.client().sentinel_masters()
-        subscription = old.client().pubsub()
+        peer = cluster.followers()[0]
+        peer.client().sentinel_masters()
+        subscription = peer.client().pubsub()
         subscription.subscribe("+sdown", "+slave")
         for _ in range(2):
             self.assertEqual(subscription.get_message(timeout=PATIENCE)["type"], "subscribe")
-        began, target = time.monotonic(), str(cluster.followers()[0].number)
-        wait_until("the transfer", lambda: run(RAFTCTL, "-c", cluster.config, "transfer", target)[0] == 0)
+        began = time.monotonic()
+        old.kill()
         event = subscription.get_message(timeout=PATIENCE)
         self.assertGreater(time.monotonic() - began, 1.5)
         while event["channel"] != "+slave":

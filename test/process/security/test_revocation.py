@@ -100,8 +100,7 @@ class Revocation(SmallDisks):
         self.assertEqual(publisher("PUBLISH news still"), 1)
         self.assertEqual(subscriber.read(), ["message", "news", "still"])
 
-    def test_shedding_drops_no_command_that_waits_for_a_check_of_the_users(self):
-        """Without a reply, the client could not know that its write was not executed."""
+    def test_shedding_executes_no_command_that_waits_for_a_check_of_the_users(self):
         cluster = self.cluster(settings="election-timeout 1s..1500ms\nleader-wait 1s\nshed-clients yes\n")
         self.start(cluster)
         wires = [self.log_in() for _ in range(60)]
@@ -115,6 +114,9 @@ class Revocation(SmallDisks):
                 break
             waiting.append(wire)
             time.sleep(0.1)
-        for wire in waiting:
-            self.assertRegex(wire.read(), "^-CLUSTERDOWN")
-            self.assertEqual(wire.read(), "")
+        self.assertEqual([wire.read() for wire in waiting], [""] * len(waiting))
+        for other in cluster.others(self.server):
+            other.signal(signal.SIGCONT)
+        cluster.wait_until_joined()
+        cluster.wait_until_equal()
+        self.assertIsNone(cluster.wait_for_leader().client().get("mark"))

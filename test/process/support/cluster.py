@@ -222,6 +222,8 @@ class Cluster(launcher.Cluster):
         self.password = None  # of whoever asks
         if not re.search("segment-bytes|client-input-bytes", settings):
             settings = "segment-bytes 17MiB\n" + settings  # every start reads its segments to their end
+        if "shed-clients" not in settings.lower():
+            settings += "\nshed-clients no\n"  # most tests read an outage's errors on one connection
         if SLOW > 1 and "election-timeout" not in settings:
             settings = "election-timeout %dms..%dms\n" % (150 * SLOW, 300 * SLOW) + settings
         self.create(cluster_id, count, settings)

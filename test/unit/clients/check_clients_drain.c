@@ -127,6 +127,7 @@ START_TEST(clients_drain__replies_to_what_it_accepted_and_reads_no_more)
     rig_set(rig, &rig->held, true);
     say(waits, "SET a 1\r\nSET b 2\r\n");
     rig_wait_posted(rig, 2);
+    usleep(PIPELINE_PAUSE_NS / NS_PER_US);
     drain_start(&drain, rig, 0, 0);
     expect_clean_end(idle);
     say(waits, "SET c 3\r\nPING\r\n");
@@ -176,6 +177,38 @@ START_TEST(clients_drain__cuts_inside_waiting_input_as_a_last_resort)
 }
 END_TEST
 
+/* A library would resend the whole pipeline, with the write that has its reply. */
+START_TEST(clients_drain__waits_for_the_rest_of_a_pipeline_that_has_had_an_effect)
+{
+    struct rig *rig = rig_create_usual();
+    struct drain drain = {0};
+    int reads = dial_and_ping(rig);
+    int writes = dial_and_ping(rig);
+    ask(reads, "GET a\r\nGET", "$-1\r\n");
+    ask(writes, "INCR a\r\nINCR", ":1\r\n");
+    drain_start(&drain, rig, 0, 0);
+    expect_clean_end(reads);
+    ask(writes, " a\r\n", ":2\r\n");
+    expect_clean_end(writes);
+    drain_finish(&drain, 3);
+}
+END_TEST
+
+START_TEST(clients_drain__cuts_before_a_balancer_that_cannot_drain)
+{
+    struct rig *rig = rig_create_usual();
+    struct drain drain = {0};
+    int fd = dial_and_ping(rig);
+    ck_assert_int_eq(
+        clients_advise_balancer(rig->clients, (struct balancer_check){.is_ready = true}),
+        BALANCER_OPEN);
+    ask(fd, "INCR a\r\nINCR", ":1\r\n");
+    drain_start(&drain, rig, 0, 0);
+    expect_clean_end(fd);
+    drain_finish(&drain, 1);
+}
+END_TEST
+
 START_TEST(clients_drain__keeps_the_socket_until_the_replies_are_acknowledged)
 {
     enum { SIZE = 12000 };
@@ -191,6 +224,7 @@ START_TEST(clients_drain__keeps_the_socket_until_the_replies_are_acknowledged)
     (void)snprintf(request, sizeof(request), "ECHO %0*d\r\nSET a 1\r\n", SIZE, 0);
     say(fd, request);
     rig_wait_posted(rig, 1);
+    usleep(PIPELINE_PAUSE_NS / NS_PER_US);
     drain_start(&drain, rig, 0, 0);
     expect_clean_end(idle);
     usleep(400 * 1000);

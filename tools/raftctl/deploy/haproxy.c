@@ -65,15 +65,18 @@ static void write_timeouts(const struct haproxy *haproxy, struct buffer *text)
     write_keepalive("cli", client_s, text);
     buffer_append_string(text, "    # Connections from before a reload have no health checks.\n");
     write_keepalive("srv", server_s, text);
-    buffer_append_format(text,
-                         "    default-server tcp-ut %" PRIu64 "s\n"
-                         "    option httpchk GET /readyz\n"
-                         "    # Start even if the name of a lost server no longer resolves.\n"
-                         "    default-server init-addr libc,none\n"
-                         "    # A frozen or unreachable server cannot close its own connections.\n"
-                         "    default-server check inter %dms fall %" PRIu64
-                         " rise 2 on-marked-down shutdown-sessions\n",
-                         server_s, CHECK_INTERVAL_MS, fall);
+    buffer_append_format(
+        text,
+        "    default-server tcp-ut %" PRIu64 "s\n"
+        "    option httpchk GET /readyz?balancer\n"
+        "    # After a 404, the server closes its connections once it has replied.\n"
+        "    http-check disable-on-404\n"
+        "    # Start even if the name of a lost server no longer resolves.\n"
+        "    default-server init-addr libc,none\n"
+        "    # A frozen or unreachable server cannot close its own connections.\n"
+        "    default-server check inter %dms fall %" PRIu64
+        " rise 2 on-marked-down shutdown-sessions\n",
+        server_s, CHECK_INTERVAL_MS, fall);
 }
 
 /* HAProxy's own resolver knows neither /etc/hosts nor search domains, and disables a server whose

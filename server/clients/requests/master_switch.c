@@ -1,0 +1,127 @@
+/* master_switch.c - see master_switch.h. */
+#include "server/clients/requests/master_switch.h"
+
+/* The old master has this long to reply to what it has read. Its peers wait a little longer. */
+#define FINISH_NS (1200 * NS_PER_MS)
+#define AWAIT_NS  (1500 * NS_PER_MS)
+/* For the last reply to be read before the announcement is. */
+#define MARGIN_NS (50 * NS_PER_MS)
+/* For clients to learn of the switch and close their connections. */
+#define HOLD_NS (300 * NS_PER_MS)
+
+/* A server that has just started does not know the old master, which may still owe replies. */
+#define START_NS (500 * NS_PER_MS)
+
+/* The control message is this type and the sender's ID. fan_out.c and the census use lower types.
+ */
+enum { TYPE_RELEASE = 192, RELEASE_SIZE = 5 };
+enum { POLL_MS = 10 };
+
+static void take_message(void *context, const struct kv_argument *message)
+{
+    struct clients *clients = context;
+    struct master_switch *state = &clients->master_switch;
+    if (message->size != RELEASE_SIZE || message->data[0] != TYPE_RELEASE) {
+        state->take_other(clients, message);
+        return;
+    }
+    state->released_by = load_u32(message->data + 1);
+    state->released_ns = clients->now_ns;
+}
+
+void master_switch_init(struct clients *clients)
+{
+    ASSERT(clients->feeds.pubsub.counts_context == clients);
+    clients->master_switch.take_other = clients->feeds.pubsub.take_counts;
+    clients->feeds.pubsub.take_counts = take_message;
+}
+
+/* ---- the old master ---- */
+
+static bool is_served(struct connection *connection)
+{
+    const struct replies_measures measures = replies_measure(&connection->replies);
+    bool has_commands = connection_unparsed(connection) > 0 && connection->blocked == NULL &&
+                        connection->replies.wait != WAIT_BLOCKED;
+    return measures.slots == 0 && !has_commands && !connection_is_in_transaction(connection) &&
+           (measures.output_bytes == 0 || connection_is_streaming(connection));
+}
+
+static bool has_served_all(const struct clients *clients)
+{
+    for (struct connection *at = clients->connections; at != NULL; at = at->next) {
+        if (at->input.uses_data && !at->input.asks_master && !is_served(at))
+            return false;
+    }
+    return true;
+}
+
+static enum master_switch_state finish(struct clients *clients)
+{
+    struct master_switch *state = &clients->master_switch;
+    state->holds_until_ns = clients->now_ns + HOLD_NS;
+    if (!has_served_all(clients))
+        state->busy_ns = clients->now_ns;
+    if (clients->now_ns < u64_min(state->busy_ns + MARGIN_NS, state->began_ns + FINISH_NS))
+        return MASTER_SWITCH_PENDING;
+    u8 release[RELEASE_SIZE] = {TYPE_RELEASE};
+    store_u32(release + 1, clients->options.self);
+    pubsub_send_counts(&clients->feeds.pubsub, &(struct kv_argument){release, sizeof(release)});
+    return MASTER_SWITCH_RELEASED;
+}
+
+/* ---- its peers ---- */
+
+/* The release can arrive before this server knows the new leader. */
+static enum master_switch_state await_release(const struct clients *clients)
+{
+    const struct master_switch *state = &clients->master_switch;
+    const struct peer_hooks *peers = &clients->options.peers;
+    server_id master = clients->sentinel.master;
+    if (state->released_by == master && state->began_ns < state->released_ns + HOLD_NS)
+        return MASTER_SWITCH_RELEASED;
+    bool waits = state->released_by != master && clients->now_ns < state->began_ns + AWAIT_NS &&
+                 peers->is_connected != NULL && peers->is_connected(peers->judge_context, master);
+    return waits ? MASTER_SWITCH_PENDING : MASTER_SWITCH_FORCED;
+}
+
+static bool is_coordinated(const struct clients *clients)
+{
+    return clients->sentinel.in_use && !clients->options.redirect && !clients->stopping &&
+           clients->configuration.feature >= FEATURE_DUE_KEYS;
+}
+
+enum master_switch_state master_switch_advance(struct clients *clients)
+{
+    struct master_switch *state = &clients->master_switch;
+    if (!is_coordinated(clients))
+        return MASTER_SWITCH_FORCED;
+    if (state->began_ns == 0)
+        state->began_ns = state->busy_ns = clients->now_ns;
+    if (clients->now_ns > state->released_ns + AWAIT_NS)
+        state->released_by = SERVER_NONE; /* that was an earlier switch */
+    return clients->sentinel.master == clients->options.self ? finish(clients)
+                                                             : await_release(clients);
+}
+
+void master_switch_end(struct clients *clients)
+{
+    struct master_switch *state = &clients->master_switch;
+    if (state->began_ns != 0)
+        state->released_by = SERVER_NONE;
+    state->began_ns = 0;
+}
+
+bool master_switch_defers_queries(const struct clients *clients)
+{
+    const struct master_switch *state = &clients->master_switch;
+    return state->began_ns != 0 ||
+           (is_coordinated(clients) && clients->configuration.count > 1 &&
+            state->released_ns == 0 && clients->now_ns < state->first_ns + START_NS);
+}
+
+int master_switch_timeout_ms(struct clients *clients)
+{
+    const struct master_switch *state = &clients->master_switch;
+    return state->began_ns != 0 || state->holds_until_ns != 0 || state->has_deferred ? POLL_MS : -1;
+}

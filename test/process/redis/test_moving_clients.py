@@ -1,0 +1,116 @@
+"""Clients that move to another server and resend neither write twice nor overwrite their later writes."""
+import signal
+import socket
+import time
+import urllib.error
+import urllib.request
+
+import pytest
+
+from cluster import CALM, PATIENCE, RAFTCTL, Case, free_http_base, run, wait_until
+from wire import Wire
+
+pytestmark = pytest.mark.extended
+
+SHEDDING = "shed-clients yes\n"
+
+
+class Balancer(Case):
+    def start(self, settings):
+        self.base = free_http_base(3)
+        self.group = self.cluster(3, f"http-base 127.0.0.1:{self.base}\n{settings}").start()
+        self.server = self.group.followers()[0]
+        wait_until("it is ready", lambda: self.check() == 200)
+
+    def check(self, path="/readyz?balancer"):
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        try:
+            with opener.open(f"http://127.0.0.1:{self.base + self.server.number}{path}", timeout=PATIENCE) as reply:
+                return reply.status
+        except urllib.error.HTTPError as error:
+            return error.code
+
+    def test_a_leaderless_server_is_drained_only_if_it_sheds(self):
+        self.start(SHEDDING)
+        for other in self.group.others(self.server):
+            other.kill()
+        wait_until("it is drained", lambda: self.check() == 404)
+        self.assertEqual(self.check("/readyz"), 503)
+        self.assertEqual(Wire(self, self.server)("CONFIG SET shed-clients no"), "+OK")
+        wait_until("the balancer must close its connections", lambda: self.check() == 503)
+
+    def test_a_stopping_server_is_drained_and_waits_for_a_pipeline(self):
+        self.start(CALM + "stop-grace 0ms\nstop-timeout 10m\n")
+        wire = Wire(self, self.server)
+        wire.socket.sendall(b"INCR n\r\nINCR")
+        self.assertEqual(wire.read(), 1)
+        self.server.signal(signal.SIGTERM)
+        wait_until("it is drained", lambda: self.check() == 404)
+        time.sleep(0.6)  # a connection without an effect has been cut by now
+        wire.socket.sendall(b" n\r\n")
+        self.assertEqual([wire.read(), wire.read()], [2, ""])
+
+
+class Thaw(Case):
+    def test_a_frozen_server_drops_the_write_of_a_client_that_has_left(self):
+        group = self.cluster(3, "election-timeout 500ms..1s\nleader-wait 30s\n").start()
+        frozen, other = group.followers()
+        left, stays = Wire(self, frozen), Wire(self, frozen)
+        self.assertEqual([left("GET key"), stays("GET key")], [None, None])
+        frozen.signal(signal.SIGSTOP)
+        wait_until("it is frozen", frozen.is_stopped)
+        left.send("SET key old")
+        left.socket.shutdown(socket.SHUT_WR)  # the server sees the same as after a close
+        stays.send("SET other 1")
+        other.client().set("key", "new")
+        time.sleep(1.2)
+        frozen.signal(signal.SIGCONT)
+        self.assertEqual([left.read(), stays.read(), stays("GET key")], ["", "+OK", "new"])
+
+
+class MasterSwitch(Case):
+    def setUp(self):
+        super().setUp()
+        self.group = self.cluster(3, CALM + "leader-wait 30s\n").start()
+        self.old = self.group.wait_for_leader()
+        self.new, self.peer = self.group.others(self.old)
+        self.events = Wire(self, self.peer)
+        self.events("SUBSCRIBE +switch-master")
+        for server in self.group.servers:
+            self.assertEqual(self.master(server), self.old.port)
+
+    def master(self, server):
+        return int(Wire(self, server)("SENTINEL get-master-addr-by-name test")[1])
+
+    def transfer(self):
+        words = RAFTCTL, "-c", self.group.config, "transfer", str(self.new.number)
+        wait_until("the transfer", lambda: run(*words)[0] == 0)
+
+    def test_the_switch_waits_for_a_transaction_but_not_for_ever(self):
+        wire = Wire(self, self.old)
+        self.assertEqual(wire("WATCH key"), "+OK")
+        began = time.monotonic()
+        self.transfer()
+        self.assertEqual(self.master(self.peer), self.new.port)
+        self.assertGreater(time.monotonic() - began, 1.1)
+        self.assertRegex(self.events.read()[2], f" {self.old.port} .* {self.new.port}$")
+        self.assertEqual(wire.pipeline("MULTI", "INCR key", "EXEC")[2], [1])
+
+    def test_the_old_master_drops_what_a_client_sent_before_it_moved(self):
+        def attempt():
+            """Returns the replies, unless the host was too slow to close within the hold."""
+            transaction, moves, stays = (Wire(self, self.old) for _ in range(3))
+            self.assertEqual([transaction("WATCH key"), moves("GET key"), stays("GET key")], ["+OK", None, None])
+            began = time.monotonic()
+            self.transfer()
+            wait_until("the old master knows", lambda: self.old.info().get("raft_leader_id") == self.new.number)
+            moves.send("SET key old")
+            moves.socket.shutdown(socket.SHUT_WR)
+            stays.send("EXISTS other")
+            was_prompt = time.monotonic() - began < 1.1
+            replies = [moves.read(), stays.read(), stays("GETDEL key")]
+            transaction.close()
+            self.old, self.new = self.new, self.old
+            self.assertEqual({self.master(server) for server in self.group.servers}, {self.old.port})
+            return was_prompt and replies
+        self.assertEqual(wait_until("a prompt attempt", attempt), ["", 0, None])
