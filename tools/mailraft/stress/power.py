@@ -65,10 +65,7 @@ class Power(Nemesis):
         is_leader_spared = self.dice.randrange(2) and len(victims) > 1
         spared = self.spared = self.cluster.leader() if is_leader_spared else None
         with interrupts.deferred():  # a server must never resume on a disk that was shut down
-            for victim in victims:
-                if victim is not spared:
-                    victim.hold_syncs()
-            time.sleep(HOLD_SECONDS)
+            self.hold([victim for victim in victims if victim is not spared])
             self.cluster.freeze(victims)
             for victim in victims:
                 self.cluster.network.unplug(victim)  # a host without power closes no connection
@@ -78,6 +75,14 @@ class Power(Nemesis):
                 self.cluster.doubts.append(f"the power cut failed: {error}")
                 raise NotSetUp(self.cluster.doubts[-1]) from None
         return f"power loss of {target} ({numbers(victims)})"
+
+    def hold(self, victims: list[Any]) -> None:
+        self.cluster.only_inserts.set()
+        time.sleep(HOLD_SECONDS)  # for the other operations to finish
+        for victim in victims:
+            victim.hold_syncs()
+        time.sleep(HOLD_SECONDS)
+        self.cluster.only_inserts.clear()
 
     def cut(self, victims: list[Any], spared: Any) -> str | None:
         """The victims are frozen, so none can acknowledge a write or see an error of its disk."""

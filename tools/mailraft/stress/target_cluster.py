@@ -170,6 +170,8 @@ class TargetCluster(Cluster):
                 raise loop_disk.Missing(f"syncs cannot be held ({error})") from None
         self.changes: list[tuple[int, Node, int, bool]] = []
         self.over = threading.Event()
+        # A held server may acknowledge just one more entry. It should be an insert, whose loss always shows.
+        self.only_inserts = threading.Event()
         super().__init__(os.path.join(directory, "cluster"), build, count, "", [], "netns")
         hosts.leave_shared_memory()
         self.slow = 1
@@ -246,7 +248,7 @@ class TargetCluster(Cluster):
 
     def poll(self, node: Node) -> None:
         while not self.over.wait(POLL_SECONDS):
-            term = self.leads(node)
+            term = node.term if self.only_inserts.is_set() else self.leads(node)
             if term != node.term:
                 for changed, begins in ((node.term, False), (term, True)):
                     if changed is not None:

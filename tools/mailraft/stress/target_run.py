@@ -143,7 +143,8 @@ class Clients:
                     continue
                 serial += 1
                 unique = f"{number + 1}.{serial}"
-                operation = (contender.choose(unique) if contender else
+                operation = (("set", INSERTED + unique, unique) if self.cluster.only_inserts.is_set() else
+                             contender.choose(unique) if contender else
                              self.choose(dice, unique, number >= self.options.clients))
                 status, reply = self.execute(store, operation, recorder, client)
                 self.counts[number][status] += 1
