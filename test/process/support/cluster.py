@@ -222,8 +222,6 @@ class Cluster(launcher.Cluster):
         self.password = None  # of whoever asks
         if not re.search("segment-bytes|client-input-bytes", settings):
             settings = "segment-bytes 17MiB\n" + settings  # every start reads its segments to their end
-        if "shed-clients" not in settings.lower():
-            settings += "\nshed-clients no\n"  # most tests read an outage's errors on one connection
         if SLOW > 1 and "election-timeout" not in settings:
             settings = "election-timeout %dms..%dms\n" % (150 * SLOW, 300 * SLOW) + settings
         self.create(cluster_id, count, settings)
@@ -328,6 +326,8 @@ class Case(unittest.TestCase):
                 self.assertIsNone(bad, bad and log[bad.start():][:20000])
 
     def cluster(self, count=3, settings="", name="cluster", cluster_id="test"):
+        if "shed-clients" not in settings.lower():
+            settings += "\nshed-clients no\n"  # most tests read an outage's errors on one connection
         cluster = Cluster(os.path.join(self.directory, name), count, settings, cluster_id)
         self.clusters.append(cluster)
         return cluster
