@@ -28,7 +28,7 @@
 enum {
     KV_ARGUMENTS_MAX = 1024 * 1024 - 1, /* of one command, behind its name: Redis' bound */
     KV_DATABASES = 16,
-    /* KEYS looks at all keys in one go, some milliseconds for so many, or not at all. */
+    /* The most keys that a lone KEYS examines before FEATURE_DUE_KEYS. */
     KV_KEYS_MAX = 64 * 1024,
     KV_ENCODING_HEADER_SIZE = 8,
     KV_NAMES_USER = 0x80, /* in the byte with the count's high bits */

@@ -10,11 +10,13 @@ static bool is_listing(const struct connection *connection)
 }
 
 /* This server may lag, so it starts well below the limit, with an attempt at a single read. */
-bool key_listing_is_needed(const struct clients *clients, const struct connection *connection)
+bool key_listing_is_needed(struct clients *clients, const struct connection *connection)
 {
     const struct kv_view *store = clients->options.store;
+    dispatch_take_members(clients);
     return is_listing(connection) ||
-           (store != NULL && store->keys[connection->database] > KV_KEYS_MAX / 16);
+           (clients->configuration.feature < FEATURE_DUE_KEYS && store != NULL &&
+            store->keys[connection->database] > KV_KEYS_MAX / 16);
 }
 
 /* Returns false unless the result is a list of keys, after a cursor if one is expected. */

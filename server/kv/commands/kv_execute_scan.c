@@ -136,9 +136,10 @@ void kv_execute_keys(struct execution *execution)
 {
     if (execution->answer == NULL && !execution->kv->budget.charges_listings)
         return;
-    /* Outside a transaction, the client port continues with SCAN. */
-    if (kv_selected(execution->kv)->count > KV_KEYS_MAX &&
-        !execution->kv->budget.charges_listings) {
+    bool is_alone = !execution->kv->budget.charges_listings;
+    bool is_unlimited = is_alone && kv_level(execution->kv)->has_atomic_keys;
+    if (is_alone && !is_unlimited && kv_selected(execution->kv)->count > KV_KEYS_MAX) {
+        /* The client port continues with SCAN. */
         kv_refuse(execution->kv, execution->answer,
                   "ERR there are %llu keys, and KEYS scans at most %d: use SCAN",
                   (unsigned long long)kv_selected(execution->kv)->count, KV_KEYS_MAX);
@@ -152,7 +153,7 @@ void kv_execute_keys(struct execution *execution)
     struct scan scan = {.kv = execution->kv,
                         .options = &options,
                         .gathered = &gathered,
-                        .steps_left = kv_glob_steps_left(execution->kv),
+                        .steps_left = is_unlimited ? UINT64_MAX : kv_glob_steps_left(execution->kv),
                         .bytes_max = execution->limit};
     answer_keys(execution, &scan);
     buffer_deinit(&gathered);

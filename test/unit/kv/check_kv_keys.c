@@ -57,7 +57,7 @@ static void set_many(struct machine *machine, u32 count, u32 key_size)
     }
 }
 
-/* It never looks through more than it can in a moment, and never builds what is too large. */
+/* It never builds what is too large. From level 12 on, it examines any number of keys. */
 START_TEST(keys__refuses_what_would_take_long)
 {
     struct machine *machine = kv_create();
@@ -67,8 +67,11 @@ START_TEST(keys__refuses_what_would_take_long)
     ck_assert_str_eq(run(machine, "keys _"), "*0");
     ck_assert_uint_ge(machine->ops->work(machine), (u64)KV_KEYS_MAX * KV_KEY_WORK);
     (void)run(machine, "set more 1");
+    context.level = FEATURE_VERSIONS;
     ck_assert_str_eq(run(machine, "keys kkk*"),
                      "-ERR there are 65537 keys, and KEYS scans at most 65536: use SCAN");
+    context.level = FEATURE_DUE_KEYS;
+    ck_assert_str_eq(run(machine, "keys mor*"), "*1 $4 more");
     machine->ops->destroy(machine);
 
     machine = kv_create();
