@@ -224,7 +224,7 @@ void kv_origin_encode(const struct kv_limits *limits, const struct kv_origin *or
     to[0] = KV_EXTENDED;
     store_u16(to + 8, (u16)command);
     to[10] = origin->database;
-    to[11] = origin->any_session;
+    to[11] = origin->any_session | (origin->reports_reads ? KV_ORIGIN_REPORTS_READS : 0);
     store_u64(to + KV_ORIGIN_WALL_OFFSET, origin->wall_us);
     store_u32(to + 20, origin->script.key_bytes);
     store_u32(to + 24, origin->script.reply_bytes);
@@ -250,6 +250,7 @@ struct kv_origin kv_origin_of(const u8 *data)
                               .extended = true,
                               .database = data[10],
                               .any_session = (data[11] & KV_ORIGIN_ANY_SESSION) != 0,
+                              .reports_reads = (data[11] & KV_ORIGIN_REPORTS_READS) != 0,
                               .audience = audience_of(data),
                               .wall_us = load_u64(data + KV_ORIGIN_WALL_OFFSET),
                               .script = {load_u32(data + 20), load_u32(data + 24),
@@ -271,7 +272,7 @@ static bool header_is_valid(const u8 *data, size_t size)
         kv_opcode_of(data) >= KV_COMMAND_END)
         return false;
     return data[0] == KV_EXTENDED
-               ? data[10] < KV_DATABASES && data[11] <= (KV_ORIGIN_ANY_SESSION | KV_ORIGIN_AUDIENCE)
+               ? data[10] < KV_DATABASES && data[11] < 2 * KV_ORIGIN_REPORTS_READS
                : data[0] < KV_SHORT_OPCODES;
 }
 
@@ -333,6 +334,8 @@ int kv_command_decode(const u8 *data, size_t size, enum kv_command *command,
 
 u32 kv_encoding_level(const u8 *data)
 {
+    if (data[0] == KV_EXTENDED && (data[11] & KV_ORIGIN_REPORTS_READS) != 0)
+        return FEATURE_DUE_KEYS;
     if (audience_of(data) != NULL)
         return FEATURE_VOLUME;
     if (is_rank_with_option(kv_opcode_of(data), kv_command_count(data)))

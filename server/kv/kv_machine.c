@@ -210,6 +210,7 @@ static void free_shell(struct kv *kv)
     buffer_deinit(&kv->journal.undo);
     buffer_deinit(&kv->journal.events);
     buffer_deinit(&kv->journal.removed);
+    buffer_deinit(&kv->journal.used_scripts);
     kv_removals_deinit(&kv->removals);
     kv_users_release(kv->users);
     memory_free(kv->arguments);
@@ -356,7 +357,9 @@ static void kv_apply(struct machine *machine, const struct machine_context *cont
     u64 base_bytes = kv_quota_begin_entry(kv);
     kv_lives_end(kv, KV_END_EACH_COMMAND);
     kv_end_due_sessions(kv);
+    size_t start = answer != NULL ? answer->size : 0;
     execute_entry(kv, data, size, answer);
+    kv_reads_report(&kv->reads, context->id.index - 1, start, answer); /* it may write them too */
     kv_quota_end_entry(kv, base_bytes);
 }
 
@@ -564,8 +567,10 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
         value_error(answer, "ERR a write command was submitted as a read");
         return;
     }
+    size_t start = answer != NULL ? answer->size : 0;
     if (begin_budget(kv, command, count, answer))
         kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
+    kv_reads_report(&kv->reads, context->id.index, start, answer);
     free_scratch(kv);
 }
 

@@ -7,7 +7,8 @@
  *    1  u8[7]  argument count, KV_NAMES_USER and size limit, as in the short header
  *    8  u16    opcode
  *   10  u8     database
- *   11  u8     flags: 1 the user may use any session, 2 has an audience; other bits are 0
+ *   11  u8     flags: 1 the user may use any session, 2 has an audience, 4 reports its
+ *              reads (kv_reads.h); other bits are 0
  *   12  u64    wall clock, in microseconds since 1970; the leader corrects it (kv_clock.h)
  *   20  u32[4] limits: key bytes, reply bytes, steps, memory bytes. Scripts have them, and from
  *              FEATURE_REFUSALS on so do commands that can be costly. Otherwise they are 0
@@ -27,7 +28,7 @@ enum {
     KV_ORIGIN_WALL_OFFSET = 12
 };
 
-enum { KV_ORIGIN_ANY_SESSION = 1, KV_ORIGIN_AUDIENCE = 2 };
+enum { KV_ORIGIN_ANY_SESSION = 1, KV_ORIGIN_AUDIENCE = 2, KV_ORIGIN_REPORTS_READS = 4 };
 
 /* The limits of an entry that carries none, which are also the least defaults (kv_budget.h). */
 enum { KV_STEPS_LEAST = 25000000, KV_COMMAND_MEMORY_LEAST = 128 * 1024 * 1024 };
@@ -46,6 +47,7 @@ struct kv_origin {
     struct kv_argument user; /* size 0: unrestricted */
     bool extended;           /* otherwise the fields below are zero, and are not encoded */
     bool any_session;
+    bool reports_reads;
     u8 database;
     u64 wall_us;
     struct kv_script_limits script;

@@ -72,8 +72,13 @@ static bool search_sorted(const struct kv_removals *removals, struct kv_removal_
 bool kv_removed_after(const struct kv_removals *removals, struct kv_removal_search *search,
                       u64 name, u64 index)
 {
-    if (removals->groups[name % KV_REMOVED_GROUPS] > index)
-        return true;
+    return removals->groups[name % KV_REMOVED_GROUPS] > index ||
+           kv_recently_removed(removals, search, name, index);
+}
+
+bool kv_recently_removed(const struct kv_removals *removals, struct kv_removal_search *search,
+                         u64 name, u64 index)
+{
     if (search->visits >= VISITS_BEFORE_SORTING)
         return search_sorted(removals, search, name, index);
     for (u32 position = removals->count; position > 0; position--, search->visits++) {

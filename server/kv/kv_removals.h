@@ -55,6 +55,9 @@ struct kv_removal_search {
 /* Whether the key may have been written after this index, and then removed. */
 bool kv_removed_after(const struct kv_removals *removals, struct kv_removal_search *search,
                       u64 name, u64 index);
+/* Whether a recent removal proves that. */
+bool kv_recently_removed(const struct kv_removals *removals, struct kv_removal_search *search,
+                         u64 name, u64 index);
 void kv_removal_search_end(struct kv_removal_search *search);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "server/kv/acl/kv_access.h"
 #include "server/kv/types/kv_group_arguments.h"
+#include "server/kv/types/kv_sort_arguments.h"
 
 #define WRONG_ARITY "ERR Wrong number of args calling Redis command from script"
 #define NOT_ALLOWED "ERR This Redis command is not allowed from script"
@@ -154,6 +155,22 @@ static bool lacks_rank_option(const struct kv *kv, enum kv_command command, u32 
            !kv_level(kv)->has_rank_scores;
 }
 
+/* The client port tracks the declared keys itself. Reporting one again does no harm. */
+static void note_reads(const struct kv_script_caller *caller, const struct kv_command_info *info,
+                       const struct kv_argument *arguments, u32 count)
+{
+    enum { COMPARED_MAX = 32 };
+    if (!caller->kv->origin.reports_reads || kv_sort_as_read(info, arguments, count)->writes)
+        return;
+    for (u32 i = 0; i < count; i++) {
+        bool is_new = kv_command_is_key(info, arguments, count, i);
+        for (u32 n = 0; is_new && n < u64_min(caller->key_count, COMPARED_MAX); n++)
+            is_new = !kv_argument_equals(&caller->keys[n], &arguments[i]);
+        if (is_new)
+            kv_reads_note(caller->kv, &arguments[i]);
+    }
+}
+
 static const char *run_store_command(struct kv_script_caller *caller,
                                      const struct kv_command_info *info,
                                      const struct kv_argument *arguments, u32 count)
@@ -185,6 +202,7 @@ static const char *run_store_command(struct kv_script_caller *caller,
     if (error != NULL ||
         !script_spend(&kv->scripting.budget, hidden_steps(&execution, info->command)))
         return error;
+    note_reads(caller, info, arguments, count);
     if (info->command == KV_KEYS || info->command == KV_SCAN || info->command == KV_RANDOMKEY)
         kv_script_list_keys(&execution, info->command, &caller->scan);
     else

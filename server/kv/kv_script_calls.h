@@ -23,6 +23,8 @@ struct kv_script_caller {
     struct kv *kv;
     u32 value_bytes_max;
     bool read_only;
+    const struct kv_argument *keys; /* that the script has declared */
+    u32 key_count;
     struct buffer reply; /* of the last command */
     struct kv_script_scan scan;
 };

@@ -28,7 +28,7 @@ static u32 position_of(const struct kv_scripts *scripts, const char *sha)
     return low;
 }
 
-static const struct kv_script *find(const struct kv_scripts *scripts, const char *sha)
+static struct kv_script *find(const struct kv_scripts *scripts, const char *sha)
 {
     u32 at = position_of(scripts, sha);
     bool found = at < scripts->count && memcmp(scripts->sorted[at]->sha, sha, SCRIPT_SHA_SIZE) == 0;
@@ -131,6 +131,17 @@ u32 kv_scripts_add(struct kv_scripts *scripts, const char *sha, const struct kv_
     scripts->bytes += script->size;
     scripts->digest += digest_of(script);
     return evicted;
+}
+
+void kv_scripts_renew(struct kv_scripts *scripts, const char *sha, u64 index)
+{
+    struct kv_script *script = find(scripts, sha);
+    if (script == NULL)
+        return;
+    ASSERT(script->references == 1);
+    scripts->digest -= digest_of(script);
+    script->index = index;
+    scripts->digest += digest_of(script);
 }
 
 void kv_scripts_encode(const struct kv_scripts *scripts, struct buffer *to)

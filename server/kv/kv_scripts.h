@@ -1,7 +1,7 @@
 /* kv_scripts.h - the replicated script cache. Private to this folder.
  *
- * When it is full, the oldest scripts that only EVAL has cached are evicted first. A script from
- * SCRIPT LOAD is evicted only by another SCRIPT LOAD.
+ * When it is full, the scripts that only EVAL has cached are evicted first, by rising index. A
+ * script from SCRIPT LOAD is evicted only by another SCRIPT LOAD.
  *
  * In a snapshot, for each script by rising SHA-1: u64 index, u8 loaded, u32 size, the source.
  *
@@ -20,7 +20,7 @@ enum {
 
 struct kv_script {
     char sha[SCRIPT_SHA_SIZE];
-    u64 index;      /* of the entry that added it */
+    u64 index;      /* of the entry that added it, or last renewed it */
     bool loaded;    /* by SCRIPT LOAD */
     u32 references; /* from copies of the cache */
     u32 size;
@@ -44,6 +44,8 @@ const struct kv_script *kv_scripts_find(const struct kv_scripts *scripts,
 /* Returns how many scripts were evicted. */
 u32 kv_scripts_add(struct kv_scripts *scripts, const char *sha, const struct kv_argument *source,
                    u64 index, bool loaded);
+/* Does nothing unless the script is cached. No copy of the cache may exist. */
+void kv_scripts_renew(struct kv_scripts *scripts, const char *sha, u64 index);
 
 void kv_scripts_encode(const struct kv_scripts *scripts, struct buffer *to);
 WARN_UNUSED bool kv_scripts_decode(struct kv_scripts *scripts, const u8 *data, size_t size);

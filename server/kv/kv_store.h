@@ -28,6 +28,7 @@
 #include "server/kv/kv_history.h"
 #include "server/kv/kv_item.h"
 #include "server/kv/kv_origin.h"
+#include "server/kv/kv_reads.h"
 #include "server/kv/kv_removals.h"
 #include "server/kv/kv_scripts.h"
 #include "server/kv/kv_table.h"
@@ -104,12 +105,13 @@ struct kv_journal {
     bool active;
     struct buffer undo;
     struct buffer events;
-    struct buffer removed; /* struct kv_removal, for kv->removals once the entry commits */
-    u64 cleared;           /* kv->cleared before the entry */
-    u32 flushes;           /* databases whose tables are kept for undo */
-    u64 shared_bytes;      /* of collections that the entry may copy, node by node */
-    u64 changes_before;    /* forest.changes before the entry */
-    u64 copies_charged;    /* see kv_journal_copies */
+    struct buffer removed;      /* struct kv_removal, for kv->removals once the entry commits */
+    u64 cleared;                /* kv->cleared before the entry */
+    u32 flushes;                /* databases whose tables are kept for undo */
+    u64 shared_bytes;           /* of collections that the entry may copy, node by node */
+    u64 changes_before;         /* forest.changes before the entry */
+    u64 copies_charged;         /* see kv_journal_copies */
+    struct buffer used_scripts; /* SHA-1s, to renew in the cache once the entry commits */
     bool has_scripts;
     struct kv_scripts scripts; /* the cache before the entry, if has_scripts */
     /* What the command that a script is calling has cost, the same on every server. */
@@ -244,6 +246,7 @@ struct kv {
     struct kv_scripts scripts;
     struct kv_scripting scripting;
     struct kv_journal journal;
+    struct kv_reads reads;
     struct kv_origin origin;          /* of the current command */
     struct kv_view *view;             /* borrowed; may be NULL */
     struct kv_sessions sessions;      /* of clients */

@@ -116,6 +116,34 @@ void kv_watched_add(struct buffer *watched, const u8 *more, size_t size)
             append_watched(watched, &one);
 }
 
+bool kv_watched_has_missing(const struct buffer *watched)
+{
+    struct watched one;
+    for (size_t at = 0; next_watched(watched->data, watched->size, &at, &one);)
+        if (!one.existed)
+            return true;
+    return false;
+}
+
+enum kv_watch_verdict kv_watched_renew(struct buffer *watched,
+                                       enum kv_watch_verdict (*judge)(void *context, u8 database,
+                                                                      const struct kv_argument *key,
+                                                                      u64 *index),
+                                       void *context)
+{
+    enum kv_watch_verdict verdict = KV_WATCH_UNCHANGED;
+    struct watched one;
+    for (size_t at = 0, start = 0; next_watched(watched->data, watched->size, &at, &one);
+         start = at) {
+        if (one.existed)
+            continue;
+        verdict = (enum kv_watch_verdict)u64_max(
+            verdict, judge(context, one.database, &one.key, &one.index));
+        store_u64(watched->data + start, one.index);
+    }
+    return verdict;
+}
+
 void kv_execute_watch(struct execution *execution)
 {
     const struct kv *kv = execution->kv;
@@ -147,6 +175,20 @@ static bool has_changed(struct kv *kv, struct kv_removal_search *search,
     if (item == NULL)
         return kv_was_removed(kv, search, &watched->key, watched->index);
     return kv_item_modified(item) > watched->index || (watched->existed && has_due_field(kv, item));
+}
+
+/* A flush, or a removal that is no longer recorded by name, may have been of another key. */
+static enum kv_watch_verdict judge_key(struct kv *kv, struct kv_removal_search *search,
+                                       const struct watched *watched)
+{
+    if (!has_changed(kv, search, watched))
+        return KV_WATCH_UNCHANGED;
+    bool is_sure =
+        !kv_level(kv)->reports_unsure_watch || watched->existed ||
+        kv_find_stored(kv, &watched->key, kv_hash_here(kv, &watched->key)) != NULL ||
+        kv_recently_removed(&kv->removals, search, kv_removal_name(kv->database, &watched->key),
+                            watched->index);
+    return is_sure ? KV_WATCH_CHANGED : KV_WATCH_UNKNOWN;
 }
 
 /* ---- executing ---- */
@@ -249,17 +291,18 @@ static bool begin(struct transaction *transaction, const u8 *data, size_t size)
     return at == size && load_u32(data) == KV_TRANSACTION;
 }
 
-static bool may_begin(struct kv *kv, const struct transaction *transaction)
+static enum kv_watch_verdict judge_keys(struct kv *kv, const struct transaction *transaction)
 {
     struct watched watched;
     struct kv_removal_search search = {0};
-    bool changed = false;
+    enum kv_watch_verdict verdict = KV_WATCH_UNCHANGED;
     for (size_t at = KV_TRANSACTION_HEAD_SIZE;
-         !changed && next_watched(transaction->data, transaction->first, &at, &watched);)
-        changed = has_changed(kv, &search, &watched);
+         verdict != KV_WATCH_CHANGED &&
+         next_watched(transaction->data, transaction->first, &at, &watched);)
+        verdict = (enum kv_watch_verdict)u64_max(verdict, judge_key(kv, &search, &watched));
     kv_note_work(kv, search.visits * sizeof(struct kv_removal));
     kv_removal_search_end(&search);
-    return !changed;
+    return verdict;
 }
 
 /* The bytes that the keys' values have together. */
@@ -544,9 +587,11 @@ void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct b
         value_error(answer, "%s", error);
         return;
     }
-    if (!may_begin(kv, &transaction)) {
+    enum kv_watch_verdict verdict = judge_keys(kv, &transaction);
+    if (verdict == KV_WATCH_CHANGED)
         value_null_array(answer);
-        return;
-    }
-    execute_atomically(kv, &transaction, answer);
+    else if (verdict == KV_WATCH_UNKNOWN)
+        value_error(answer, KV_WATCH_UNSURE);
+    else
+        execute_atomically(kv, &transaction, answer);
 }

@@ -8,8 +8,8 @@
  * existed, and the index of the last entry applied. Those bytes come back with the transaction, and
  * nothing is executed if one of the keys has changed since: if a key that existed is gone or has a
  * later revision or expiry change; if one that did not exist does, or may have been created and
- * removed since (kv_removals.h). So a transaction may fail in vain, and never succeeds wrongly.
- * Then the answer is a null list.
+ * removed since (kv_removals.h). Then the answer is a null list. So a transaction never succeeds
+ * wrongly. From FEATURE_DUE_KEYS on, a mere "may have been" gets KV_WATCH_UNSURE instead.
  *
  * Encoding, in the place of a command's (kv.h), little-endian:
  *   u8 KV_TRANSACTION, u8[3] 0, u32 the largest answer in bytes, u32 size of what follows about
@@ -36,6 +36,13 @@ enum {
     KV_TRANSACTION_HEAD_SIZE = 12,
     KV_TRANSACTION_COMMANDS_MAX = 64 * 1024 /* before FEATURE_REFUSALS */
 };
+
+#define KV_WATCH_UNSURE                                                                     \
+    "EXECABORT Transaction discarded because too many keys were removed to tell whether a " \
+    "watched key has changed; try again"
+
+/* Of several keys, the greatest counts. */
+enum kv_watch_verdict { KV_WATCH_UNCHANGED, KV_WATCH_UNKNOWN, KV_WATCH_CHANGED };
 
 /* Whether the command may be among those of a transaction. */
 static inline bool kv_transaction_takes(enum kv_command command)
@@ -68,6 +75,16 @@ void kv_transaction_set_clock(struct buffer *commands, u64 wall_us);
 /* Adds what KV_WATCH has answered to what was watched before. A key that is watched again is not
  * kept twice, as long as there are few. Thread: any. */
 void kv_watched_add(struct buffer *watched, const u8 *more, size_t size);
+
+/* Whether one of the keys did not exist. Thread: any. */
+bool kv_watched_has_missing(const struct buffer *watched);
+/* Passes each such key to `judge`, which may raise its index if it knows that the key was missing
+ * until then. Thread: any. */
+enum kv_watch_verdict kv_watched_renew(struct buffer *watched,
+                                       enum kv_watch_verdict (*judge)(void *context, u8 database,
+                                                                      const struct kv_argument *key,
+                                                                      u64 *index),
+                                       void *context);
 
 /* Bytes of the transaction with these commands under that condition, and its encoding (`to` has
  * that room). Thread: any. */

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "server/clients/commands/commands.h"
+#include "server/clients/requests/peer_health.h"
 
 enum query { QUERY_MASTERS, QUERY_MASTER, QUERY_ADDRESS, QUERY_REPLICAS, QUERY_SENTINELS };
 
@@ -133,8 +134,9 @@ static void write_members(struct completion *completion)
         if (!is_other(member, except))
             continue;
         /* A follower serves nothing without a leader. */
-        bool down = cluster_member_is_down(clients, completion->status, member->id) ||
-                    (replicas && sentinel->down_since_ns != 0);
+        bool down =
+            cluster_member_is_down(clients, completion->status, member->id) ||
+            (replicas && (sentinel->down_since_ns != 0 || peer_health_is_bad(clients, member->id)));
         reply_map(reply, INSTANCE_FIELDS + (replicas ? 4U : 0U));
         char address[ADDRESS_SIZE];
         memcpy(address, member->client_address, ADDRESS_SIZE);

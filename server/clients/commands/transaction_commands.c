@@ -9,13 +9,13 @@
  * SPUBLISH become store commands. The rest is refused.
  *
  * All queued commands together may be as large, and have as many words, as a single one. */
-#include "common/clock.h"
 #include "common/value.h"
-#include "server/clients/commands/commands.h"
+#include "server/clients/commands/exec_submission.h"
 #include "server/clients/connection/transaction.h"
 #include "server/clients/push/audience.h"
 #include "server/clients/requests/login.h"
 #include "server/kv/kv_transaction.h"
+#include "server/kv/types/kv_sort_arguments.h"
 
 enum { WATCHED_MAX = 1024 * 1024 /* bytes: each transaction carries them into the log */ };
 
@@ -100,7 +100,8 @@ static bool queue_machine(struct clients *clients, const struct connection *conn
                               reply->to))
         return false;
     struct prepared prepared;
-    dispatch_prepare(clients, connection, transaction->database, info, arguments, count, &prepared);
+    dispatch_prepare(clients, connection, transaction->database,
+                     kv_sort_as_read(info, arguments, count), arguments, count, &prepared);
     transaction->has_budget |= prepared.origin.script.steps != 0;
     kv_transaction_add_from(&transaction->commands, limits, &prepared.origin,
                             prepared.timed.info->command, prepared.timed.arguments,
@@ -183,10 +184,14 @@ void command_queue(struct clients *clients, struct connection *connection,
 
 /* ---- its begin and its end ---- */
 
-static void unwatch(struct connection *connection)
+static void unwatch(const struct call *call)
 {
-    struct watched watched = replies_take_watched(&connection->replies);
+    struct watched watched = replies_take_watched(&call->connection->replies);
     buffer_deinit(&watched.keys);
+    struct watched_keys *table = &call->clients->feeds.watched_keys;
+    struct key_watcher *watcher = watched_keys_find(table, call->connection->id);
+    if (watcher != NULL && watcher->attempts == 0)
+        watched_keys_remove(table, watcher);
 }
 
 void command_drop_transaction(const struct call *call)
@@ -194,14 +199,14 @@ void command_drop_transaction(const struct call *call)
     struct connection *connection = call->connection;
     if (!call->submitted)
         login_end_transaction(call->clients, connection, false);
-    unwatch(connection);
+    unwatch(call);
     transaction_destroy(connection->transaction);
     connection->transaction = NULL;
 }
 
 void command_run_unwatch(struct call *call)
 {
-    unwatch(call->connection);
+    unwatch(call);
     reply_simple(&call->reply, "OK");
 }
 
@@ -224,37 +229,6 @@ void command_run_discard(struct call *call)
     }
     command_drop_transaction(call);
     reply_simple(&call->reply, "OK");
-}
-
-/* A queued SELECT or AUTH lasts only if the transaction is executed. */
-static void select_if_executed(struct completion *completion)
-{
-    const struct slot_reply *result = &completion->result;
-    bool was_executed = result->value[0] == '*' && result->value[1] != '-';
-    if (was_executed)
-        completion->connection->database = (u8)completion->argument;
-    login_end_transaction(completion->clients, completion->connection, was_executed);
-    completion_relay(completion);
-}
-
-static void submit_transaction(struct call *call, const struct buffer *watched)
-{
-    static const struct continuation select = {.resume = select_if_executed, .relays = true};
-    struct connection *connection = call->connection;
-    struct transaction *transaction = connection->transaction;
-    bool selects = transaction->database != connection->database || connection->login.saved != NULL;
-    if (selects)
-        suspension_begin(connection);
-    kv_transaction_set_clock(&transaction->commands, clock_wall_ns() / NS_PER_US);
-    u8 *to;
-    struct span body = submit_write_body(
-        call->clients, (u32)kv_transaction_size(watched, &transaction->commands), &to);
-    kv_transaction_encode(&call->clients->options.limits, watched, &transaction->commands, to);
-    call_submit(call, (struct submission){.class = COMMAND_WRITE,
-                                          .body = body,
-                                          .reply_kind = REPLY_DATA,
-                                          .then = selects ? &select : NULL,
-                                          .argument = transaction->database});
 }
 
 void command_run_exec(struct call *call)
@@ -284,7 +258,7 @@ void command_run_exec(struct call *call)
             "ERR the transaction and its watched keys exceed %llu bytes (client-input-bytes)" RAISE,
             (unsigned long long)size_limit(call->clients));
     } else {
-        submit_transaction(call, &watched.keys);
+        exec_submit(call, &watched.keys);
     }
     buffer_deinit(&watched.keys);
     command_drop_transaction(call);

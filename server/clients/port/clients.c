@@ -14,6 +14,7 @@
 #include "server/clients/port/admission.h"
 #include "server/clients/requests/login.h"
 #include "server/clients/requests/master_switch.h"
+#include "server/clients/requests/peer_health.h"
 #include "server/clients/requests/publishing.h"
 
 /* ---- settings ---- */
@@ -181,6 +182,7 @@ static void init_push(struct clients *clients)
     subscribers_init(&clients->feeds.sentinel_pubsub.subscribers);
     census_init(&clients->feeds.census, &clients->feeds.pubsub, options->self, options->mode);
     fan_out_init(clients, client_run_for_peer);
+    peer_health_init(clients);
     master_switch_init(clients);
     clients->feeds.keyspace =
         (struct keyspace){.history = options->history, .pubsub = &clients->feeds.pubsub};
@@ -191,6 +193,7 @@ static void init_push(struct clients *clients)
                                               .read_state = watch_read_state,
                                               .clients = clients};
     tracking_init(&clients->feeds.tracking, options->history, &clients->feeds.push);
+    clients->feeds.watched_keys.history = options->history;
     raft_events_init(&clients->feeds.events, &clients->feeds.push, options->self);
     waiters_init(&clients->feeds.waiters);
 }

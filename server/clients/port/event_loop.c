@@ -7,6 +7,7 @@
 #include "server/clients/port/shedding.h"
 #include "server/clients/port/thaw.h"
 #include "server/clients/requests/master_switch.h"
+#include "server/clients/requests/peer_health.h"
 #include "server/clients/requests/publishing.h"
 #include "server/clients/requests/readonly.h"
 #include "server/clients/requests/revocation.h"
@@ -131,6 +132,7 @@ static const struct chore chores[] = {
     {drain_work, drain_timeout_ms},
     {bounds_work, bounds_timeout_ms},
     {admission_work, admission_timeout_ms},
+    {peer_health_work, peer_health_timeout_ms},
     {pushes_count_subscribers, pushes_census_timeout_ms},
     {publishing_end_round, publishing_timeout_ms},
     {port_release_buried, NULL},

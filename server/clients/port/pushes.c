@@ -65,6 +65,7 @@ int pushes_caches_timeout_ms(struct clients *clients)
 void pushes_notify(struct clients *clients)
 {
     keyspace_work(&clients->feeds.keyspace);
+    watched_keys_work(&clients->feeds.watched_keys);
     feeds_hold_history(&clients->feeds, clients->now_ns);
     raft_events_work(&clients->feeds.events);
     if (sentinel_work(clients))

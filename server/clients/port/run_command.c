@@ -11,6 +11,7 @@
 #include "server/clients/requests/login.h"
 #include "server/clients/requests/revocation.h"
 #include "server/kv/types/kv_group_arguments.h"
+#include "server/kv/types/kv_sort_arguments.h"
 
 static void answer(struct clients *clients, struct connection *connection)
 {
@@ -54,12 +55,13 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
         good = users_check_rules(clients, arguments, count, &clients->reply);
     if (good && info->command == KV_KEYS && key_listing_is_needed(clients, connection))
         return dispatch_listing(clients, connection, &arguments[0]);
+    const struct kv_command_info *executed = kv_sort_as_read(info, arguments, count);
     struct blocking_form form;
     bool blocks = good && blocking_form_parse(info, arguments, count, &form);
     if (blocks && connection->input.is_reset) /* nothing is popped for a client that has left */
         return DISPATCH_END;
     struct submission submission = {
-        .class = kv_command_is_logged(info, arguments, count) ? COMMAND_WRITE : COMMAND_READ,
+        .class = kv_command_is_logged(executed, arguments, count) ? COMMAND_WRITE : COMMAND_READ,
         .then = info->command == KV_WATCH ? &remember_watched : NULL,
         .reply_kind = good ? reply_kind_of(&described) : REPLY_SHORT,
         .number = (u16)info->command};
@@ -88,8 +90,12 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
         blocking_begin(clients, connection, info, arguments, count, &form);
         return DISPATCH_DONE;
     }
+    if (info->command == KV_WATCH)
+        watched_keys_add(&clients->feeds.watched_keys, connection->id, connection->database,
+                         arguments, count);
     struct prepared prepared;
-    dispatch_prepare(clients, connection, connection->database, info, arguments, count, &prepared);
+    dispatch_prepare(clients, connection, connection->database, executed, arguments, count,
+                     &prepared);
     prepared.logged_read = submission.logged_read;
     clients->counters.logged_reads += submission.logged_read;
     submission.body = dispatch_encode(clients, &prepared);

@@ -6,6 +6,8 @@ void feeds_forget(struct feeds *feeds, struct connection *connection)
     subscribers_remove_all(&feeds_pubsub(feeds, connection)->subscribers, &connection->listens);
     watch_forget(&feeds->watches, connection);
     tracking_disable(connection);
+    watched_keys_remove(&feeds->watched_keys,
+                        watched_keys_find(&feeds->watched_keys, connection->id));
     monitors_remove(&feeds->monitors, connection);
     raft_events_select(&feeds->events, connection, 0);
 }
@@ -17,6 +19,8 @@ void feeds_hold_history(struct feeds *feeds, u64 now_ns)
     const struct tracking_table *table = &feeds->tracking.table;
     u64 through = u64_min(keyspace_read_through(&feeds->keyspace),
                           table->count > 0 ? table->through : UINT64_MAX);
+    if (feeds->watched_keys.watchers.count > 0)
+        through = u64_min(through, feeds->watched_keys.through);
     bool has_readers = through != UINT64_MAX || feeds->watches.count > 0;
     if (history == NULL ||
         (has_readers == feeds->holds_history && !kv_history_is_overfull(history)))

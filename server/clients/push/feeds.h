@@ -11,6 +11,7 @@
 #include "server/clients/push/tracking.h"
 #include "server/clients/push/waiters.h"
 #include "server/clients/push/watch.h"
+#include "server/clients/push/watched_keys.h"
 
 struct feeds {
     struct push push;
@@ -20,6 +21,7 @@ struct feeds {
     struct keyspace keyspace;
     struct watches watches;
     struct tracking tracking;
+    struct watched_keys watched_keys; /* of WATCH */
     struct raft_events events;
     struct monitors monitors;
     struct waiters waiters; /* blocked clients */

@@ -3,6 +3,7 @@
 
 #include "common/memory.h"
 #include "server/kv/acl/kv_users.h"
+#include "server/kv/types/kv_sort_arguments.h"
 
 static struct tracked_client *client_of(struct tracker *tracker)
 {
@@ -158,6 +159,7 @@ void tracking_begin_command(struct connection *connection, const struct kv_argum
     client->command = connection->commands;
     if (connection->transaction == NULL) {
         client->caching &= client->keeps_caching;
+        client->expects_report = false;
         buffer_deinit(&client->keys);
     }
     client->keeps_caching = kv_word_is(name, "client");
@@ -171,12 +173,12 @@ static bool is_cacheable(const struct tracked_client *client, const struct kv_co
     return info->writes ? (info->flags & KV_SCRIPTING) != 0 : info->command != KV_WATCH;
 }
 
-void tracking_note_keys(const struct connection *connection, const struct kv_command_info *info,
+bool tracking_note_keys(const struct connection *connection, const struct kv_command_info *info,
                         const struct kv_argument *arguments, u32 count)
 {
     struct tracked_client *client = connection->tracked;
     if (!is_cacheable(client, info))
-        return;
+        return false;
     for (u32 i = 0; i < count; i++) {
         if (!kv_command_is_key(info, arguments, count, i))
             continue;
@@ -185,6 +187,36 @@ void tracking_note_keys(const struct connection *connection, const struct kv_com
         buffer_append(&client->keys, size, sizeof(size));
         buffer_append(&client->keys, arguments[i].data, arguments[i].size);
     }
+    note_memory(client);
+    bool reads_more = ((info->flags & KV_SCRIPTING) != 0 && info->command != KV_SCRIPT) ||
+                      kv_sort_first_pattern(info->command, arguments, count) != NULL;
+    client->expects_report |= reads_more;
+    return reads_more;
+}
+
+void tracking_note_unknown_keys(const struct connection *connection)
+{
+    connection->tracked->has_unknown_keys = true;
+}
+
+/* A reply with a continuation passes through the port, which calls tracking_take_report. */
+const struct continuation *tracking_continuation(const struct connection *connection)
+{
+    static const struct continuation relay = {.resume = completion_relay, .relays = true};
+    return connection->tracked != NULL && connection->tracked->expects_report ? &relay : NULL;
+}
+
+void tracking_take_report(const struct connection *connection, u64 slot, struct slot_reply *reply)
+{
+    struct tracked_client *client = connection->tracked;
+    struct kv_read_report report;
+    if (!kv_reads_parse(reply->value, reply->size, &report))
+        return;
+    reply->value = report.reply.data;
+    reply->size = report.reply.size;
+    if (client == NULL)
+        return;
+    tracking_table_read_reported(&client->tracking->table, &client->tracker, &report, slot);
     note_memory(client);
 }
 
@@ -203,6 +235,9 @@ void tracking_submit(struct connection *connection, struct command *command)
         tracking_table_read(table, &client->tracker, &key, command->slot);
         at += sizeof(u32) + key.size;
     }
+    if (client->has_unknown_keys)
+        tracking_table_read_unknown(&client->tracker, command->slot);
+    client->has_unknown_keys = false;
     buffer_deinit(&client->keys);
     note_memory(client);
 }

@@ -34,6 +34,8 @@ struct tracked_client {
     bool keeps_caching;        /* and to the next one */
     u64 command;               /* number of the current command */
     struct buffer keys;        /* of that command or transaction, until it is submitted */
+    bool expects_report;       /* its reply may name further keys (kv_reads.h) */
+    bool has_unknown_keys;
     u64 prefix_bytes;
 };
 
@@ -50,9 +52,18 @@ void tracking_disable(struct connection *connection);
 
 /* Called before each attempt to dispatch a command. */
 void tracking_begin_command(struct connection *connection, const struct kv_argument *name);
-/* Notes the keys of a store command, if the client may cache its reply. */
-void tracking_note_keys(const struct connection *connection, const struct kv_command_info *info,
+/* Notes the keys of a store command, if the client may cache its reply. Returns whether the command
+ * can read further keys, which the store should report. */
+bool tracking_note_keys(const struct connection *connection, const struct kv_command_info *info,
                         const struct kv_argument *arguments, u32 count);
+/* The next command that is submitted may read any key. */
+void tracking_note_unknown_keys(const struct connection *connection);
+/* The continuation for a command that has none; NULL: it needs none. The connection need not
+ * track. */
+const struct continuation *tracking_continuation(const struct connection *connection);
+/* If the reply for this slot has a report, registers its keys and removes it from the reply. The
+ * connection need not track. */
+void tracking_take_report(const struct connection *connection, u64 slot, struct slot_reply *reply);
 /* Registers the noted keys for a command that has its reply slot and is not posted yet. */
 void tracking_submit(struct connection *connection, struct command *command);
 /* connection_send, with the invalidations that follow completed reads and the held replies

@@ -10,6 +10,7 @@
 #define PREFIXES TOPIC_SHARD
 
 #define REPEAT_NS NS_PER_S
+#define ALL_KEYS  UINT32_MAX /* as the size of a key in tracker.reads */
 
 enum {
     READ_HEADER_SIZE = 12,
@@ -156,6 +157,24 @@ static void compare_prefix(void *context, const struct kv_argument *prefix)
     search->found |= key_has_prefix(search->key, prefix);
 }
 
+static void queue_read(struct tracker *tracker, u64 slot, u32 size)
+{
+    u8 header[READ_HEADER_SIZE];
+    store_u64(header, slot);
+    store_u32(header + 8, size);
+    buffer_append(&tracker->reads, header, sizeof(header));
+}
+
+static size_t queued_size(const u8 *header)
+{
+    return READ_HEADER_SIZE + (load_u32(header + 8) == ALL_KEYS ? 0 : (size_t)load_u32(header + 8));
+}
+
+void tracking_table_read_unknown(struct tracker *tracker, u64 slot)
+{
+    queue_read(tracker, slot, ALL_KEYS);
+}
+
 void tracking_table_read(struct tracking_table *table, struct tracker *tracker,
                          const struct kv_argument *key, u64 slot)
 {
@@ -163,10 +182,7 @@ void tracking_table_read(struct tracking_table *table, struct tracker *tracker,
     tracker_each_prefix(tracker, compare_prefix, &search);
     if (!search.found)
         return;
-    u8 header[READ_HEADER_SIZE];
-    store_u64(header, slot);
-    store_u32(header + 8, key->size);
-    buffer_append(&tracker->reads, header, sizeof(header));
+    queue_read(tracker, slot, key->size);
     buffer_append(&tracker->reads, key->data, key->size);
     if (table->is_stale)
         return;
@@ -175,7 +191,8 @@ void tracking_table_read(struct tracking_table *table, struct tracker *tracker,
     table->items += is_new;
     table->bytes += tracker->keys.memory - before;
     struct slot_range *reads = reads_of(table, tracker, key);
-    *reads = (struct slot_range){is_new ? slot : reads->first, slot};
+    *reads = is_new ? (struct slot_range){slot, slot}
+                    : (struct slot_range){u64_min(reads->first, slot), u64_max(reads->last, slot)};
     for (u32 i = 0; i < SLICE_STEPS && is_over_limit(table); i++)
         evict(table);
 }
@@ -190,7 +207,11 @@ void tracking_table_settle(struct tracking_table *table, struct tracker *tracker
         if (slot >= first)
             break;
         const struct kv_argument key = {header + READ_HEADER_SIZE, load_u32(header + 8)};
-        tracker->reads_start += READ_HEADER_SIZE + key.size;
+        tracker->reads_start += queued_size(header);
+        if (key.size == ALL_KEYS) {
+            table->ops->invalidate(tracker, NULL, 0);
+            continue;
+        }
         const struct slot_range *reads = reads_of(table, tracker, &key);
         if (reads == NULL || reads->first > slot)
             send_key(table, tracker, &key);
@@ -341,6 +362,56 @@ static bool process_slice(struct tracking_table *table)
     table->has_more = steps >= SLICE_STEPS;
     table->through = table->has_more ? change.revision - 1 : reader.through;
     return !reader.gone;
+}
+
+/* Cancels the registrations from this slot that the changes after `revision` affect. Returns false
+ * if those changes are gone, too many, or include a flush. */
+static bool catch_up(struct tracking_table *table, struct tracker *tracker, u64 revision, u64 slot)
+{
+    struct kv_mark mark;
+    if (revision > table->through)
+        return true;
+    if (!kv_history_find(table->history, revision, &mark))
+        return false;
+    struct kv_reader reader;
+    struct kv_change change;
+    bool is_known = kv_reader_begin(&reader, table->history, mark);
+    u64 last = table->through + table->has_more;
+    for (u32 steps = 0; is_known && kv_reader_next(&reader, &change) && change.revision <= last;) {
+        is_known = change.kind != KV_CHANGE_CLEARED && ++steps < SLICE_STEPS;
+        const struct slot_range *reads = is_known ? reads_of(table, tracker, &change.key) : NULL;
+        if (reads != NULL && reads->first == slot && !is_unaffected(table, tracker, &change))
+            forget_key(table, tracker, &change.key);
+    }
+    kv_reader_end(&reader);
+    return is_known && !reader.gone;
+}
+
+void tracking_table_read_reported(struct tracking_table *table, struct tracker *tracker,
+                                  const struct kv_read_report *report, u64 slot)
+{
+    struct buffer *queue = &tracker->reads;
+    size_t at = tracker->reads_start;
+    while (at < queue->size && load_u64(queue->data + at) <= slot)
+        at += queued_size(queue->data + at);
+    struct buffer later = {0}; /* the queue stays ordered by slot */
+    if (at < queue->size)
+        buffer_append(&later, queue->data + at, queue->size - at);
+    queue->size = at;
+    struct kv_argument key;
+    for (struct kv_argument keys = report->keys; kv_reads_next(&keys, &key);) {
+        const struct slot_range *reads = reads_of(table, tracker, &key);
+        if (reads == NULL || reads->first != slot) /* otherwise it is a repetition */
+            tracking_table_read(table, tracker, &key, slot);
+    }
+    if (report->keys.size == 0)
+        tracking_table_read_unknown(tracker, slot);
+    else if (!catch_up(table, tracker, report->revision, slot))
+        for (struct kv_argument keys = report->keys; kv_reads_next(&keys, &key);)
+            if (reads_of(table, tracker, &key) != NULL)
+                cancel_key(table, tracker, &key);
+    buffer_append(queue, later.data, later.size);
+    buffer_deinit(&later);
 }
 
 /* Broadcast clients may cache what they read on other connections, so their invalidation repeats.

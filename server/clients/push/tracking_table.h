@@ -9,6 +9,9 @@
  * cancels the registration of a read in flight, and a read that completes without its registration
  * is followed by an invalidation. Eviction, lost history and a stale server use the same rule.
  *
+ * The keys that a script or SORT finds by itself are known only from its reply. They are registered
+ * then, and compared with the changes that the table has processed since the read.
+ *
  * As in Redis, keys are tracked by name, whatever their database. The table knows no connections.
  *
  * Thread: the port's. */
@@ -17,6 +20,7 @@
 
 #include "server/clients/push/subscribers.h"
 #include "server/kv/kv_history.h"
+#include "server/kv/kv_reads.h"
 
 /* One client. All zeros but the first two fields is the initial state. */
 struct tracker {
@@ -82,6 +86,11 @@ void tracking_table_add_prefix(struct tracking_table *table, struct tracker *tra
 /* Registers a key of the read that has this reply slot. Slots never decrease. */
 void tracking_table_read(struct tracking_table *table, struct tracker *tracker,
                          const struct kv_argument *key, u64 slot);
+/* The same for the keys in the reply that has just arrived for any unsettled slot. */
+void tracking_table_read_reported(struct tracking_table *table, struct tracker *tracker,
+                                  const struct kv_read_report *report, u64 slot);
+/* The keys of this read are not known, so an invalidation of everything follows its reply. */
+void tracking_table_read_unknown(struct tracker *tracker, u64 slot);
 /* The replies of all slots before `first` have left. */
 void tracking_table_settle(struct tracking_table *table, struct tracker *tracker, u64 first);
 

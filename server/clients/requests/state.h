@@ -123,6 +123,16 @@ struct clients_lines {
 
 #define SENTINEL_HELLO "__sentinel__:hello"
 
+/* peer_health.h */
+struct peer_health {
+    struct unready_server {
+        server_id id;
+        u64 until_ns; /* when its report is forgotten */
+    } unready[SERVERS_MAX];
+    u64 checked_ns; /* of this server's health */
+    void (*take_other)(void *context, const struct kv_argument *message);
+};
+
 struct sentinel {
     /* Written by the server thread. */
     _Atomic server_id leader;
@@ -244,6 +254,7 @@ struct clients {
     struct feeds feeds;
     struct publishing publishing;
     struct sentinel sentinel;
+    struct peer_health peer_health;
     struct master_switch master_switch;
     struct thaw thaw;
     struct shedding shedding;

@@ -77,14 +77,15 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
 {
     const struct kv_user *user = connection->user;
     struct kv_origin *origin = &prepared->origin;
-    if (may_cache_reply(connection))
-        tracking_note_keys(connection, info, arguments, count);
+    bool reports_reads = may_cache_reply(connection) &&
+                         tracking_note_keys(connection, info, arguments, count) &&
+                         clients->configuration.feature >= FEATURE_DUE_KEYS;
     prepared->logged_read = false;
     *origin =
         (struct kv_origin){.user = access_name(&clients->access, user, info, arguments, count)};
     const struct kv_call call = kv_call_of(info, arguments, count);
     bool is_budgeted = needs_budget(clients, connection->transaction, &call);
-    if (database == 0 && !is_budgeted && !needs_extended_header(clients, &call)) {
+    if (database == 0 && !is_budgeted && !reports_reads && !needs_extended_header(clients, &call)) {
         u64 wall_ms = kv_command_needs_time(info, count) ? clock_wall_ns() / NS_PER_MS : 0;
         kv_command_time(info, arguments, count, wall_ms, &prepared->timed);
         return;
@@ -92,6 +93,7 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
     prepared->timed = (struct kv_timed){.info = info, .arguments = arguments, .count = count};
     origin->extended = true;
     origin->database = database;
+    origin->reports_reads = reports_reads;
     origin->wall_us = clock_wall_ns() / NS_PER_US;
     bool is_script = kv_call_has(&call, KV_SCRIPTING);
     if (is_script || is_budgeted)
@@ -186,7 +188,10 @@ void submit(struct clients *clients, struct connection *connection,
     if (!in_block || connection->modes.quiet_this || submission->then != NULL ||
         connection->tracked != NULL) {
         dispatch_row_ends(clients);
-        connection_give_slots(connection, command, submission->then, submission->argument);
+        connection_give_slots(connection, command,
+                              submission->then != NULL ? submission->then
+                                                       : tracking_continuation(connection),
+                              submission->argument);
         if (connection->tracked != NULL)
             tracking_submit(connection, command);
         if (submission->to_config_writer) {
@@ -312,6 +317,8 @@ void dispatch_resume(struct clients *clients, struct connection *connection)
             .reply = {&clients->reply, connection->replies.protocol}};
         buffer_clear(&clients->reply);
         dispatch_take_members(clients);
+        if (slot.class == COMMAND_READ || slot.class == COMMAND_WRITE)
+            tracking_take_report(connection, number, &completion.result);
         slot.then->resume(&completion);
         const struct slot_reply reply = slot_reply_of(&clients->reply, completion.outcome);
         replies_settle(&connection->replies, number, &reply);

@@ -47,6 +47,15 @@ static void refuse_for_limit(struct kv *kv, struct buffer *answer)
               values[exceeded], !kv_level(kv)->undoes_refusals ? "; no key was changed" : "");
 }
 
+/* Only now, so that the journal need not copy the cache for each call. */
+static void renew_scripts(struct kv *kv, bool commits)
+{
+    struct buffer *used = &kv->journal.used_scripts;
+    for (size_t at = 0; commits && at < used->size; at += SCRIPT_SHA_SIZE)
+        kv_scripts_renew(&kv->scripts, (const char *)used->data + at, kv->now.id.index);
+    buffer_clear(used);
+}
+
 void kv_scripting_end(struct kv *kv, const char *unit, struct buffer *answer)
 {
     struct kv_scripting *scripting = &kv->scripting;
@@ -55,6 +64,7 @@ void kv_scripting_end(struct kv *kv, const char *unit, struct buffer *answer)
     const char *quota_error = finished ? growth_error(kv) : NULL;
     bool commits = finished && quota_error == NULL;
     kv_journal_end(kv, commits);
+    renew_scripts(kv, commits);
     if (commits)
         return;
     if (answer != NULL)
@@ -177,8 +187,11 @@ static void run(const struct execution *execution, struct script_call call)
     bool is_whole_entry = !kv->journal.active;
     if (is_whole_entry)
         kv_scripting_begin(kv, &kv->origin.script, reply);
-    struct kv_script_caller caller = {
-        .kv = kv, .value_bytes_max = execution->limit, .read_only = !writes};
+    struct kv_script_caller caller = {.kv = kv,
+                                      .value_bytes_max = execution->limit,
+                                      .read_only = !writes,
+                                      .keys = call.arguments,
+                                      .key_count = call.key_count};
     call.seed = (u32)kv_script_draw(kv);
     call.level = kv->now.level;
     call.budget = &kv->scripting.budget;
@@ -197,6 +210,8 @@ static void run(const struct execution *execution, struct script_call call)
         if (call.compile_only)
             value_bytes(reply, sha, sizeof(sha));
     }
+    if (writes && !call.compile_only && kv_level(kv)->renews_scripts)
+        buffer_append(&kv->journal.used_scripts, call.sha, SCRIPT_SHA_SIZE);
     if (is_whole_entry)
         kv_scripting_end(kv, "script", reply);
     kv_script_caller_deinit(&caller);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "server/kv/commands/kv_execute_zsets.h"
+#include "server/kv/kv_due_fields.h"
 #include "server/kv/types/kv_sort_arguments.h"
 #include "server/kv/types/kv_string.h"
 
@@ -92,15 +93,14 @@ static bool look_up(struct sort *sort, const struct kv_argument *pattern,
     buffer_append(&sort->name, element->data, element->size);
     buffer_append(&sort->name, found + 1, name.size - star - 1);
     const struct kv_argument key = {sort->name.data, (u32)sort->name.size};
+    kv_reads_note(kv, &key);
     const struct kv_item *item = kv_find(kv, &key, kv_hash_here(kv, &key));
     if (item == NULL || item->type != (field.size > 0 ? KV_TYPE_HASH : KV_TYPE_STRING))
         return true;
     if (field.size == 0)
         return read_string(sort, item, value);
     const struct kv_collection hash = kv_item_collection(item, &kv->forest);
-    struct kv_entry entry;
-    if (kv_tree_find(&hash.entries, &field, NULL, &entry))
-        *value = entry.value;
+    *value = kv_field_value(kv, &hash, &field);
     return kv_afford(sort->execution, 0, 1);
 }
 

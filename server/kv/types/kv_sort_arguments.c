@@ -61,6 +61,15 @@ u32 kv_sort_destination(const struct kv_argument *arguments, u32 count)
     return kv_sort_options_parse(KV_SORT, arguments, count, &options) == NULL ? options.store : 0;
 }
 
+const struct kv_command_info *kv_sort_as_read(const struct kv_command_info *info,
+                                              const struct kv_argument *arguments, u32 count)
+{
+    struct kv_sort_options options;
+    bool reads = info->command == KV_SORT &&
+                 kv_sort_options_parse(KV_SORT_RO, arguments, count, &options) == NULL;
+    return reads ? kv_command_info(KV_SORT_RO) : info;
+}
+
 const struct kv_argument *kv_sort_first_pattern(enum kv_command command,
                                                 const struct kv_argument *arguments, u32 count)
 {

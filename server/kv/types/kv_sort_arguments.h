@@ -30,6 +30,10 @@ const char *kv_sort_options_parse(enum kv_command command, const struct kv_argum
 /* The position of the destination of a valid SORT; 0: none. */
 u32 kv_sort_destination(const struct kv_argument *arguments, u32 count);
 
+/* SORT_RO for a valid SORT without STORE, which then needs no log entry. Otherwise `info`. */
+const struct kv_command_info *kv_sort_as_read(const struct kv_command_info *info,
+                                              const struct kv_argument *arguments, u32 count);
+
 /* The first BY or GET pattern that needs access to all keys. NULL: none, or another command. */
 const struct kv_argument *kv_sort_first_pattern(enum kv_command command,
                                                 const struct kv_argument *arguments, u32 count);

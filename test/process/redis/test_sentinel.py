@@ -52,8 +52,8 @@ class Protocol(Case):
                              [leader.port, "master", 2, 2, 2])
             self.assertEqual(client.sentinel_masters(), {"mymaster": master})
             self.assertEqual(client.sentinel_get_master_addr_by_name("mymaster"), (HOST, leader.port))
-            self.assertEqual({row["port"]: row["flags"] for row in client.sentinel_slaves("mymaster")},
-                             dict.fromkeys(ports - {leader.port}, "slave"))
+            wait_until("all followers are offered", lambda: dict.fromkeys(ports - {leader.port}, "slave") == {
+                row["port"]: row["flags"] for row in client.sentinel_slaves("mymaster")})
             self.assertEqual(client.execute_command("SENTINEL", "REPLICAS", "mymaster"),
                              client.execute_command("SENTINEL", "SLAVES", "mymaster"))
             self.assertEqual({row["port"] for row in client.sentinel_sentinels("mymaster")}, ports - {server.port})
@@ -80,8 +80,8 @@ class Protocol(Case):
                              f"test {HOST} {old.port} {HOST} {new.port}")
         for server in cluster.running():
             wait_until("the dead server is marked", lambda: failed_ports(server) == [old.port])
-            self.assertEqual([row["port"] for row in server.client().sentinel_slaves("test") if row["is_sdown"]],
-                             [old.port])
+            wait_until("only the old leader is down", lambda: [old.port] == [
+                row["port"] for row in server.client().sentinel_slaves("test") if row["is_sdown"]])
         old.start()
         wait_until("the mark is cleared", lambda: not failed_ports(new))
 
@@ -109,6 +109,19 @@ class Protocol(Case):
         others = [server for server in cluster.servers if server is not frozen]
         frozen.signal(signal.SIGSTOP)
         wait_until("it is marked", lambda: failed_ports(cluster.wait_for_leader(others)) == [frozen.port])
+
+    def test_no_server_offers_an_unhealthy_follower(self):
+        cluster = self.cluster(3, CALM)
+        leader = start(cluster)
+        victim, other = cluster.followers()
+
+        def offered():
+            return {row["port"] for row in other.client().sentinel_slaves("test") if row["flags"] == "slave"}
+        cut = f"cut {leader.number} to {victim.number}"
+        for words, ports in (cut, {other.port}), ("heal", {victim.port, other.port}):
+            code, text = run(RAFTCTL, "fault", "-c", cluster.config, *words.split())
+            self.assertEqual(code, 0, text)
+            wait_until("a follower offers only the healthy followers", lambda: offered() == ports)
 
     def test_a_stalled_leader_does_not_name_itself(self):
         """A sole voter stays the leader, so only the stall can mark it."""

@@ -1,4 +1,5 @@
 """CLIENT TRACKING: the same messages as redis-server's, and no cache keeps a stale value through faults."""
+import itertools
 import os
 import random
 import shlex
@@ -64,9 +65,19 @@ w client tracking on; w get k; a set k 1; w client tracking on redirect R; w get
 w client tracking on redirect B; w client getredir; w get k; a set k 1
 a client tracking on redirect B; a get k; w client kill id B; w set k 1; a client trackinginfo
 """
+# Redis 7.0 does not track the keys that a script reads without declaring them.
+SCRIPT_DIALOGUES = """
+a client tracking on; a eval_ro "return redis.call('get', 'k')" 0; w set k 1; w set k 2; a sort_ro l; w rpush l 1
+a client tracking on; a eval "return redis.call('mget', 'k', 'k', KEYS[1])" 1 l; w set k 1; w set l 1
+a client tracking on; a eval "redis.call('get', 'k') return redis.call('incr', 'n')" 0; w incr n; w set k 1
+a client tracking on; a multi; a select 1; a eval "return redis.call('get', 'k')" 0; a exec; w set k 1
+a client tracking on optin; a eval_ro "return redis.call('get', 'k')" 0; w set k 1
+"""
 
 
 class LikeRedis(BesideRedis):
+    dialogues = DIALOGUES
+
     def play(self, port, dialogue):
         """For each step, its reply and what each connection has received besides."""
         wires = {name: Wire(self, types.SimpleNamespace(port=port)) for name in "abwr"}
@@ -113,9 +124,15 @@ class LikeRedis(BesideRedis):
             for _ in range(5):
                 socket.create_connection(("127.0.0.1", port)).close()
         plays = [zip(self.play(self.one.port, line), self.play(self.redis_port, line))
-                 for line in DIALOGUES.strip().splitlines()]
+                 for line in self.dialogues.strip().splitlines()]
         differences = [pair for play in plays for pair in play if pair[0] != pair[1]]
         self.assertFalse(differences, "\n".join("ours  %s\nRedis %s" % pair for pair in differences))
+
+
+@pytest.mark.nightly
+class LikeCurrentRedis(LikeRedis):
+    redis_program = os.path.join(TOP, "build", "references", "redis", "bin", "redis-server")
+    dialogues = SCRIPT_DIALOGUES
 
 
 class OneServer(Case):
@@ -146,6 +163,33 @@ class OneServer(Case):
         self.assertEqual([cache.sync() for cache in caches], [[], []])
         self.writer("SET k 3")
         self.assertEqual([cache.sync() for cache in caches], [[["k"]], [["k"]]])
+
+    def test_the_keys_that_a_script_reads_are_tracked_at_any_server(self):
+        cluster = self.cluster(settings=CALM).start()
+        writer = Wire(self, cluster.wait_for_leader())
+        for server, name in itertools.product(cluster.servers, ("EVAL", "EVAL_RO")):
+            cache = Cache(self, server)
+            cache.sync()
+            self.assertEqual(cache(name, "return #redis.call('mget', 'k', 'k', KEYS[1])", 1, "l"), 3)
+            writer.pipeline("INCR k", "INCR k", "INCR l", "INCR m")
+            self.assertCountEqual(cache.sync(), [["k"], ["l"]])
+
+    def test_the_keys_that_sort_finds_are_tracked(self):
+        self.start()
+        self.writer.pipeline("RPUSH l 1 2", "MSET w1 2 w2 1")
+        cache = Cache(self, self.server)
+        for sort in ["SORT l BY w* GET h*->f"], ["MULTI", "SORT l BY w* GET h*->f", "EXEC"], [
+                ("EVAL", "return redis.call('sort', 'l', 'by', 'w*', 'get', 'h*->f')", 0)]:
+            cache.pipeline(*sort)
+            self.writer.pipeline("INCR w1", "INCR w3", "HINCRBY h2 f 1", "LSET l 0 1")
+            self.assertEqual(cache.sync(), [["w1"], ["h2"], ["l"]])
+
+    def test_a_script_that_reads_too_many_keys_invalidates_everything(self):
+        self.start()
+        cache = Cache(self, self.server)
+        script = "for i = 1, 5000 do redis.call('get', ('k'):rep(999) .. i) end return 7"
+        self.assertEqual(cache("EVAL_RO", script, 0), 7)
+        self.assertEqual(cache.sync(), [None])
 
     def test_a_barrier_at_the_leader_follows_a_backlog_of_invalidations(self):
         self.start()

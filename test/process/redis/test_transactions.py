@@ -5,8 +5,11 @@ import threading
 import redis
 
 from cluster import CALM, PATIENCE, Case, wait_until
+from client_cache import Cache
+from wire import Wire
 
 KILLS = 4
+CHURN = "EVAL", "for i = 1, 40000 do redis.call('set', i, 1) redis.call('del', i) end", 0
 
 
 class Pairs(threading.Thread):
@@ -60,6 +63,45 @@ class Transactions(Case):
                         pipeline.execute()
                 self.assertEqual(client.mget("k", "l"), ["x", "1"])
                 client.flushall()
+
+    def test_only_a_watched_key_aborts(self):
+        other = Wire(self, self.leader)
+        cases = [([CHURN], True), (["SET other 1", "FLUSHALL"], True),
+                 (["SELECT 1", "SET job 1", "DEL job", "SELECT 0", CHURN], True),
+                 (["SET job 1", "DEL job", CHURN], False), (["RPUSH job 1", "FLUSHDB"], False)]
+        for server in self.leader, self.cluster_.followers()[0]:
+            for changes, executes in cases:
+                wire = Wire(self, server)
+                other.pipeline("SET job 1", "DEL job")
+                wire("WATCH job")
+                other.pipeline(*changes)
+                self.assertEqual(wire.pipeline("MULTI", "SELECT 2", "SET done 1", "EXEC", "GETDEL done")[3:],
+                                 [["+OK", "+OK"], "1"] if executes else [None, None], changes)
+
+    def test_a_repeated_transaction_leaves_no_stale_cache(self):
+        cache, other = Cache(self, self.cluster_.followers()[0]), Wire(self, self.leader)
+        cache("WATCH job")
+        other(*CHURN)
+        cache.pipeline("MULTI", "GET price", "EXEC")
+        other("SET price 2")
+        self.assertIn(None, cache.sync())
+
+    def test_keys_is_atomic_in_a_large_database(self):
+        wire = Wire(self, self.cluster_.followers()[0])
+        wire.pipeline("SET token:a 1", ("EVAL", "for i = 1, 70000 do redis.call('set', i, 1) end", 0))
+        renamer, stop = Wire(self, self.leader), threading.Event()
+
+        def rename():
+            while not stop.is_set():
+                renamer.pipeline("RENAME token:a token:b", "RENAME token:b token:c")
+                renamer("RENAME token:c token:a")
+        thread = threading.Thread(target=rename)
+        thread.start()
+        try:
+            self.assertEqual({len(wire("KEYS token:*")) for _ in range(30)}, {1})
+        finally:
+            stop.set()
+            thread.join()
 
     def test_a_connection_that_ends_within_leaves_nothing(self):
         for server in self.cluster_.servers:

@@ -148,4 +148,46 @@ START_TEST(tracking_table_work__a_stale_server_lets_nothing_stay_cached)
 }
 END_TEST
 
+static void report_key(u64 revision, u64 slot)
+{
+    const struct kv_read_report report = {.revision = revision,
+                                          .keys = {(const u8 *)"\1\0\0\0k\1\0\0\0k", 10}};
+    tracking_table_read_reported(&table, &tracker, &report, slot);
+}
+
+START_TEST(tracking_table_read_reported__notices_a_change_that_preceded_the_reply)
+{
+    for (u64 revision = 1; revision <= 2; revision++) {
+        begin((struct tracker){0});
+        note(2, KV_CHANGE_SET);
+        work();
+        tracking_table_read(&table, &tracker, &key, 1); /* pipelined, and still in flight */
+        report_key(revision, 0);
+        ck_assert_uint_eq(key_messages, 0);
+        tracking_table_settle(&table, &tracker, 1);
+        ck_assert_uint_eq(key_messages, revision == 1);
+        note(3, KV_CHANGE_SET);
+        work();
+        ck_assert_uint_eq(key_messages, 1);
+        end();
+    }
+}
+END_TEST
+
+START_TEST(tracking_table_read_reported__invalidates_what_it_cannot_check)
+{
+    begin((struct tracker){0});
+    kv_history_begin(table.history, 5);
+    work();
+    key_messages = full_messages = 0;
+    report_key(4, 0);
+    tracking_table_read_reported(&table, &tracker, &(struct kv_read_report){.revision = 5}, 1);
+    tracking_table_settle(&table, &tracker, 1);
+    ck_assert(key_messages == 1 && full_messages == 0);
+    tracking_table_settle(&table, &tracker, 2);
+    ck_assert(key_messages == 1 && full_messages == 1);
+    end();
+}
+END_TEST
+
 UNIT_MAIN("tracking_table")

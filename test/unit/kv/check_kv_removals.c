@@ -144,6 +144,36 @@ START_TEST(watch__falls_back_to_the_groups_when_the_record_is_full)
 }
 END_TEST
 
+static const char *exec_reply(void)
+{
+    struct buffer encoded = encode_watching(&watched, "=DONE");
+    context.id.index++;
+    const char *reply = apply(store, &context, &encoded);
+    buffer_deinit(&encoded);
+    return reply;
+}
+
+START_TEST(watch__says_when_it_is_unsure_from_level_12_on)
+{
+    begin(FEATURE_DUE_KEYS);
+    watch("job");
+    change("set " TWIN " 1; del " TWIN);
+    remove_others(KV_RECENT_REMOVALS_MAX);
+    ck_assert_str_eq(exec_reply(), "-" KV_WATCH_UNSURE);
+    watch("own");
+    change("set own 1; del own");
+    expect_abort(true);
+    end();
+    begin(FEATURE_DUE_KEYS);
+    watch("job");
+    change("set other 1; flushall");
+    ck_assert_str_eq(exec_reply(), "-" KV_WATCH_UNSURE);
+    change("set job 1; get job");
+    expect_abort(true);
+    end();
+}
+END_TEST
+
 START_TEST(watch__ignores_a_script_that_is_undone)
 {
     begin(FEATURE_LIBRARIES);

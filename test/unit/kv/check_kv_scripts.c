@@ -596,6 +596,28 @@ START_TEST(cache__eval_does_not_evict_loaded_scripts)
 }
 END_TEST
 
+START_TEST(cache__keeps_a_script_in_use_from_level_12_on)
+{
+    for (level = FEATURE_VERSIONS; level <= FEATURE_DUE_KEYS; level++) {
+        struct machine *store = kv_create();
+        char sha[SCRIPT_SHA_SIZE + 1] = "";
+        script_sha(&(struct kv_argument){(const u8 *)"return 'busy'", 13}, sha);
+        (void)eval(store, "return 'busy'");
+        u32 misses = 0;
+        for (u32 i = 0; i < KV_SCRIPTS_MAX + 200; i++) {
+            char source[32];
+            (void)snprintf(source, sizeof(source), "return %u", i);
+            (void)eval(store, source);
+            context.id.index++;
+            misses += i % 100 == 0 && apply(store, KV_EVALSHA, sha, "0")[0] == '-';
+        }
+        ck_assert_uint_eq(misses, level == FEATURE_VERSIONS ? 2 : 0);
+        store->ops->destroy(store);
+    }
+    level = FEATURE_LIBRARIES;
+}
+END_TEST
+
 START_TEST(apply__older_levels_know_no_databases)
 {
     struct machine *store = kv_create();

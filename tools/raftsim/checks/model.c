@@ -41,7 +41,8 @@ static struct model_answer admit(const struct model *model, enum kv_command code
         [KV_RPUSH] = true,   [KV_RPOPLPUSH] = true, [KV_HSET] = true,       [KV_SADD] = true,
         [KV_ZINCRBY] = true, [KV_XADD] = true,      [KV_BRPOPLPUSH] = true, [KV_SETRANGE] = true,
         [KV_XGROUP] = true,  [KV_SETBIT] = true,    [KV_BITFIELD] = true,   [KV_BITOP] = true,
-        [KV_PFADD] = true,   [KV_HSETEX] = true,    [KV_HPEXPIRE] = true,   [KV_HPEXPIREAT] = true};
+        [KV_PFADD] = true,   [KV_HSETEX] = true,    [KV_HPEXPIRE] = true,   [KV_HPEXPIREAT] = true,
+        [KV_SORT] = true};
     /* Simulated clients store too little to use up the overdraft of consumers. */
     if ((code == KV_RPOPLPUSH || code == KV_BRPOPLPUSH) && model->now.level >= FEATURE_REFUSALS)
         return model_number(MODEL_OK);
@@ -137,7 +138,8 @@ static struct model_answer watch(struct model *model, const struct model_call *c
     return model_number(crc);
 }
 
-static bool watched_key_changed(struct model *model, const u8 *at, const u8 *end)
+/* Sets `*is_unsure` if only a flush or an old removal may have affected a missing key. */
+static bool watched_key_changed(struct model *model, const u8 *at, const u8 *end, bool *is_unsure)
 {
     while (at < end) {
         const struct kv_argument key = {at + WATCH_KEY, load_u32(at + WATCH_KEY_SIZE)};
@@ -150,8 +152,11 @@ static bool watched_key_changed(struct model *model, const u8 *at, const u8 *end
             return true;
         u64 removed = u64_max(item->removed, model->removed[model_group(item)]);
         u64 modified = item->value != NULL ? item->modified : u64_max(model->cleared, removed);
-        if (modified > load_u64(at))
+        bool is_sure = model->now.level < FEATURE_DUE_KEYS || item->value != NULL ||
+                       item->named_removal > load_u64(at);
+        if (modified > load_u64(at) && is_sure)
             return true;
+        *is_unsure |= modified > load_u64(at);
         at += WATCH_KEY + key.size;
     }
     return false;
@@ -335,8 +340,11 @@ struct model_answer model_apply(struct model *model, const u8 *command, size_t s
         if (admitted.refused)
             return admitted;
     }
-    if (watched_key_changed(model, command + KV_TRANSACTION_HEAD_SIZE, command + at))
+    bool is_unsure = false;
+    if (watched_key_changed(model, command + KV_TRANSACTION_HEAD_SIZE, command + at, &is_unsure))
         return model_number(MODEL_ABORTED);
+    if (is_unsure)
+        return model_error("EXECABORT");
     for (size_t next = at; kv_transaction_next(command, size, &next, &part);)
         if (is_oversized(part.data) && model->now.level >= FEATURE_REFUSALS)
             return model_error("ERR");

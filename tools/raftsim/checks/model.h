@@ -32,10 +32,11 @@ struct model_item {
     struct model_consumer_group *group; /* of a stream, in one allocation; NULL: none */
     u64 revision;                       /* index of the entry that wrote the value */
     u64 modified;                       /* the same for the value or the expiry */
-    u64 removed; /* of an absent key: a WATCH from before this index has missed a change */
-    u64 end_ns;  /* expiry in log time; 0: none */
-    u64 date_ms; /* expiry date; 0: none */
-    u64 session; /* that the key is bound to; 0: none */
+    u64 removed;       /* of an absent key: a WATCH from before this index has missed a change */
+    u64 named_removal; /* the same from FEATURE_LIBRARIES on, when the store records the name */
+    u64 end_ns;        /* expiry in log time; 0: none */
+    u64 date_ms;       /* expiry date; 0: none */
+    u64 session;       /* that the key is bound to; 0: none */
 };
 
 struct model_reply {

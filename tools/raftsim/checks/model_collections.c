@@ -4,6 +4,7 @@
  * Scores are integers, and members of a sorted set differ within their first eight bytes. */
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "tools/raftsim/checks/model_state.h"
 #include "tools/raftsim/world/world.h"
@@ -489,6 +490,70 @@ static struct model_answer xadd(const struct access *access)
     return model_number(id_reply(&element));
 }
 
+static int compare_members(const void *first, const void *second)
+{
+    const u64 *one = first;
+    const u64 *other = second;
+    return (*one > *other) - (*one < *other);
+}
+
+/* The string "w:" and the member, as an element of a list. */
+static struct element look_up(struct model *model, u64 member, bool *exists)
+{
+    u8 name[2 + sizeof(member)] = "w:";
+    u32 size = 2;
+    for (; member != 0; member <<= 8)
+        name[size++] = (u8)(member >> 56);
+    model_reserve(model);
+    const struct model_item *item = model_item(model, &(const struct kv_argument){name, size});
+    const struct kv_argument value = {item->value, item->value != NULL ? item->value_size : 0};
+    *exists = item->value != NULL;
+    return (struct element){checksum(&value), .bytes = value.size + ENTRY_OVERHEAD_BYTES};
+}
+
+static void store_list(struct model *model, const struct kv_argument *key,
+                       const struct element *elements, u32 count)
+{
+    model_reserve(model);
+    struct model_item *list = model_item(model, key);
+    while (count > 0 && length_of(list) > 0)
+        (void)take(model, list, 0);
+    for (u32 i = 0; i < count; i++)
+        insert(model, list, KV_TYPE_LIST, i, elements[i]);
+    if (count > 0)
+        commit(model, list);
+    else
+        (void)model_remove(model, list);
+}
+
+/* SORT or SORT_RO key ALPHA ASC|DESC LIMIT offset count GET w:* [STORE list]. The members have at
+ * most eight bytes, and the list has no expiry. */
+static struct model_answer sort(const struct access *access)
+{
+    enum { ORDER = 2, OFFSET = 4, COUNT = 5, DESTINATION = 9 };
+    const struct model_call *call = access->call;
+    u32 length = length_of(access->item);
+    u64 *members = sim_alloc_zero(length + 1, sizeof(*members));
+    struct element *results = sim_alloc_zero(length + 1, sizeof(*results));
+    for (u32 i = 0; i < length; i++)
+        members[i] = elements_of(access->item)[i].order[1];
+    qsort(members, length, sizeof(*members), compare_members);
+    u32 count = 0;
+    i64 all = 0;
+    for (u64 at = model_argument(call, OFFSET); at < length && count < model_argument(call, COUNT);
+         at++, count++) {
+        bool exists = false;
+        u64 rank = kv_word_is(&call->arguments[ORDER], "desc") ? length - 1 - at : at;
+        results[count] = look_up(access->model, members[rank], &exists);
+        all = model_answer_add(all, exists ? (i64)results[count].name : MODEL_NULL);
+    }
+    if (call->count > DESTINATION)
+        store_list(access->model, &call->arguments[DESTINATION], results, count);
+    sim_free(members);
+    sim_free(results);
+    return model_number(call->count > DESTINATION ? count : all);
+}
+
 static const struct {
     enum kv_type type;
     struct model_answer (*execute)(const struct access *access);
@@ -520,6 +585,8 @@ static const struct {
     [KV_ZREM] = {KV_TYPE_ZSET, remove_named},
     [KV_ZPOPMIN] = {KV_TYPE_ZSET, zpopmin},
     [KV_ZRANGE] = {KV_TYPE_ZSET, contents},
+    [KV_SORT] = {KV_TYPE_ZSET, sort},
+    [KV_SORT_RO] = {KV_TYPE_ZSET, sort},
     [KV_XADD] = {KV_TYPE_STREAM, xadd},
     [KV_XRANGE] = {KV_TYPE_STREAM, contents},
 };

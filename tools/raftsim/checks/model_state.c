@@ -186,6 +186,8 @@ bool model_remove(struct model *model, struct model_item *item)
     item->removed = removed;
     if (model->now.level < FEATURE_LIBRARIES)
         model->removed[model_group(item)] = model->now.id.index;
+    else
+        item->named_removal = removed;
     note_change(model, item);
     return true;
 }

@@ -60,6 +60,9 @@ static const char *const collection_scripts[] = {
     "sadd set M;sadd set M;srem set M;smembers set",
     "zincrby zset T M;zincrby zset T M;zrem zset M;zrange zset 0 -1 withscores",
     "zincrby zset 1 M;zincrby zset 1 M;zpopmin zset;llen zset;llen K",
+    ("set w:M V px T;zincrby zset T M;sort_ro zset alpha asc limit 1 9 get w:*;"
+     "exec sort zset alpha desc limit 0 4 get w:* store sorted,lrange sorted 0 -1"),
+    "set w:M V px T;sort zset alpha asc limit 0 5 get w:* store sorted;lrange sorted 0 -1",
     "xadd stream maxlen 20 * f V;raft.do S N xadd stream maxlen 20 * f V;xrange stream - +",
     ("xadd stream maxlen 20 * f V;xgroup create stream g 0;"
      "xreadgroup group g M count 9 streams stream >;xclaim stream g M 0 I justid;xack stream g I"),

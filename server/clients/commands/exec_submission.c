@@ -1,0 +1,118 @@
+/* exec_submission.c - see exec_submission.h. */
+#include "server/clients/commands/exec_submission.h"
+
+#include "common/clock.h"
+#include "server/clients/connection/transaction.h"
+#include "server/clients/requests/login.h"
+
+/* A further attempt fails only if the record of removals overflows again while it is in flight. */
+enum { ATTEMPTS_MAX = 8 };
+
+static void take_result(struct completion *completion);
+static void take_barrier(struct completion *completion);
+
+static const struct continuation after_exec = {.resume = take_result, .relays = true};
+static const struct continuation after_barrier = {.resume = take_barrier, .relays = true};
+
+static struct submission encode(struct clients *clients, const struct buffer *watched,
+                                struct buffer *commands)
+{
+    kv_transaction_set_clock(commands, clock_wall_ns() / NS_PER_US);
+    u8 *to = NULL;
+    struct span body = submit_write_body(clients, (u32)kv_transaction_size(watched, commands), &to);
+    kv_transaction_encode(&clients->options.limits, watched, commands, to);
+    return (struct submission){.class = COMMAND_WRITE, .body = body, .reply_kind = REPLY_DATA};
+}
+
+void exec_submit(struct call *call, struct buffer *watched)
+{
+    struct connection *connection = call->connection;
+    struct transaction *transaction = connection->transaction;
+    struct key_watcher *watcher =
+        kv_watched_has_missing(watched)
+            ? watched_keys_find(&call->clients->feeds.watched_keys, connection->id)
+            : NULL;
+    struct submission submission = encode(call->clients, watched, &transaction->commands);
+    if (watcher != NULL || transaction->database != connection->database ||
+        connection->login.saved != NULL) {
+        suspension_begin(connection);
+        submission.then = &after_exec;
+        submission.argument = transaction->database;
+    }
+    call_submit(call, submission);
+    if (watcher == NULL || !call->submitted)
+        return;
+    watcher->attempts = 1;
+    watcher->is_muted = connection_is_muted(connection);
+    watcher->watched = *watched;
+    watcher->commands = transaction->commands;
+    *watched = transaction->commands = (struct buffer){0};
+}
+
+/* ---- the outcome ---- */
+
+/* NULL if the transaction cannot be repeated, or the connection has closed. */
+static struct key_watcher *watcher_of(const struct completion *completion)
+{
+    return watched_keys_find(&completion->clients->feeds.watched_keys, completion->connection->id);
+}
+
+/* A queued SELECT or AUTH lasts only if the transaction is executed. */
+static void finish(const struct completion *completion, bool was_executed)
+{
+    if (was_executed)
+        completion->connection->database = (u8)completion->argument;
+    login_end_transaction(completion->clients, completion->connection, was_executed);
+    watched_keys_remove(&completion->clients->feeds.watched_keys, watcher_of(completion));
+}
+
+/* The completed step leaves its reply empty, and this one takes the next slot. */
+static void submit_step(struct completion *completion, const struct key_watcher *watcher,
+                        struct submission step, const struct continuation *then)
+{
+    struct connection *connection = completion->connection;
+    step.then = then;
+    step.argument = completion->argument;
+    connection->modes.quiet_this = watcher->is_muted;
+    submit(completion->clients, connection, &step);
+    connection->modes.quiet_this = false;
+}
+
+static void take_result(struct completion *completion)
+{
+    static const char unsure[] = "-" KV_WATCH_UNSURE "\r\n";
+    const struct slot_reply *result = &completion->result;
+    const struct key_watcher *watcher = watcher_of(completion);
+    if (watcher != NULL && watcher->attempts < ATTEMPTS_MAX && result->size == strlen(unsure) &&
+        memcmp(result->value, unsure, result->size) == 0) {
+        submit_step(completion, watcher, (struct submission){.class = COMMAND_READ},
+                    &after_barrier);
+        return;
+    }
+    finish(completion, result->value[0] == '*' && result->value[1] != '-');
+    completion_relay(completion);
+}
+
+static void take_barrier(struct completion *completion)
+{
+    struct clients *clients = completion->clients;
+    struct key_watcher *watcher = watcher_of(completion);
+    enum kv_watch_verdict verdict =
+        watcher != NULL && completion->result.value[0] != '-'
+            ? watched_keys_renew(&clients->feeds.watched_keys, &watcher->watched)
+            : KV_WATCH_UNKNOWN;
+    if (verdict == KV_WATCH_UNCHANGED) {
+        watcher->attempts++;
+        /* The keys that it reads were registered for the first attempt's slot. */
+        if (completion->connection->tracked != NULL)
+            tracking_note_unknown_keys(completion->connection);
+        submit_step(completion, watcher, encode(clients, &watcher->watched, &watcher->commands),
+                    &after_exec);
+        return;
+    }
+    if (verdict == KV_WATCH_CHANGED)
+        reply_null_array(&completion->reply);
+    else
+        reply_error(&completion->reply, KV_WATCH_UNSURE);
+    finish(completion, false);
+}

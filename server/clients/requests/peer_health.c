@@ -1,0 +1,83 @@
+/* peer_health.c - see peer_health.h. */
+#include "server/clients/requests/peer_health.h"
+
+#include "server/clients/requests/submit.h"
+#include "server/status/health.h"
+
+#define INTERVAL_NS (500 * NS_PER_MS)
+#define RECHECK_NS  (100 * NS_PER_MS) /* while this server is not ready */
+#define MEMORY_NS   (4 * INTERVAL_NS)
+
+enum { TYPE_HEALTH = 140, MESSAGE_SIZE = 6 };
+
+static void note_health(struct clients *clients, server_id id, bool is_ready)
+{
+    struct unready_server *servers = clients->peer_health.unready;
+    struct unready_server *slot = servers;
+    for (u32 i = 1; i < SERVERS_MAX && slot->id != id; i++)
+        if (servers[i].id == id || servers[i].until_ns < slot->until_ns)
+            slot = &servers[i];
+    *slot = (struct unready_server){id, is_ready ? 0 : clients->now_ns + MEMORY_NS};
+}
+
+static void take_message(void *context, const struct kv_argument *message)
+{
+    struct clients *clients = context;
+    if (message->size == MESSAGE_SIZE && message->data[0] == TYPE_HEALTH)
+        note_health(clients, load_u32(message->data + 1), message->data[5] != 0);
+    else
+        clients->peer_health.take_other(clients, message);
+}
+
+void peer_health_init(struct clients *clients)
+{
+    ASSERT(clients->feeds.pubsub.counts_context == clients);
+    clients->peer_health.take_other = clients->feeds.pubsub.take_counts;
+    clients->feeds.pubsub.take_counts = take_message;
+}
+
+bool peer_health_is_bad(const struct clients *clients, server_id id)
+{
+    const struct unready_server *servers = clients->peer_health.unready;
+    for (u32 i = 0; i < SERVERS_MAX; i++)
+        if (servers[i].id == id && clients->now_ns < servers[i].until_ns)
+            return true;
+    return false;
+}
+
+/* A stopping port has no `judge`. */
+int peer_health_timeout_ms(struct clients *clients)
+{
+    const struct clients_options *options = &clients->options;
+    if (options->peers.judge == NULL || options->liveness == NULL || options->admin_only ||
+        (options->mode != REDIS_MODE_ALL && clients->sentinel_port == 0))
+        return -1;
+    u64 interval_ns = peer_health_is_bad(clients, options->self) ? RECHECK_NS : INTERVAL_NS;
+    return poller_timeout_ms(clients->peer_health.checked_ns + interval_ns, clients->now_ns);
+}
+
+/* The server thread's copy of its status is at most a second old, unless that thread has stalled.
+ */
+void peer_health_work(struct clients *clients)
+{
+    const struct clients_options *options = &clients->options;
+    if (peer_health_timeout_ms(clients) != 0)
+        return;
+    clients->peer_health.checked_ns = clients->now_ns;
+    struct server_status status;
+    struct health health;
+    status_take_stalled(options->liveness, clients->now_ns, &status);
+    if (status.raft_members < 2)
+        return;
+    status.raft_leader_id = atomic_load(&clients->sentinel.leader); /* an election ends at once */
+    if (!clients->stalled)
+        status.head.parts &= ~(u32)STATUS_STALL;
+    options->peers.judge(options->peers.judge_context, &status, &health);
+    if (health.ready && !peer_health_is_bad(clients, options->self))
+        return;
+    note_health(clients, options->self, health.ready);
+    u8 message[MESSAGE_SIZE] = {TYPE_HEALTH};
+    store_u32(message + 1, options->self);
+    message[5] = health.ready;
+    pubsub_send_counts(&clients->feeds.pubsub, &(struct kv_argument){message, sizeof(message)});
+}
