@@ -268,7 +268,7 @@ class Failures(Blocking):
         self.assertGreater(server.info()["raft_snapshots_installed"], 0)
 
     @pytest.mark.extended
-    def test_a_pop_on_a_stalled_disk_gets_timeout_instead_of_null(self):
+    def test_a_pop_on_a_stalled_disk_waits_for_its_outcome(self):
         cluster = self.cluster(1, "forward-timeout 1s\n")
         cluster.init()
         server = cluster[1]
@@ -278,8 +278,10 @@ class Failures(Blocking):
         popping("RPUSH k a")
         server.disk.order(stalled=1)
         self.addCleanup(server.disk.order)
-        self.assertRegex(popping("BLPOP k 0.001"), "^-TIMEOUT")
+        popping.send("BLPOP k 0.001")
+        wait_until("the stall outlasts all timeouts", lambda: server.info().get("raft_stalled_ms", 0) > 3500)
         server.disk.order()
+        self.assertEqual(popping.read(), ["k", "a"])
         client = server.client()
         client.rpush("other", "b")
         self.assertEqual(parked.read(), ["other", "b"])
