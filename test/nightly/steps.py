@@ -23,7 +23,7 @@ TESTS_WITHOUT_PROGRAMS = ("test_alert_rules.", "test_lint_cycles.", "test_nightl
 TESTS_WITHOUT_DESIGN = (*TESTS_WITHOUT_PROGRAMS, "test_install.", "test_lab_grades.", "test_raftcheck.",
                         "test_raftsim.", "test_raftsim_limits.", "test_sim_live.", "test_stress.",
                         "test_stress_adapters.", "test_stress_checks.", "test_stress_targets.", "test_switch.",
-                        "test_sim_lessons.")
+                        "test_sim_lessons.", "test_raftcheck_isolation.", "test_stress_transactions.")
 # A mixed cluster contains each of these, so only --release repeats its runs with them alone.
 DESIGNS_IN_MIXED = ("per-state", "dispatch", "step")
 # ThreadSanitizer cannot find a race in the simulator, which runs one fiber at a time.
