@@ -115,10 +115,10 @@ class Process:
 
     def said(self, pattern: str) -> list[int]:
         """The numbers that the pattern captures in its last match in the log."""
-        found = re.findall(pattern, self.log_text(), re.M)
+        found = list(re.finditer(pattern, self.log_text(), re.M))
         if not found:
             raise Stuck(f"{self.log_path} does not contain {pattern!r}")
-        return [int(number) for number in found[-1] if number]
+        return [int(number) for number in found[-1].groups()]
 
     def memory_kib(self, field: str = "VmRSS") -> int:
         return memory_kib(self.popen.pid, field)
