@@ -365,4 +365,23 @@ START_TEST(settings__config)
 }
 END_TEST
 
+START_TEST(keys__continues_with_scan_in_a_large_database_before_level_12)
+{
+    static struct kv_view view = {.keys = {KV_KEYS_MAX + 1}};
+    struct clients_options options = rig_usual_options();
+    options.store = &view;
+    struct rig *rig = rig_create_from(options);
+    struct configuration configuration = rig->configuration;
+    configuration.index = 1;
+    configuration.feature = rig->level = FEATURE_VERSIONS;
+    clients_follow_members(rig->clients, &configuration);
+    int client = dial(rig);
+    ask(client, "EVAL \"for i = 1, 65537 do redis.call('set', i, 1) end return 1\" 0\r\n",
+        ":1\r\n");
+    ask(client, "KEYS 65537\r\n", "*1\r\n$5\r\n65537\r\n");
+    close(client);
+    rig_destroy(rig);
+}
+END_TEST
+
 UNIT_MAIN("clients_commands")
