@@ -16,11 +16,13 @@ static void answer_queries(struct clients *clients)
 }
 
 /* A client that has left during the hold has sent its commands to the new master. */
-static void end_hold(struct clients *clients)
+static void end_hold_if_due(struct clients *clients, u64 *until_ns)
 {
-    clients->master_switch.holds_until_ns = 0;
+    if (*until_ns == 0 || clients->now_ns < *until_ns)
+        return;
+    *until_ns = 0;
     for (struct connection *at = clients->connections; at != NULL; at = at->next) {
-        if (!at->input.is_held)
+        if (!at->input.is_held || master_switch_holds(clients, at))
             continue;
         at->input.is_held = false;
         if (at->replies.wait != WAIT_BLOCKED || at->blocked != NULL)
@@ -34,9 +36,9 @@ static void end_hold(struct clients *clients)
 
 void held_input_work(struct clients *clients)
 {
-    const struct master_switch *state = &clients->master_switch;
+    struct master_switch *state = &clients->master_switch;
     if (state->has_deferred && !master_switch_defers_queries(clients))
         answer_queries(clients);
-    if (master_switch_holds_input(clients) && clients->now_ns >= state->holds_until_ns)
-        end_hold(clients);
+    end_hold_if_due(clients, &state->holds_until_ns);
+    end_hold_if_due(clients, &state->slow_until_ns);
 }

@@ -213,7 +213,7 @@ static void note_pipeline(const struct clients *clients, struct connection *conn
     }
     if (clients->now_ns >= input->heard_ns + PIPELINE_PAUSE_NS)
         input->had_effect = false;
-    if (master_switch_holds_input(clients) && connection_unparsed(connection) == 0 &&
+    if (master_switch_holds(clients, connection) && connection_unparsed(connection) == 0 &&
         input->parser == NULL && !connection_is_in_transaction(connection))
         input->is_held = true;
 }

@@ -7,7 +7,8 @@
 /* For the last reply to be read before the announcement is. */
 #define MARGIN_NS (50 * NS_PER_MS)
 /* For clients to learn of the switch and close their connections. */
-#define HOLD_NS (300 * NS_PER_MS)
+#define HOLD_NS      (300 * NS_PER_MS)
+#define SLOW_HOLD_NS (2 * NS_PER_S)
 
 /* A server that has just started does not know the old master, which may still owe replies. */
 #define START_NS (500 * NS_PER_MS)
@@ -60,6 +61,7 @@ static enum master_switch_state finish(struct clients *clients)
 {
     struct master_switch *state = &clients->master_switch;
     state->holds_until_ns = clients->now_ns + HOLD_NS;
+    state->slow_until_ns = clients->now_ns + SLOW_HOLD_NS;
     if (!has_served_all(clients))
         state->busy_ns = clients->now_ns;
     if (clients->now_ns < u64_min(state->busy_ns + MARGIN_NS, state->began_ns + FINISH_NS))
@@ -68,6 +70,14 @@ static enum master_switch_state finish(struct clients *clients)
     store_u32(release + 1, clients->options.self);
     pubsub_send_counts(&clients->feeds.pubsub, &(struct kv_argument){release, sizeof(release)});
     return MASTER_SWITCH_RELEASED;
+}
+
+bool master_switch_holds(const struct clients *clients, const struct connection *connection)
+{
+    static const char slow[] = "node-redis";
+    return master_switch_holds_input(clients) ||
+           (clients->master_switch.slow_until_ns != 0 && connection->library_name != NULL &&
+            strncmp(connection->library_name, slow, strlen(slow)) == 0);
 }
 
 /* ---- its peers ---- */
@@ -123,5 +133,5 @@ bool master_switch_defers_queries(const struct clients *clients)
 int master_switch_timeout_ms(struct clients *clients)
 {
     const struct master_switch *state = &clients->master_switch;
-    return state->began_ns != 0 || state->holds_until_ns != 0 || state->has_deferred ? POLL_MS : -1;
+    return state->began_ns != 0 || state->slow_until_ns != 0 || state->has_deferred ? POLL_MS : -1;
 }

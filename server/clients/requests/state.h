@@ -155,6 +155,7 @@ struct master_switch {
     u64 began_ns;       /* since when the switch is due but not announced; 0: it is not */
     u64 busy_ns;        /* at the old master: when a client last awaited a reply */
     u64 holds_until_ns; /* at the old master; 0: no input is held */
+    u64 slow_until_ns;  /* the same for clients that move slowly */
     server_id released_by;
     u64 released_ns;
     u64 first_ns;      /* when this server first knew a master; 0: it knows none */

@@ -96,6 +96,15 @@ class MasterSwitch(Case):
         self.assertRegex(self.events.read()[2], f" {self.old.port} .* {self.new.port}$")
         self.assertEqual(wire.pipeline("MULTI", "INCR key", "EXEC")[2], [1])
 
+    def test_node_redis_gets_more_time_to_move(self):
+        wire = Wire(self, self.old)
+        self.assertEqual(wire.pipeline("CLIENT SETINFO LIB-NAME node-redis", "GET key"), ["+OK", None])
+        began = time.monotonic()
+        self.transfer()
+        self.events.read()
+        self.assertEqual(wire("INCR key"), 1)
+        self.assertGreater(time.monotonic() - began, 1.9)
+
     def test_the_old_master_drops_what_a_client_sent_before_it_moved(self):
         def attempt():
             """Returns the replies, unless the host was too slow to close within the hold."""
