@@ -200,13 +200,12 @@ static void take_turn(void *object, u64 argument)
     world_at(&cluster->world, now_ns + wait_ns, take_turn, self, 0);
 }
 
-/* Whether the feature level is about to rise. */
-static bool expects_rise(const struct backlog_client *self, const struct cluster *cluster)
+static u32 old_members(const struct cluster *cluster)
 {
     u32 old = 0;
     for (server_id id = 1; id <= cluster->count; id++)
         old += cluster_set_has(cluster_members_now(cluster), id) && !cluster->servers[id].upgraded;
-    return old <= self->pending_upgrades;
+    return old;
 }
 
 /* Renews a backlog at the leader until the level has risen. */
@@ -215,10 +214,12 @@ static void await_rise(void *object, u64 argument)
     (void)argument;
     struct backlog_client *self = object;
     struct cluster *cluster = self->client->cluster;
-    if (cluster->world.now_ns >= self->until_ns || self->rounds == ROUNDS_BEFORE_RISE_MAX ||
+    u64 grace_ns = old_members(cluster) == 0 ? NS_PER_S : 0; /* for the last restart */
+    if (cluster->world.now_ns >= self->until_ns + grace_ns ||
+        self->rounds == ROUNDS_BEFORE_RISE_MAX ||
         cluster->checks.acknowledged.model.now.level == FEATURE_NEWEST)
         return;
-    if (client_is_idle(self->client) && expects_rise(self, cluster) &&
+    if (client_is_idle(self->client) && old_members(cluster) <= self->pending_upgrades &&
         (self->via = cluster_leader(cluster)) != SERVER_NONE) {
         self->rounds++;
         self->ttl_ms = 1;
