@@ -1,8 +1,6 @@
 """Runs the random comparisons against Redis 8, which `tools/setup newer` installs. test_redis_collections.py describes
 the method. Each exception here is a difference that docs/redis.md lists under "Newer versions of Redis"."""
-import os
 import random
-import re
 from types import SimpleNamespace
 
 import pytest
@@ -10,43 +8,12 @@ import pytest
 import collection_commands
 import group_commands
 import group_comparison
-import redis_comparison
 import sort_commands
 import string_commands
-from cluster import TOP
-from collection_commands import CALL, CALL_RESP3
+from current_redis import OTHER_FIELDS, Current, called, is_avoided
 from wire import Wire
 
 pytestmark = pytest.mark.nightly
-
-NUMBER = re.compile(rb"-?[0-9.]+(e[-+]?[0-9]+)?")
-BIT_RANGE = re.compile(rb"( (0|-?[1-9][0-9]{0,17})){2}( bit| byte)?|", re.I)
-LAST_ID_ERROR = re.compile(rb"The \+ ID is meaningless in the context of XREADGROUP: .* an empty result set\.")
-OTHER_FIELDS = (b"idmp-duration", b"idmp-maxsize", b"pids-tracked", b"iids-tracked", b"iids-added", b"iids-duplicates",
-                b"nacked-count")
-
-
-def called(words):
-    return words[3:] if words[0] == b"EVAL" and words[1] in (CALL, CALL_RESP3) else words
-
-
-def as_number(text):
-    return b"%r" % (float(text) + 0) if NUMBER.fullmatch(text) else text
-
-
-def is_avoided(words):
-    """Whether the command can have another effect or error in Redis 8."""
-    if words[0] in (b"BITCOUNT", b"BITPOS"):  # Redis 8 rejects a bad range before it looks at the key.
-        limits = words[2:] if words[0] == b"BITCOUNT" else words[3:] * (1 + (len(words) == 4))
-        return not BIT_RANGE.fullmatch(b"".join(b" " + word for word in limits))
-    if words[0] == b"XSETID":  # Redis 8 rejects an ID below the largest deleted one.
-        return True
-    if words[0] == b"XCLAIM":  # Redis 8 stops a delivery count at the largest integer.
-        return any(option == b"RETRYCOUNT" and re.fullmatch(rb"92233720368547758..", count)
-                   for option, count in zip(words, words[1:]))
-    if words[0] == b"LSET":  # Redis 8.8 truncates the index of a small list to 32 bits.
-        return any(NUMBER.fullmatch(word) and len(word) > 9 for word in words[2:3])
-    return b"Z" in words[0][:2] and any(word.endswith((b"2e-324", b"1e-400", b"1e-5000")) for word in words)
 
 
 def misleads_counter(words):
@@ -71,28 +38,6 @@ def adapted(draw_steps, avoids=lambda words: False):
         return [[command for words in step if not is_avoided(called(words)) and not avoids(words)
                  for command in (*consumer_creations(called(words)), words)] for step in draw_steps(draw, count)]
     return staticmethod(draw_adapted)
-
-
-class Current(redis_comparison.Comparison):
-    redis_program = os.path.join(TOP, "build", "references", "redis", "bin", "redis-server")
-    omitted_fields = (*OTHER_FIELDS, b"entries-read", b"lag")
-
-    def setUp(self):
-        self.assertTrue(os.path.exists(self.redis_program), "run tools/setup newer")
-        super().setUp()
-
-    @classmethod
-    def comparable(cls, words, reply):
-        name, (kind, content) = called(words)[0], reply
-        if kind == "-" and content.startswith(b"ERR Unbalanced"):
-            return "unbalanced"
-        if kind == "-":
-            reply = kind, LAST_ID_ERROR.sub(b"Invalid stream ID specified as stream command argument", content)
-        if name == b"XINFO":
-            return group_comparison.comparable_xinfo(words, reply, cls.omitted_fields)
-        if kind != "-" and b"Z" in name[:2]:
-            reply = redis_comparison.map_leaves(reply, as_number)
-        return group_comparison.Groups.comparable(words, reply)
 
 
 class Collections(Current):
@@ -137,7 +82,8 @@ class Users(Current):
                 change = ["ACL", "DELUSER", user]
                 theirs(*change)
             ours(*change)
-            allowed = [[reply == "+OK" for reply in wire.pipeline(*(f"ACL DRYRUN {user} {call}" for call in self.calls))]
+            allowed = [[reply == "+OK"
+                        for reply in wire.pipeline(*(f"ACL DRYRUN {user} {call}" for call in self.calls))]
                        for wire in (ours, theirs)]
             self.assertEqual(*allowed, change)
             verdicts.update(enumerate(allowed[0]))

@@ -8,7 +8,7 @@ import random
 import pytest
 
 import collection_commands
-import test_redis_current
+import current_redis
 from cluster import CALM
 from collection_commands import CALL, COMMANDS, GENERIC, KEYS, Draw
 from redis_comparison import READ_ALL, Subject, comparable_step
@@ -73,7 +73,7 @@ class Case:
         self.overdue = [key for key in (KEYS["hash"] if of_fields else NAMES) if draw.chance(0.8)]
         self.fields = [field for field in FIELDS if draw.chance(0.7)] or FIELDS if of_fields else None
         words = from_template(how, draw, number) if isinstance(how, str) else [self.name, *how(draw)]
-        self.is_avoided = words[0] != b"XSETID" and test_redis_current.is_avoided(words)
+        self.is_avoided = words[0] != b"XSETID" and current_redis.is_avoided(words)
         self.hits = not self.is_avoided and (self.name in (b"KEYS", b"SCAN") or bool(set(words) & set(self.overdue)))
         self.step = [] if self.is_avoided else self.wrap(draw, words)
 
@@ -96,17 +96,17 @@ class Case:
                         for key in self.overdue)
 
 
-class Overdue(test_redis_current.Current):
+class Overdue(current_redis.Current):
     settings = CALM + "script-max-steps 500000000\nscript-max-memory 512MiB\n"
 
     @staticmethod
     def comparable(words, reply):
-        name = test_redis_current.called(words)[0]
+        name = current_redis.called(words)[0]
         if name == b"KEYS":
             return sorted(reply[1])
         if name == b"GET" and reply[0] == "$" and reply[1] and reply[1].startswith(b"HYLL"):
             return "a HyperLogLog"
-        return test_redis_current.Current.comparable(words, reply)
+        return current_redis.Current.comparable(words, reply)
 
     def run_cases(self, cases, of_fields):
         """Returns the pairs of replies, and whether our backlog has outlasted the cases."""
