@@ -242,7 +242,7 @@ static bool reports_that_it_is_held(u32 place)
     struct mailraft_health health = MAILRAFT_HEALTH;
     (void)mailraft_health(cluster[place], &health, NULL);
     for (u32 i = 0; i < health.check_count; i++) {
-        if (strcmp(health.checks[i].name, "members") == 0)
+        if (strcmp(health.checks[i].name, "promotion") == 0)
             return strstr(health.checks[i].why, "stays a learner") != NULL;
     }
     return false;
