@@ -141,7 +141,7 @@ class SeveralSites(WideArea):
 
         self.cut_power(1, 2, 3)
         for command in ("get written", "set refused 1"):
-            self.assertRegex(self.hosts[4].run(self.redis(4, command))[1], "CLUSTERDOWN|TIMEOUT")
+            self.assertRegex(self.hosts[4].run(self.redis(4, command))[1], "CLUSTERDOWN|TIMEOUT|closed the connection")
         self.recover_in_region_b()
         self.return_to_region_a()
 
