@@ -187,6 +187,7 @@ enum error_code server_load(struct server *server, struct error *error)
     struct storage_options options = {.segment_bytes = server->options.segment_bytes,
                                       .record_bytes_max = server->options.record_bytes_max,
                                       .budgeted = true,
+                                      .mark_delay_ns = NS_PER_S,
                                       .guards_gap = true,
                                       .listed_alone = listed != NULL && listed->count == 1,
                                       .start_id = rng_next(&rng) | 1};

@@ -4,9 +4,10 @@
  * server would vote for a candidate that lacks entries which it has acknowledged.
  *
  * The mark names a batch that is already durable, so no crash can leave the log short of it. It is
- * saved at each start, after a segment's first batch and before that is acknowledged, and at a
- * clean stop. Sequence numbers also rise through truncations and resets, so the mark never falls.
- * It follows the fields of a metadata slot, little-endian:
+ * saved at each start, after a segment's first batch and before that is acknowledged, shortly
+ * after any other batch (end_marker.h), and at a clean stop. Sequence numbers also rise through
+ * truncations and resets, so the mark never falls. It follows the fields of a metadata slot,
+ * little-endian:
  *
  *   offset size
  *      272    8  sequence number

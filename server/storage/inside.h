@@ -68,6 +68,7 @@ struct storage {
     bool skipped_body;            /* of the snapshot that was used */
     struct batch_in_flight flight;
     struct storage_timing timing;
+    struct report_limit marker_lines;
     struct liveness *liveness; /* borrowed; NULL: nobody cares for when the thread waits */
 
     struct mutex lock;       /* a leaf */
@@ -77,9 +78,12 @@ struct storage {
 
     struct preparer preparer; /* has a lock of its own */
     struct log_writer writer; /* the same */
+    struct end_marker marker; /* the same */
 };
 
 void storage_release_flight(struct batch_in_flight *flight);
+
+void storage_enable_marker(struct storage *storage, u64 delay_ns);
 
 /* Says so if the storage has failed for good. Thread: any. */
 WARN_UNUSED enum error_code storage_failed(struct storage *storage, struct error *error);

@@ -33,7 +33,9 @@ static void write_and_sync(struct log_write *write)
     write->synced_ns = clock_monotonic_ns();
     if (code == ERROR_NONE && write->metadata != NULL) {
         liveness_note_batch(write->liveness, write->synced_ns);
+        end_marker_hold(write->marker);
         code = metadata_save_end_mark(write->metadata, &write->error);
+        end_marker_release(write->marker, code == ERROR_NONE ? write->metadata : NULL);
     }
     write->error.code = code;
     liveness_note_batch(write->liveness, 0);

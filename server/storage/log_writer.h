@@ -12,7 +12,7 @@
 #include "common/sync.h"
 #include "common/vfs.h"
 #include "server/mail/mail.h"
-#include "server/storage/metadata.h"
+#include "server/storage/end_marker.h"
 
 /* Everything it points to is borrowed until log_writer_finish has returned true. */
 struct log_write {
@@ -22,6 +22,7 @@ struct log_write {
     u64 offset;
     struct liveness *liveness;            /* shows the write to the watchdog; may be NULL */
     const struct metadata_file *metadata; /* its end mark is saved after the sync; may be NULL */
+    struct end_marker *marker;            /* is held for that */
 
     /* The result. */
     u64 began_ns;

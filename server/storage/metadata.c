@@ -355,3 +355,10 @@ enum error_code metadata_save_end_mark(const struct metadata_file *metadata, str
         code = vfs_sync(metadata->file, error);
     return code == ERROR_NONE ? code : error_add(error, "record the end of the log in metadata");
 }
+
+enum error_code metadata_advance_end_mark(const struct metadata_file *metadata, struct error *error)
+{
+    enum error_code code =
+        write_slot(metadata->file, 0, &metadata->current, metadata->version, error);
+    return code == ERROR_NONE ? code : error_add(error, "record the end of the log");
+}

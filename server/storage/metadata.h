@@ -57,9 +57,10 @@ WARN_UNUSED enum error_code metadata_slot_decode(const u8 *data, struct metadata
 
 struct metadata_file {
     struct vfs_file *file;
-    struct metadata current; /* as on disk, in both slots unless a save failed */
-    u64 version;             /* of the newest slot */
-    int oldest;              /* the slot to be written first */
+    struct metadata
+        current; /* as on disk, in both slots unless a save failed; its end mark may be ahead */
+    u64 version; /* of the newest slot */
+    int oldest;  /* the slot to be written first */
 };
 
 /* Writes both slots of the file at `path`, which is made if need be, and syncs it. */
@@ -84,5 +85,8 @@ WARN_UNUSED enum error_code metadata_save(struct metadata_file *metadata,
  * which a crash cannot harm. Thread: the server's, or the log writer on its behalf. */
 WARN_UNUSED enum error_code metadata_save_end_mark(const struct metadata_file *metadata,
                                                    struct error *error);
+/* The same for slot A alone, whose mark a start prefers. Thread: the end marker's. */
+WARN_UNUSED enum error_code metadata_advance_end_mark(const struct metadata_file *metadata,
+                                                      struct error *error);
 
 #endif

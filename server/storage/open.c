@@ -569,6 +569,7 @@ static enum error_code open_contents(struct storage *storage, const struct stora
         return code;
     storage->holds_segments = options->guards_gap;
     code = open_log(storage, loader, &recovered, recovery, error);
+    storage_enable_marker(storage, options->mark_delay_ns);
     if (code == ERROR_NONE && recovery->metadata.acked_through.index == 0)
         storage_release_segments(storage);
     recovery->opening = (struct storage_opening){
@@ -595,6 +596,7 @@ enum error_code storage_open(struct vfs *vfs, const struct storage_options *opti
     opened->report = report;
     mutex_init(&opened->lock);
     log_index_init(&opened->index);
+    end_marker_init(&opened->marker);
     enum error_code code = open_identity(opened, recovery, error);
     if (code == ERROR_NONE && opened->metadata.current.origin.discard)
         code = init_discard(vfs, options, &opened->metadata, error);
@@ -608,6 +610,7 @@ enum error_code storage_open(struct vfs *vfs, const struct storage_options *opti
         *storage = opened;
         return ERROR_NONE;
     }
+    end_marker_deinit(&opened->marker);
     vfs_close(opened->file);
     known_peers_close(&opened->known_peers);
     starts_deinit(&opened->starts);
@@ -625,6 +628,7 @@ void storage_close(struct storage *storage)
         return;
     file_check_destroy(storage->verified.check);
     log_writer_deinit(&storage->writer);
+    end_marker_deinit(&storage->marker);
     storage_release_flight(&storage->flight);
     preparer_deinit(&storage->preparer);
     vfs_close(storage->file);

@@ -84,7 +84,7 @@
  * turn a whole sector into zeros, unless that sector held a single bit. What can deceive it is a
  * disk that, long after a sync, gives back zeros for a whole sector of the very last batch. Those
  * bytes are in no way different from a write that was cut short, and no rule over them could tell;
- * only a clean stop's record can (end_mark.h).
+ * only the end mark can (end_mark.h).
  * Why the rule does not refuse what a crash left: a sector that is missing is the header's (its
  * first or last byte is gone), the trailer's (its first or last part is gone), or lies wholly
  * between (a blank sector too many). If a missing sector held nothing but zeros the batch is as

@@ -138,6 +138,12 @@ void storage_set_slow_sync(struct storage *storage, u64 limit_ns)
 static void publish_batch(struct storage *storage, u64 first, u32 count, u64 offset)
 {
     storage->newest_segment = storage->segment.id;
+    /* Any later save of the metadata carries this, and so cannot lower the marker's mark. */
+    storage->metadata.current.end_mark = (struct end_mark){.sequence = storage->sequence};
+    struct error error;
+    if (end_marker_note_batch(&storage->marker, storage->sequence, &error) != ERROR_NONE)
+        REPORT_LIMITED(storage->report, &storage->marker_lines, REPORT_WARN, "storage",
+                       "the end of the log is recorded only once per segment: %s", error.text);
     if (count == 0)
         return;
     mutex_lock(&storage->lock);
@@ -184,11 +190,29 @@ enum error_code storage_finish_append(struct storage *storage, bool wait, bool *
 
 /* ---- metadata ---- */
 
+static void note_marker_failure(void *context, struct error *error)
+{
+    (void)fail_for_good(context, error);
+}
+
+void storage_enable_marker(struct storage *storage, u64 delay_ns)
+{
+    end_marker_enable(&storage->marker, &storage->metadata, delay_ns, note_marker_failure, storage);
+}
+
 static enum error_code save_metadata(struct storage *storage, const struct metadata *changed,
                                      struct error *error)
 {
     u64 began_ns = begin_wait(storage);
-    enum error_code code = metadata_save(&storage->metadata, changed, error);
+    end_marker_hold(&storage->marker);
+    enum error_code code = storage_failed(storage, error); /* the marker may just have failed */
+    if (code != ERROR_NONE) {
+        end_marker_release(&storage->marker, NULL);
+        (void)end_wait(storage);
+        return code;
+    }
+    code = metadata_save(&storage->metadata, changed, error);
+    end_marker_release(&storage->marker, code == ERROR_NONE ? &storage->metadata : NULL);
     (void)note_wait(storage, &storage->timing.metadata, "a sync of the metadata", began_ns);
     return code == ERROR_NONE ? code : fail_for_good(storage, error);
 }
@@ -198,7 +222,9 @@ static enum error_code save_end_mark(struct storage *storage, struct end_mark ma
 {
     storage->metadata.current.end_mark = mark;
     u64 began_ns = begin_wait(storage);
+    end_marker_hold(&storage->marker);
     enum error_code code = metadata_save_end_mark(&storage->metadata, error);
+    end_marker_release(&storage->marker, code == ERROR_NONE ? &storage->metadata : NULL);
     (void)note_wait(storage, &storage->timing.syncs, "a sync of the metadata", began_ns);
     return code == ERROR_NONE ? code : fail_for_good(storage, error);
 }
@@ -564,6 +590,7 @@ bool storage_begin_append(struct storage *storage, const struct span *spans, u32
     if (flight->write.offset == SEGMENT_HEADER_SIZE) {
         storage->metadata.current.end_mark = (struct end_mark){.sequence = storage->sequence};
         flight->write.metadata = &storage->metadata;
+        flight->write.marker = &storage->marker;
     }
     log_writer_submit(&storage->writer, &flight->write);
     return true;

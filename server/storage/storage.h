@@ -48,6 +48,7 @@ struct storage_options {
     u64 restore_age_ns; /* storage_restore advances the log's time by this much */
     /* The entry of a new directory that holds the source of its state, and may stay; NULL: none. */
     const char *source_name;
+    u64 mark_delay_ns; /* by which the end mark trails the log (end_marker.h); 0: it does not */
     bool guards_gap;   /* storage_open refuses to drop a sole voter's log (gap.h) */
     bool listed_alone; /* the configuration file names no other server */
 };

@@ -1,9 +1,10 @@
 """A server that has lost the end of its log must not help to elect a leader that lacks acknowledged writes."""
 import signal
+import struct
 from pathlib import Path
 
 import pytest
-from cluster import CALM, RAFTDUMP, Case, run, wait_until
+from cluster import CALM, RAFTCTL, RAFTDUMP, Case, run, wait_until
 from damage import KEYS, SMALL_SEGMENTS, used_segments
 
 HEADER = 4096
@@ -21,7 +22,33 @@ def zero_newest_segment(directory):
     newest.write_bytes(newest.read_bytes()[:HEADER].ljust(newest.stat().st_size, b"\0"))
 
 
+def end_mark(directory):
+    return struct.unpack_from("<Q", Path(directory, "metadata").read_bytes(), 272)[0]
+
+
 class LostLogEnd(Case):
+    @pytest.mark.extended
+    def test_why_names_the_intact_server_when_two_disks_forget_synced_writes(self):
+        cluster = self.cluster(settings=CALM + SMALL_SEGMENTS).start()
+        intact = cluster.wait_for_leader()
+        cluster.wait_until_equal()
+        damaged = cluster.followers()
+        older = {path: path.read_bytes() for server in damaged for path in used_segments(server.data)}
+        for _ in range(2):  # the first mark may cover only what the copies hold
+            marks = {server: end_mark(server.data) for server in damaged}
+            with intact.client() as client:
+                client.incr("count")
+            wait_until("the marks advance", lambda: all(end_mark(each.data) > marks[each] for each in damaged))
+        for server in *damaged, intact:
+            server.kill()
+        for path, content in older.items():
+            path.write_bytes(content)
+        for server in *damaged, intact:
+            server.start()
+        self.assertEqual([wait_until("it replies", each.info)["raft_repairing"] for each in damaged], [1, 1])
+        wait_until("the source is named", lambda: f"--id {intact.number} --data DIR --force-new-cluster DIR.old,"
+                   in " ".join(run(RAFTCTL, "-c", cluster.config, "why")[1].split()))
+
     def check(self, damage, how):
         cluster = self.cluster(settings=CALM + SMALL_SEGMENTS).start()
         intact = cluster.wait_for_leader()

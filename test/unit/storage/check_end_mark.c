@@ -179,6 +179,39 @@ START_TEST(storage_append__saves_the_mark_once_per_segment)
 }
 END_TEST
 
+static u64 saved_mark(struct world *world)
+{
+    struct metadata saved;
+    end_marker_hold(&world->storage->marker);
+    ck_assert_int_eq(metadata_read(&world->memory->vfs, &world->report, &saved, &world->error),
+                     ERROR_NONE);
+    end_marker_release(&world->storage->marker, &world->storage->marker.saved);
+    return saved.end_mark.sequence;
+}
+
+START_TEST(end_marker__marks_the_last_write_before_a_pause)
+{
+    for (int variant = 0; variant < 4; variant++) {
+        struct world world = two_segments(false);
+        storage_enable_marker(world.storage, NS_PER_MS);
+        u64 offset = world.storage->offset;
+        if ((variant & 1) != 0)
+            append_in_background(&world);
+        else
+            must_append(&world, story.count + 1, 1, TERM, 8);
+        while (saved_mark(&world) < world.storage->sequence)
+            continue;
+        if ((variant & 2) != 0)
+            ck_assert_int_eq(storage_save_metadata(world.storage, TERM, 2, &world.error),
+                             ERROR_NONE);
+        stop(&world, false);
+        zero_from(&world, offset);
+        ck_assert_uint_eq(start(&world).index, LOST_INDEX);
+        world_end(&world);
+    }
+}
+END_TEST
+
 START_TEST(storage_salvage__reports_a_lost_end)
 {
     for (int cleanly = 0; cleanly < 2; cleanly++) {

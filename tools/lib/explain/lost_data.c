@@ -33,6 +33,43 @@ static bool can_win(const struct verdict *verdict, const struct target *candidat
     return !is_repairing(candidate) && votes * 2 > verdict->voters;
 }
 
+/* The voter with the newest log among those that have lost nothing; NULL: there is none. */
+static const struct target *newest_intact(const struct verdict *verdict)
+{
+    const struct target *newest = NULL;
+    for (u32 i = 0; i < verdict->counted; i++) {
+        const struct target *voter = verdict->counted_voters[i];
+        if (!is_repairing(voter) &&
+            (newest == NULL || !entry_id_is_up_to_date(last_entry(newest), last_entry(voter))))
+            newest = voter;
+    }
+    return newest;
+}
+
+/* An intact log that is older than what is left of another is no better source than that one. */
+static bool is_best_source(const struct verdict *verdict, const struct target *source)
+{
+    for (u32 i = 0; i < verdict->counted; i++) {
+        if (!entry_id_is_up_to_date(last_entry(source), last_entry(verdict->counted_voters[i])))
+            return false;
+    }
+    return true;
+}
+
+static void name_source(const struct target *source, struct reasons *reasons)
+{
+    server_id id = source->answered_id;
+    reason_set_step(
+        reasons_add(reasons, REASON_NO_INTACT_LOG, id,
+                    "its log is intact and the newest, but too many "
+                    "voters have lost entries that it might lack, so none can be "
+                    "elected: waiting will not help"),
+        "stop all servers. On server %u, move the data directory DIR to DIR.old, run %s "
+        "--id %u --data DIR --force-new-cluster DIR.old, and start it as the only "
+        "server in cluster.conf; or restore a newer backup",
+        id, installation_is_packaged() ? PACKAGED_RAFTD : "raftd", id);
+}
+
 bool lost_data_explain_election(const struct verdict *verdict, struct reasons *reasons)
 {
     /* An absent voter may have an intact log. */
@@ -41,6 +78,11 @@ bool lost_data_explain_election(const struct verdict *verdict, struct reasons *r
     for (u32 i = 0; i < verdict->counted; i++) {
         if (can_win(verdict, verdict->counted_voters[i]))
             return false;
+    }
+    const struct target *source = newest_intact(verdict);
+    if (source != NULL && is_best_source(verdict, source)) {
+        name_source(source, reasons);
+        return true;
     }
     /* A running server reports less than a salvage recovers, so only previews can be compared. */
     reason_set_step(reasons_add(reasons, REASON_NO_INTACT_LOG, SERVER_NONE,

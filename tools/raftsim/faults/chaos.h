@@ -119,6 +119,9 @@ struct chaos_fault {
     u64 ends_ns;        /* cluster time */
     cluster_set struck; /* whom it struck */
     struct chaos_links links;
+    u64 synced_index; /* DAMAGE_LOG: an entry that was on the disk at `synced_ns`; 0: none */
+    u64 synced_ns;    /* by the server's clock */
+    u64 incarnation;  /* of its process then */
 };
 
 struct chaos_plan {

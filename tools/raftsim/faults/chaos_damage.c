@@ -55,7 +55,35 @@ static void damage_uncommitted(void *context)
         cluster_crash_at_write(cluster, id, (u32)rng_range(&rng, 1, 20));
 }
 
-/* Whole segments can be lost after any stop. A part of one is noticed only after a clean stop. */
+/* Waits until an entry has been on the disk for over a second, during which the server and its disk
+ * have worked. Then the power fails, and the disk forgets that entry and all after it. */
+static void lose_old_writes(void *context)
+{
+    enum { POLL_MS = 25, AGE_MS = 1300 };
+    struct chaos_fault *fault = context;
+    struct cluster *cluster = fault->cluster;
+    server_id id = struck_server(fault);
+    const struct sim_server *server = &cluster->servers[id];
+    const struct disk *disk = &server->disk;
+    u64 now_ns = skewed_clock_local_ns(&server->clock, cluster->world.now_ns);
+    if (!cluster_is_live(cluster, id) || disk->stalled || disk->slow_ns != 0 || disk->mib_ns != 0 ||
+        disk->sync_fails || disk->write_fails || server->stray || server->swapped ||
+        server->server->raft.log.durable_index < fault->synced_index) {
+        fault->synced_index = 0;
+    } else if (fault->synced_index == 0 || fault->incarnation != server->incarnation) {
+        fault->synced_index = server->server->raft.log.durable_index;
+        fault->synced_ns = now_ns;
+        fault->incarnation = server->incarnation;
+    } else if (now_ns > fault->synced_ns + AGE_MS * NS_PER_MS) {
+        cluster_crash(cluster, id);
+        if (chaos_may_damage(cluster, id))
+            damage_place(cluster, id, CLUSTER_ZERO_END, CLUSTER_LOG, fault->synced_index);
+        return;
+    }
+    chaos_later(fault, POLL_MS * NS_PER_MS, lose_old_writes);
+}
+
+/* Whole segments can be lost after any stop, and the latest writes after a clean one. */
 static void lose_log_end(void *context)
 {
     const struct chaos_fault *fault = context;
@@ -111,6 +139,11 @@ static void damage_begin(struct chaos_fault *fault)
         if (rng_chance(rng, 1, 2))
             cluster_stop(cluster, id);
         chaos_later(fault, fault->for_ns / 4 * 3, lose_log_end);
+        return;
+    }
+    if (fault->kind == CHAOS_DAMAGE_LOG && fault->for_ns > 3 * NS_PER_S / 2 &&
+        rng_chance(rng, 1, 2)) {
+        lose_old_writes(fault);
         return;
     }
     /* A server that runs finds out when it reads, or at its next start. */

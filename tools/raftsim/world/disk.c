@@ -307,6 +307,18 @@ static enum error_code sim_read_at(struct vfs_file *file, void *data, size_t siz
     return ERROR_NONE;
 }
 
+/* Whether a write of slot A of the metadata changes only its end mark. On a healthy disk it is no
+ * step, so that the counts and races in released scenarios end as they did. */
+static bool advances_end_mark(const struct disk_handle *handle, const struct iovec *piece,
+                              u64 offset)
+{
+    u8 slot[METADATA_SLOT_SIZE];
+    return offset == 0 && piece->iov_len == METADATA_SLOT_PLACE &&
+           strcmp(handle->path, DATA_METADATA) == 0 &&
+           image_read(&handle->inode->seen, 0, slot, sizeof(slot)) == sizeof(slot) &&
+           memcmp(slot, piece->iov_base, sizeof(slot)) == 0;
+}
+
 static enum error_code sim_write_at(struct vfs_file *file, const struct iovec *pieces, int count,
                                     u64 offset, struct error *error)
 {
@@ -321,6 +333,7 @@ static enum error_code sim_write_at(struct vfs_file *file, const struct iovec *p
         return error_set(error, ERROR_NO_SPACE, "write %s: no space left on device", handle->path);
     if (!disk_write_over(handle->inode, offset, size))
         return error_set(error, ERROR_IO, "write %s: input/output error", handle->path);
+    handle->advances_mark = count == 1 && advances_end_mark(handle, pieces, offset);
     u64 written = size;
     if (disk->write_fails)
         written = rng_range(&disk->rng, 0, size / DISK_SECTOR_SIZE) * DISK_SECTOR_SIZE;
@@ -328,7 +341,8 @@ static enum error_code sim_write_at(struct vfs_file *file, const struct iovec *p
         write_change(handle->inode, pieces, offset, written);
     if (disk->write_fails)
         return error_set(error, ERROR_IO, "write %s: input/output error", handle->path);
-    step(disk, DISK_WRITE, handle->path, size);
+    if (!handle->advances_mark)
+        step(disk, DISK_WRITE, handle->path, size);
     if (handle->streams)
         disk_transfer(disk, size);
     else
@@ -349,12 +363,13 @@ static enum error_code sim_sync(struct vfs_file *file, struct error *error)
     u32 covered = inode->change_count;
     u64 cached = inode->cached;
     inode->cached = 0;
-    step(disk, DISK_SYNC, handle->path, 0);
+    if (!handle->advances_mark)
+        step(disk, DISK_SYNC, handle->path, 0);
     disk_transfer(disk, cached);
     /* Only the end mark writes both slots at once. On a healthy disk its sync takes no time and
      * draws no number, so that the races in released scenarios end as they did. */
     bool is_end_mark = cached == METADATA_FILE_SIZE && strcmp(handle->path, DATA_METADATA) == 0;
-    if (!is_end_mark || disk->slow_ns != 0 || disk->stalled)
+    if (!(is_end_mark || handle->advances_mark) || disk->slow_ns != 0 || disk->stalled)
         disk_pass_sync_time(disk);
     if (disk->sync_fails) {
         disk_lose(disk, inode, true);

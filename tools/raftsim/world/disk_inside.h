@@ -8,8 +8,9 @@
 struct disk_handle {
     struct vfs_file file;
     struct inode *inode;
-    bool streams; /* vfs_stream */
-    char *path;   /* as it was opened */
+    bool streams;       /* vfs_stream */
+    bool advances_mark; /* its latest write changed only the end mark */
+    char *path;         /* as it was opened */
     struct disk_handle *next;
 };
 
