@@ -41,7 +41,8 @@ struct caller {
     size_t taken;               /* bytes of answers that were taken */
     bool says_who;              /* the next answer is to that */
     struct buffer second_login; /* sent if the first AUTH is rejected; empty: there is none */
-    struct buffer held;         /* commands that wait while there is a second login */
+    struct buffer login;        /* waits for the reply to the probe; empty: there is no probe */
+    struct buffer held;         /* commands that wait while there is either login */
 };
 
 /* ---- the connection ---- */
@@ -142,6 +143,7 @@ void caller_end(struct caller *caller)
     buffer_deinit(&caller->out);
     buffer_deinit(&caller->in);
     buffer_deinit(&caller->second_login);
+    buffer_deinit(&caller->login);
     buffer_deinit(&caller->held);
     memory_free(caller);
 }
@@ -216,7 +218,7 @@ static void encode(struct buffer *to, u32 count, const char *const *words)
 
 static struct buffer *queue_of(struct caller *caller)
 {
-    return caller->second_login.size > 0 ? &caller->held : &caller->out;
+    return caller->login.size > 0 || caller->second_login.size > 0 ? &caller->held : &caller->out;
 }
 
 void caller_put(struct caller *caller, u32 count, const char *const *words)
@@ -234,7 +236,11 @@ void caller_say_who(struct caller *caller, const struct credentials *credentials
     const char *words[] = {"AUTH", credentials->user, credentials->password};
     if (!credentials->are_given)
         return;
-    caller_put(caller, ARRAY_LENGTH(words), words);
+    /* A server that requires TLS refuses any first command. This one needs no login. */
+    bool probes = caller->is_tool && caller->tls == NULL;
+    if (probes)
+        caller_put(caller, 1, (const char *const[]){"RESET"});
+    encode(probes ? &caller->login : &caller->out, ARRAY_LENGTH(words), words);
     caller->says_who = true;
     char trimmed[CREDENTIAL_SIZE] = "";
     memcpy(trimmed, credentials->password, text_file_trimmed_size(credentials->password));
@@ -243,9 +249,32 @@ void caller_say_who(struct caller *caller, const struct credentials *credentials
         encode(&caller->second_login, ARRAY_LENGTH(words), words);
 }
 
-/* Handles the reply to AUTH. Returns false if it is an error that the user must see. */
+/* Only a reply to the command shows that the server accepts plaintext. Other errors, such as that
+ * for too many clients, are sent before it reads anything. */
+static bool take_probe(struct caller *caller, const struct answer *reply)
+{
+    bool is_accepted = reply->kind != VALUE_ERROR || strstr(reply->text, "NOAUTH") == reply->text ||
+                       strstr(reply->text, "ERR unknown command") == reply->text;
+    if (!is_accepted) {
+        caller->says_who = false;
+        hang_up(caller);
+        return false;
+    }
+    buffer_append(&caller->out, caller->login.data, caller->login.size);
+    buffer_clear(&caller->login);
+    if (caller->second_login.size == 0 && caller->held.size > 0) {
+        buffer_append(&caller->out, caller->held.data, caller->held.size);
+        buffer_clear(&caller->held);
+    }
+    return true;
+}
+
+/* Handles the reply to AUTH or to its probe. Returns false if it is an error that the user must
+ * see. */
 static bool take_login(struct caller *caller, const struct answer *reply)
 {
+    if (caller->login.size > 0)
+        return take_probe(caller, reply);
     bool failed = reply->kind == VALUE_ERROR;
     bool retries =
         failed && caller->second_login.size > 0 && strstr(reply->text, "WRONGPASS") != NULL;

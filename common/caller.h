@@ -55,7 +55,8 @@ void caller_skip_verification(struct caller *caller);
 void caller_secure_if_told(struct caller *caller, struct tls *tls);
 
 /* Applies a tool's choice, before any command is queued. A rejected certificate never causes a
- * fallback to plaintext. */
+ * fallback to plaintext. Without TLS, a login waits until the server has accepted another command.
+ */
 void caller_secure_tool(struct caller *caller, const struct tool_tls *choice);
 
 /* What the errors of such a connection advise. */

@@ -77,6 +77,37 @@ START_TEST(caller_put__is_a_command)
 }
 END_TEST
 
+/* Returns what a tool sends after this reply to its first command. */
+static const char *log_in_without_tls(const char *reply)
+{
+    static const struct credentials who = {.are_given = true, .user = "u", .password = "secret"};
+    static const char probe[] = "*1\r\n$5\r\nRESET\r\n";
+    static char got[128];
+    call();
+    caller_secure_tool(caller, &(struct tool_tls){0});
+    caller_say_who(caller, &who);
+    caller_put(caller, 1, (const char *const[]){"PING"});
+    ck_assert_int_eq(caller_serve(caller, &error), ERROR_NONE);
+    ck_assert_int_eq(recv(server, got, sizeof(got), 0), sizeof(probe) - 1);
+    say(reply);
+    struct answer *answer = take();
+    ck_assert_int_eq(caller_serve(caller, &error) == ERROR_NONE, answer == NULL);
+    answer_free(answer);
+    memset(got, 0, sizeof(got));
+    ck_assert_int_ge(recv(server, got, sizeof(got) - 1, 0), 0);
+    hang_up();
+    return got;
+}
+
+START_TEST(caller_say_who__sends_no_password_before_plaintext_is_accepted)
+{
+    ck_assert_str_eq(log_in_without_tls(TLS_ONLY ": redis-cli --tls\r\n"), "");
+    ck_assert_str_eq(log_in_without_tls("-ERR max number of clients reached\r\n"), "");
+    ck_assert_str_eq(log_in_without_tls("+RESET\r\n"),
+                     "*3\r\n$4\r\nAUTH\r\n$1\r\nu\r\n$6\r\nsecret\r\n*1\r\n$4\r\nPING\r\n");
+}
+END_TEST
+
 START_TEST(caller_secure_if_told__calls_again)
 {
     static const char *const words[] = {"PING"};
