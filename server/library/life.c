@@ -238,6 +238,7 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
     mutex_lock(&server->settings.lock);
     server->settings.memory_bytes = memory_bytes;
     server->settings.values.size_defaults.host_is_small = host_is_small;
+    server->settings.values.size_defaults.host_bytes = memory_bytes;
     size_defaults_apply(&server->settings.values);
     settings_server_options(&server->settings, rng_entropy(), &options);
     u64 history_bytes = server->settings.values.watch_history_bytes;

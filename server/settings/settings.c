@@ -94,6 +94,7 @@ enum error_code settings_compare(struct settings *settings, const char *path, co
     mutex_lock(&settings->lock);
     file.values.no_clients = overridden.values.no_clients = settings->values.no_clients;
     file.values.size_defaults.host_is_small = settings->values.size_defaults.host_is_small;
+    file.values.size_defaults.host_bytes = settings->values.size_defaults.host_bytes;
     mutex_unlock(&settings->lock);
     (void)!config_load(settings_table(), &overridden.values, path, &ignored);
     enum error_code code = settings_load_all(&file, path, given, error);
@@ -112,6 +113,8 @@ enum error_code settings_compare(struct settings *settings, const char *path, co
         /* A new line that equals the current default is no difference, but it fixes the size. */
         settings->values.size_defaults.for_input &= file.values.size_defaults.for_input;
         settings->values.size_defaults.for_value &= file.values.size_defaults.for_value;
+        if (file.values.size_defaults.memory_bytes == 0)
+            settings->values.size_defaults.memory_bytes = 0;
         mutex_unlock(&settings->lock);
     }
     settings_deinit(&overridden);
@@ -261,6 +264,8 @@ static enum error_code try_change(const struct settings_values *values, const ch
     }
     changed->size_defaults.for_input &= !is_in_change("client-input-bytes", change, size);
     changed->size_defaults.for_value &= !is_in_change("max-value-bytes", change, size);
+    if (is_in_change("clients-memory-bytes", change, size))
+        changed->size_defaults.memory_bytes = 0;
     size_defaults_apply(changed);
     return settings_check_fit(changed, error);
 }

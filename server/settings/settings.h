@@ -19,9 +19,12 @@ enum { SECRET_SIZE_ADVISED = 16, HTTP_TOKEN_SIZE = 512 }; /* bytes */
 
 /* See size_defaults.c. */
 struct size_defaults {
-    bool for_value; /* max-value-bytes was not set */
-    bool for_input; /* client-input-bytes was not set */
+    bool for_value;   /* max-value-bytes was not set */
+    bool for_input;   /* client-input-bytes was not set */
+    u64 memory_bytes; /* the table's default of clients-memory-bytes; 0: that was set */
+    u64 output_bytes; /* the same for client-output-bytes */
     bool host_is_small;
+    u64 host_bytes; /* of memory; 0: unknown */
 };
 
 /* What the rows of settings_table.c point at. */

@@ -99,19 +99,20 @@ enum error_code settings_load_all(struct settings *settings, const char *path, c
                                   struct error *error)
 {
     struct settings_values *values = &settings->values;
+    struct size_defaults *defaults = &values->size_defaults;
     u64 default_memory = values->clients.memory_bytes_max;
+    u64 default_output = values->clients.output_bytes_max;
+    values->clients.output_bytes_max = 0;
     values->clients.memory_bytes_max = 0;
     values->clients.input_bytes_max = 0;
     values->clients.limits.value_bytes_max = 0;
     enum error_code code = path != NULL ? parse_file(values, path, given, error) : ERROR_NONE;
     if (code == ERROR_NONE && given != NULL)
         code = config_parse_more(settings_table(), values, "config", given, strlen(given), error);
-    if (values->clients.memory_bytes_max == 0)
-        values->clients.memory_bytes_max =
-            u64_max(default_memory,
-                    2 * u64_max(values->clients.input_bytes_max, values->clients.output_bytes_max));
-    values->size_defaults.for_input = values->clients.input_bytes_max == 0;
-    values->size_defaults.for_value = values->clients.limits.value_bytes_max == 0;
+    defaults->memory_bytes = values->clients.memory_bytes_max == 0 ? default_memory : 0;
+    defaults->output_bytes = values->clients.output_bytes_max == 0 ? default_output : 0;
+    defaults->for_input = values->clients.input_bytes_max == 0;
+    defaults->for_value = values->clients.limits.value_bytes_max == 0;
     size_defaults_apply(values);
     if (code != ERROR_NONE)
         return code;

@@ -235,6 +235,41 @@ START_TEST(load__default_sizes_fit_the_other_settings_and_the_host)
 }
 END_TEST
 
+START_TEST(load__the_memory_of_clients_follows_the_host)
+{
+    static const struct {
+        const char *lines;
+        u64 host_mib;
+        u64 memory_mib;
+        u64 output_mib;
+    } cases[] = {
+        {"", 0, 512, 128},
+        {"", 4096, 512, 128},
+        {"", 1024, 256, 128},
+        {"", 512, 128, 64},
+        {"", 64, 32, 16},
+        {"max-value-bytes 32MiB", 128, 66, 16},
+        {"client-output-bytes 100MiB", 512, 200, 100},
+        {"clients-memory-bytes 1GiB", 512, 1024, 64},
+    };
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
+        char text[1024];
+        struct settings settings;
+        struct error error;
+        (void)snprintf(text, sizeof(text), "%s\ncluster-id c\n%s", cases[i].lines, members);
+        settings_init(&settings);
+        ck_assert_int_eq(settings_load_all(&settings, NULL, text, &error), ERROR_NONE);
+        settings.values.size_defaults.host_bytes = cases[i].host_mib * MIB;
+        settings.values.size_defaults.host_is_small =
+            size_defaults_host_is_small(cases[i].host_mib * MIB, NULL);
+        size_defaults_apply(&settings.values);
+        ck_assert_uint_eq(settings.values.clients.memory_bytes_max, cases[i].memory_mib * MIB);
+        ck_assert_uint_eq(settings.values.clients.output_bytes_max, cases[i].output_mib * MIB);
+        settings_deinit(&settings);
+    }
+}
+END_TEST
+
 START_TEST(load__values_reach_the_rooms)
 {
     char text[1024];
