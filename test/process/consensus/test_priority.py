@@ -33,6 +33,13 @@ def prefer(server, value):
 
 
 class Priority(Case):
+    def test_why_remarks_on_a_setting_that_prefers_no_member(self):
+        for name, value in ("shared", "10"), ("stranger", "9=10"):
+            cluster = self.cluster(2, f"leader-priority {value}\n", name=name).start()
+            wait_until_why_says(cluster, "leader-priority prefers no member")
+            prefer(cluster[1], "20")
+            wait_until("the remark is gone", lambda c=cluster: "prefers no member" not in raftctl(c, "why")[1])
+
     def test_the_preferred_server_leads_again_after_restarts(self):
         cluster = self.cluster(settings="leader-priority 3=10 1=0\n").start()
         wait_until_it_leads(cluster, cluster[3])

@@ -118,6 +118,31 @@ static bool describe_obstacle(const char *row, char cause[REASON_SIZE])
     return false;
 }
 
+/* A setting that gives all members the same priority is probably a mistake: a single number in a
+ * file that all servers share, or the ID of a server that is no member. */
+static void remark_on_equal_priorities(const struct raftctl *raftctl, const struct target *leader,
+                                       u64 own, struct reasons *reasons)
+{
+    const struct priority_setting *setting = &raftctl->settings.values.server.priorities;
+    bool is_set = own != PRIORITY_DEFAULT;
+    for (u32 i = 0; i < setting->count; i++)
+        is_set |=
+            setting->listed[i].priority != own &&
+            row_of(leader, "raft_member_", setting->listed[i].id, (char[WORD_SIZE]){0})[0] == '\0';
+    u32 members = 0;
+    server_id id;
+    for (const char *at = leader->info; next_member(&at, &id); members++) {
+        if (priority_by(raftctl, leader, id) != own)
+            return;
+    }
+    if (is_set && members > 1)
+        reason_set_step(
+            reasons_add(reasons, REASON_PRIORITY, SERVER_NONE,
+                        "leader-priority prefers no member: all have priority %" PRIu64, own),
+            "name a member's ID in leader-priority, as in \"leader-priority %" PRIu32 "=10\"",
+            leader->answered_id);
+}
+
 void priorities_explain(const struct raftctl *raftctl, const struct verdict *verdict,
                         struct reasons *reasons)
 {
@@ -125,6 +150,7 @@ void priorities_explain(const struct raftctl *raftctl, const struct verdict *ver
     if (leader == NULL)
         return;
     u64 own = priority_by(raftctl, leader, leader->answered_id);
+    remark_on_equal_priorities(raftctl, leader, own, reasons);
     server_id id;
     for (const char *at = leader->info; next_member(&at, &id);) {
         char row[WORD_SIZE];
