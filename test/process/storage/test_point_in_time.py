@@ -99,7 +99,8 @@ class Undo(Archives):
         self.assertIn("cluster test through", run(RAFTCTL, "backup", "--verify", self.output)[1])
         self.assertIn("recoverable: entries 1..", run(RAFTCTL, "backup", "--verify", data)[1])
         other = self.cluster(1, name="other").start()
-        self.assert_fails(run(RAFTCTL, "-c", other.config, "undelete", data, "--through", moment.isoformat()), 0,
+        self.assert_fails(run(RAFTCTL, "-c", other.config, "undelete", data, "--through", moment.isoformat(),
+                              "--match", "*"), 0,
                           "restored 2 keys")
         self.assertEqual({path: path.stat().st_mtime_ns for path in data.rglob("*")}, files)
 

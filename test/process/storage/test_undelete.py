@@ -31,7 +31,8 @@ class Undelete(Archives):
         return run(RAFTCTL, "-c", self.one.cluster.config, *map(str, words))
 
     def undelete(self, *words):
-        code, text = self.raftctl("undelete", *words)
+        selection = () if {"--match", "--before"} & set(words) else ("--match", "*")
+        code, text = self.raftctl("undelete", *words, *selection)
         self.assertEqual(code, 0, text)
         return text
 
@@ -65,7 +66,8 @@ class Undelete(Archives):
             while True:
                 threading.Thread(target=relay, args=listener.accept()[:1], daemon=True).start()
         threading.Thread(target=serve, daemon=True).start()
-        result = run(RAFTCTL, "-s", f"127.0.0.1:{listener.getsockname()[1]}", "undelete", self.output)
+        result = run(RAFTCTL, "-s", f"127.0.0.1:{listener.getsockname()[1]}", "undelete", self.output,
+                     "--match", "*")
         self.assertEqual(events, [], result)
         return result
 
@@ -147,7 +149,7 @@ class Undelete(Archives):
                   "EVAL redis.call('del',KEYS[1],'undeclared','lock') 1 declared",
                   "SET lock second NX", "DEL lock", "RPOP jobs")
         self.archived(self.one)
-        self.undelete(self.archive, "--before", self.writes("--command", "eval")[0]["index"])
+        self.undelete(self.archive, "--before", self.writes("--command", "eval")[0]["index"], "--match", "*")
         self.assertCountEqual(self.client.keys(), [b"declared", b"undeclared", b"marker"])
 
     def test_a_gap_in_the_later_writes_is_reported(self):
@@ -168,6 +170,7 @@ class Undelete(Archives):
         for words, code, text in [
             (["--before", "2200-01-01T00:00:00Z"], 66, "before the requested time"), ([], 64, "--before is missing"),
             (["--before", index + 1000], 66, "lacks entry"), (["--before", index, "--key", "user:*"], 64, "--match"),
+            (["--before", found[0]["index"]], 64, "not a flush"),
         ]:
             self.assert_fails(self.raftctl("undelete", self.archive, *words), code, text)
         self.assert_fails(run(RAFTCTL, "writes", self.archive, "--command", "flush"), 64, "expected a logged write")
@@ -236,7 +239,8 @@ class Undelete(Archives):
         self.client.rpush("jobs", *[b"x" * 10000] * 150)
         self.back_up_and_flush()
         self.client.config_set("maxmemory", "500kb")
-        self.assert_fails(self.raftctl("undelete", self.output), 69, "OOM")
+        self.assert_fails(self.raftctl("undelete", self.output), 64, "does not show the mistake")
+        self.assert_fails(self.raftctl("undelete", self.output, "--match", "*"), 69, "OOM")
         self.assertEqual(self.client.keys(), [])
 
 
@@ -250,13 +254,15 @@ class Failover(Archives):
             client.rpush("list", *[f"{i:0800}" for i in range(first, first + 5000)])  # above a transaction's limit
         self.assertEqual(run(RAFTCTL, "-c", cluster.config, "backup", self.output)[0], 0)
         client.flushall()
-        process = subprocess.Popen([RAFTCTL, "-c", cluster.config, "undelete", self.output], stdout=subprocess.PIPE)
+        process = subprocess.Popen([RAFTCTL, "-c", cluster.config, "undelete", self.output, "--match", "*"],
+                                   stdout=subprocess.PIPE)
         self.addCleanup(process.kill)
         wait_until("it has begun", lambda: client.dbsize() > 2000)
         cluster.wait_for_leader().kill()
         self.assertIn(b"restored 50001 keys; 0 conflicts", process.communicate()[0])
         self.assertEqual(cluster.wait_for_leader().client().dbsize(), 50001)
-        self.assertIn("50001 unchanged", run(RAFTCTL, "-c", cluster.config, "undelete", "-n", self.output)[1])
+        self.assertIn("50001 unchanged",
+                      run(RAFTCTL, "-c", cluster.config, "undelete", "-n", self.output, "--match", "*")[1])
 
 
 @pytest.mark.extended

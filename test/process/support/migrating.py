@@ -72,6 +72,7 @@ class Migration(BesideRedis):
 
     def run_import(self, *options, url=None, cluster=None, **more):
         config = (cluster or self.one.cluster).config
+        options = options if "stdin" in more else ("--yes", *options)
         return run(RAFTCTL, "-c", config, "import", *options, url or f"redis://127.0.0.1:{self.redis_port}", **more)
 
     def assert_result(self, result, code, *patterns):

@@ -46,7 +46,7 @@ class Follow(Migration):
         self.output = os.path.join(self.directory, "import.log")
         with open(self.output, "w") as output:
             self.process = subprocess.Popen(
-                [RAFTCTL, *(target or ("-c", self.one.cluster.config)), "import", "--follow", *options,
+                [RAFTCTL, *(target or ("-c", self.one.cluster.config)), "import", "--follow", "--yes", *options,
                  url or self.url], stdout=output, stderr=output, **{"stdin": subprocess.DEVNULL, **more})
         self.addCleanup(self.process.kill)
 

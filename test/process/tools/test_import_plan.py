@@ -1,6 +1,7 @@
 """What raftctl import reports and asks before it writes, and files that a server would not load whole."""
 import os
 import pty
+import subprocess
 import time
 from pathlib import Path
 
@@ -30,7 +31,14 @@ class Plan(Migration):
         self.assert_result(self.run_import("--dry-run", "--prune", url=f"redis://127.0.0.1:{self.redis_port}/0"), 0,
                            r"\Asource: Redis [\d.]+ at .* 4 keys\nleft out: 1 keys in other databases.*\n"
                            "cluster: 3 keys; 2 would be replaced, 1 would be deleted")
-        self.assert_result(self.run_import(), 0, "warning: .*replacing 2 of its keys and deleting 0.*\nCopying")
+
+    def test_without_a_terminal_only_new_keys_need_no_confirmation(self):
+        self.assert_result(self.run_import(stdin=subprocess.DEVNULL), 64, "replace 2 of its keys and delete 0.*--yes")
+        self.ours.delete("a", "b")
+        self.assert_result(self.run_import("--prune", stdin=subprocess.DEVNULL), 64, "and delete 1.*--yes")
+        self.assertEqual(self.ours.keys(), [b"extra"])
+        self.assert_result(self.run_import(stdin=subprocess.DEVNULL), 0)
+        self.assertEqual(self.ours.dbsize(), 4)
 
     def test_a_terminal_is_asked(self):
         terminal, its_end = pty.openpty()

@@ -138,10 +138,12 @@ enum error_code import_plan_confirm(struct import *import, struct error *error)
         return ERROR_NONE;
     if (can_ask())
         return ask(import, error);
-    (void)fprintf(stderr,
-                  "raftctl: warning: the cluster is not empty: replacing %" PRIu64
-                  " of its keys and deleting %" PRIu64 "%s\n",
-                  import->to_replace, import->to_delete,
-                  affected > 0 ? ", which undoes any writes to them" : "");
-    return ERROR_NONE;
+    /* With --follow, keys that the source gets later replace the cluster's too. */
+    if (affected == 0 && !import->options->follows_source)
+        return ERROR_NONE;
+    return error_set(
+        error, ERROR_USAGE,
+        "the cluster is not empty, and this would replace %" PRIu64
+        " of its keys and delete %" PRIu64 "%s; nothing was written. Add --yes to confirm",
+        import->to_replace, import->to_delete, import->options->follows_source ? " at first" : "");
 }

@@ -19,7 +19,7 @@
 static struct {
     struct backup_job recovery;
     struct import_options import;
-    struct key_patterns matches; /* none: all keys */
+    struct key_patterns matches; /* none: all keys, after a flush */
     struct key_patterns excludes;
     u32 databases; /* a bit for each; 0: all */
     const char *suffix;
@@ -44,7 +44,9 @@ static const struct argp_option option_table[] = {
     {"through", OPTION_THROUGH, "POINT", 0, "use the state after this log index or time", 0},
     {"dry-run", 'n', NULL, 0, "write nothing; count the keys and list the conflicts", 0},
     {"match", OPTION_MATCH, "PATTERN", 0,
-     "restore only keys that match this glob pattern; may be repeated", 0},
+     "restore only keys that match this glob pattern; may be repeated. Required, unless the entry "
+     "after POINT is a flush",
+     0},
     {"exclude", OPTION_EXCLUDE, "PATTERN", 0,
      "skip keys that match this glob pattern; may be repeated", 0},
     {"db", OPTION_DB, "N", 0, "restore only this database; may be repeated", 0},
@@ -195,6 +197,12 @@ static enum error_code load(struct undelete *undelete, struct error *error)
                                                    : load_file(undelete, path, error);
     if (code != ERROR_NONE)
         return code;
+    if (options.matches.count == 0 && !undelete->restorer.later.begins_with_flush)
+        return error_set(error, ERROR_USAGE,
+                         "%s, so keys that were deleted on purpose would return too: select the "
+                         "lost keys with --match PATTERN, or all with --match '*'",
+                         S_ISDIR(status.st_mode) ? "the entry after that state is not a flush"
+                                                 : "a backup file does not show the mistake");
     if (undelete->date_ms == 0 && !options.has_age)
         return error_set(
             error, ERROR_USAGE,
