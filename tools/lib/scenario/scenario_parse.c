@@ -14,7 +14,7 @@
  *               | "election-timeout" , times | "heartbeat" , time
  *               | "founded" , ( "now" | "before" | "auto" | "standalone" ) | "feature" , number
  *               | "latency" , times | "disk-sync" , times | "paper" , [ "strict" ]
- *               | "option" , text , text | "mistake" , name | "port"
+ *               | "option" , text , text , { text } | "mistake" , name | "port"
  *               | "client-latency" , time | "primer" , [ "without" , text ]
  *               | "log" , server , terms | "term" , server , number ;
  *
@@ -38,7 +38,7 @@
  *               | "reset" , servers , ( "-" | "->" ) , servers | "swap" , servers
  *               | "relocate" , servers , [ "stale-dns" ]
  *               | ( "restore" | "force-new-cluster" ) , server
- *               | "config" , servers , text , text
+ *               | "config" , servers , text , text , { text }
  *               | "timers" , ( "on" | "off" )
  *               | "disk" , servers , ( "sync=EIO" | "write=EIO" | "write=ENOSPC" | "slow=" time
  *                                    | "read=" time | "mib=" time | "stall" | "heal"
@@ -240,7 +240,7 @@ static bool head_option(struct parser *parser)
     struct scenario_option *option = scenario_alloc(reader->scenario, 1, sizeof(*option));
     option->line = reader->line;
     if (!take_text(reader, "a key of cluster.conf", &option->key) ||
-        !take_text(reader, "its value", &option->value))
+        !take_setting(reader, &option->value))
         return false;
     struct scenario_option **at = &reader->scenario->options;
     for (; *at != NULL; at = &(*at)->next)

@@ -89,7 +89,7 @@ static bool parse_config(struct line_reader *reader, struct statement *statement
 {
     return take_servers(reader, &statement->who) &&
            take_text(reader, "a key of cluster.conf", &statement->command.key) &&
-           take_text(reader, "its value", &statement->command.value);
+           take_setting(reader, &statement->command.value);
 }
 
 static bool parse_timers(struct line_reader *reader, struct statement *statement)

@@ -211,6 +211,20 @@ bool take_text(struct line_reader *reader, const char *expected, const char **te
     return true;
 }
 
+bool take_setting(struct line_reader *reader, const char **value)
+{
+    if (!take_text(reader, "its value", value))
+        return false;
+    struct buffer joined = {0};
+    buffer_append_string(&joined, *value);
+    for (; reader->at < reader->count; reader->at++)
+        buffer_append_format(&joined, " %s", reader->words[reader->at].text);
+    if (joined.size > 0)
+        *value = scenario_copy(reader->scenario, (const char *)joined.data, joined.size);
+    buffer_deinit(&joined);
+    return true;
+}
+
 bool take_quoted(struct line_reader *reader, const char *expected, const char **text)
 {
     if (reader->at == reader->count || !reader->words[reader->at].quoted)

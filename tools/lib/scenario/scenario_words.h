@@ -47,6 +47,8 @@ bool line_accept(struct line_reader *reader, const char *word);
 WARN_UNUSED bool take_this(struct line_reader *reader, const char *word);
 /* Takes any word; `expected` says what it should be: "a key". */
 WARN_UNUSED bool take_text(struct line_reader *reader, const char *expected, const char **text);
+/* The rest of the line, as the value of a setting: its words, joined by blanks. */
+WARN_UNUSED bool take_setting(struct line_reader *reader, const char **value);
 /* Takes a word in quotes. */
 WARN_UNUSED bool take_quoted(struct line_reader *reader, const char *expected, const char **text);
 WARN_UNUSED bool take_number(struct line_reader *reader, const char *expected, u64 min, u64 max,
