@@ -307,7 +307,7 @@ const struct subcommand import_command = {
             "of the same name. Repeating it after the cutover undoes the application's writes.\n\n"
             "It first prints the source, its age, what is left out, and how many keys would be "
             "replaced or deleted. If the cluster has keys, it asks at a terminal, and otherwise "
-            "warns.\n\n"
+            "needs --yes to replace or delete any, or to follow the source.\n\n"
             "--follow needs Redis 6 or later, and an empty cluster or --prune. For the "
             "cutover, stop all "
             "writers, press Enter or send SIGUSR1, and wait for exit status 0.\n\n"
