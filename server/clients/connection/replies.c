@@ -258,7 +258,7 @@ void replies_put_publish(struct replies *replies, const struct buffer *message, 
 /* The first slot that holds up later messages, or the end. */
 static u64 find_unfinished_locked(const struct replies *replies)
 {
-    u64 number = u64_max(replies->first, replies->published_end);
+    u64 number = replies->first + replies->published;
     for (; number != replies->end; number++) {
         const struct slot *slot = slot_at(replies, number);
         if (slot->state != SLOT_REPLIED || slot->refused || slot->revision != 0)
@@ -306,7 +306,7 @@ static void await_receipts_locked(struct replies *replies, u64 number, struct pu
     slot->peers = published.peers;
     slot->argument = published.receivers;
     slot->repeats = 0;
-    replies->published_end = number + 1;
+    replies->published = (u16)(number + 1 - replies->first);
 }
 
 void replies_await_receipts(struct replies *replies, u64 number, struct published published)
@@ -330,15 +330,15 @@ void replies_put_published(struct replies *replies, struct published published, 
     replies_unlock(replies);
 }
 
-/* All slots before `published_end` have their replies or wait for receipts. So while the first is
- * among them, it waits. */
+/* The `published` slots have their replies or wait for receipts, so the first of them waits. */
 bool replies_confirm_publishes(struct replies *replies,
                                bool (*is_complete)(const void *context, u64 batch, u32 peers),
                                const void *context, bool *waits)
 {
     bool any = false;
     mutex_lock(&replies->lock);
-    for (; replies->first < replies->published_end; any = true) {
+    const u64 end = replies->first + replies->published;
+    for (; replies->first < end; any = true) {
         struct slot *slot = slot_at(replies, replies->first);
         ASSERT(slot->state == SLOT_PUBLISHED);
         if (!is_complete(context, slot->batch, slot->peers))
@@ -355,7 +355,8 @@ bool replies_confirm_publishes(struct replies *replies,
         replies_settle_locked(replies, replies->first,
                               &(struct slot_reply){.value = text, .size = size});
     }
-    *waits = replies->first < replies->published_end;
+    *waits = replies->first < end;
+    replies->published = *waits ? (u16)(end - replies->first) : 0;
     replies_unlock(replies);
     return any;
 }

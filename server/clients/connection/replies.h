@@ -171,8 +171,9 @@ struct replies {
     struct slot built_in[SLOTS_BUILT_IN];
     struct slot *slots; /* a ring, by number modulo `capacity`: built_in, or allocated */
     u32 capacity;       /* a power of two */
-    u32 completed;      /* slots in SLOT_COMPLETED */
-    u64 first;          /* the oldest slot whose reply is not in the output */
+    u16 published; /* slots from `first` through the newest in SLOT_PUBLISHED; 0: there is none */
+    u16 completed; /* slots in SLOT_COMPLETED */
+    u64 first;     /* the oldest slot whose reply is not in the output */
     struct ordering ordering;
     struct replies_lane lanes[LANE_COUNT];
     struct deferrals deferrals;
@@ -196,7 +197,6 @@ struct replies {
     /* Only the port changes the rest, so it reads them without the lock. They begin a new word,
      * because the compiler may read neighbouring flags with one load. */
     _Alignas(u64) u64 end;  /* the next slot to be given */
-    u64 published_end;      /* 1 + the newest slot that was SLOT_PUBLISHED; 0: none was */
     u64 input_bytes;        /* that the port holds for the connection besides slots and output */
     struct tls_stream *tls; /* NULL: plaintext. Only the port uses it, and so sends everything */
     char *name;             /* of CLIENT SETNAME; NULL: none */

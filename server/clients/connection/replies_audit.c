@@ -45,7 +45,7 @@ void replies_audit_locked(const struct replies *replies)
         const struct slot *slot = slot_at(replies, n);
         count_slot(&tally, slot);
         ASSERT(slot->state != SLOT_DEFERRED || n >= replies->deferrals.from);
-        ASSERT(n < replies->published_end
+        ASSERT(n < replies->first + replies->published
                    ? slot->state == SLOT_PUBLISHED || slot->state == SLOT_REPLIED
                    : slot->state != SLOT_PUBLISHED);
         /* A reply that could leave has left. */
