@@ -130,6 +130,9 @@ enum mailraft_founding {
 
 /* The risks that the operator accepts for MAILRAFT_SALVAGE; mailraft_make describes them. */
 enum { MAILRAFT_MAY_LOSE = 1, MAILRAFT_MAY_LACK = 2 };
+/* Whose users MAILRAFT_RESTORE keeps. It needs one of these if the backup's differ from the
+ * configured password or users. */
+enum { MAILRAFT_BACKUP_USERS = 4, MAILRAFT_CONFIG_USERS = 8 };
 
 enum mailraft_level {
     MAILRAFT_SAY_ERROR,
@@ -155,7 +158,7 @@ struct mailraft_options {
                        * and acknowledged entries when it stops, and restarts as a new one */
     enum mailraft_founding founding; /* what to do if the directory does not exist */
     const char *from;                /* RESTORE, SALVAGE: the file, or the directory */
-    unsigned consent;                /* SALVAGE: MAILRAFT_MAY_LOSE, MAILRAFT_MAY_LACK */
+    unsigned consent;                /* SALVAGE: MAILRAFT_MAY_*; RESTORE: MAILRAFT_*_USERS */
     const char *design;              /* as for raftd --design; NULL: "per-state" */
 
     /* Both are borrowed. The defaults are TCP and the built-in key-value store, which serves the

@@ -317,17 +317,24 @@ static enum error_code restore_tried(struct making *making, struct vfs *from, co
                                       .restore_age_ns = age_ms * NS_PER_MS,
                                       .source_name = source_entry(making, source)};
     configuration.index = recovery_index(making, info.last.index);
+    if (making->has_users &&
+        restored_users_choose(backup->machine, values, making->users, configuration.index,
+                              making->told, error) != ERROR_NONE)
+        return error->code;
+    bool changes_users = making->has_users && making->users == USERS_OF_CONFIG;
+    bool drops_anchor = must_drop_anchor(making, backup->machine);
     u8 checksum[sizeof(info.checksum)];
-    store_u32(checksum, info.checksum);
+    store_u32(checksum, info.checksum + changes_users);
     identity.origin.restore_id = crc32c(identity.seed_crc, checksum, sizeof(checksum)) | 1;
     identity.origin.provisional_index = configuration.index;
     enum error_code code = ERROR_NONE;
-    if (must_drop_anchor(making, backup->machine)) {
+    if (drops_anchor || changes_users) {
         struct snapshot_head head = {.last = {.term = info.last.term, .index = configuration.index},
                                      .time_ns = backup->time_ns + options.restore_age_ns,
                                      .configuration = configuration};
         identity.current_term = info.last.term;
-        kv_forget_anchor(backup->machine);
+        if (drops_anchor)
+            kv_forget_anchor(backup->machine);
         code = found_with_state(making, &identity, &head, backup->machine, error);
     } else if ((code = open_new_directory(making, error)) == ERROR_NONE) {
         code = storage_restore(making->vfs, &options, &identity, &configuration, from, name, &info,

@@ -7,6 +7,7 @@
 #define MAILRAFT_LIBRARY_DIRECTORY_H
 
 #include "server/library/machine_owner.h"
+#include "server/library/restored_users.h"
 #include "server/machine/machine.h"
 #include "server/settings/settings.h"
 
@@ -27,7 +28,9 @@ struct making {
     const char *from;            /* a snapshot's file, or the directory of a lost cluster */
     u64 age_ms;                  /* restore: as options.restore_age_ms */
     struct consent consent;
-    bool discards_stored; /* as options.rebuild_state */
+    enum users_source users; /* restore */
+    bool has_users;          /* the machine is the key-value store */
+    bool discards_stored;    /* as options.rebuild_state */
     bool automatic; /* making_init: with permission to bootstrap (rules/membership/bootstrap.h) */
     struct buffer *told; /* what people should know is appended: sentences, a line each */
     /* restore: how far it is; NULL: nobody wants to know. As options.progress in mailraft.h */

@@ -126,6 +126,11 @@ enum error_code opening_make(struct mailraft *server, struct buffer *told, struc
                             .age_ms = options->restore_age_ms,
                             .consent = {(options->consent & MAILRAFT_MAY_LOSE) != 0,
                                         (options->consent & MAILRAFT_MAY_LACK) != 0},
+                            .users =
+                                (options->consent & MAILRAFT_CONFIG_USERS) != 0   ? USERS_OF_CONFIG
+                                : (options->consent & MAILRAFT_BACKUP_USERS) != 0 ? USERS_OF_BACKUP
+                                                                                  : USERS_UNDECIDED,
+                            .has_users = options->machine == NULL,
                             .discards_stored = options->rebuild_state,
                             .automatic = options->founding == MAILRAFT_AUTO,
                             .told = told,

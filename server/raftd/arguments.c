@@ -57,6 +57,7 @@ enum {
     OPTION_BOOTSTRAP,
     OPTION_RESTORE,
     OPTION_SUBTRACT_AGE,
+    OPTION_KEEP_USERS,
     OPTION_FORCE_NEW_CLUSTER,
     OPTION_YES,
     OPTION_INCOMPLETE,
@@ -118,6 +119,10 @@ static const struct argp_option argp_options[] = {
      "with --restore, shorten every TTL by this duration, such as 36h, or with 'file' by the "
      "file's "
      "age; 0s resumes them where they were (default: the time since the backup was taken)",
+     0},
+    {"keep-users", OPTION_KEEP_USERS, "SOURCE", 0,
+     "with --restore, keep the users of the 'backup', or replace them all by those of the "
+     "'config'; needed if the two differ",
      0},
     {"force-new-cluster", OPTION_FORCE_NEW_CLUSTER, "DIR", 0,
      "after permanent loss of a majority, create a one-server cluster from the old data directory "
@@ -181,6 +186,18 @@ static void resolve_age(struct arguments *arguments, const struct argp_state *st
     arguments->restore_age_ms = u64_max(age_ns / NS_PER_MS, 1); /* 0 selects the default */
 }
 
+enum { USERS_CHOICES = MAILRAFT_BACKUP_USERS | MAILRAFT_CONFIG_USERS };
+
+static void choose_users(struct arguments *arguments, const char *source,
+                         const struct argp_state *state)
+{
+    bool is_backup = strcmp(source, "backup") == 0;
+    if (!is_backup && strcmp(source, "config") != 0)
+        argp_error(state, "--keep-users %s: expected backup or config", source);
+    arguments->consent &= ~(unsigned)USERS_CHOICES;
+    arguments->consent |= is_backup ? MAILRAFT_BACKUP_USERS : MAILRAFT_CONFIG_USERS;
+}
+
 static void check_ways(const struct arguments *arguments, const struct argp_state *state)
 {
     bool forced = arguments->force_new_cluster != NULL;
@@ -193,7 +210,9 @@ static void check_ways(const struct arguments *arguments, const struct argp_stat
             state,
             "--auto-init can be combined with either --join or --bootstrap; run --init, --restore "
             "and --force-new-cluster once, by themselves");
-    if (arguments->consent != 0 && !forced)
+    if ((arguments->consent & USERS_CHOICES) != 0 && arguments->restore == NULL)
+        argp_error(state, "--keep-users requires --restore FILE");
+    if ((arguments->consent & ~(unsigned)USERS_CHOICES) != 0 && !forced)
         argp_error(state, "--yes and --incomplete require --force-new-cluster DIR");
     if (arguments->join != NULL
             ? !arguments->init && !arguments->auto_init
@@ -307,6 +326,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         if (value[0] == '\0' || value[strlen(value) - 1] == '/' || strlen(value) >= DATA_PATH_SIZE)
             argp_error(state, "--restore: expected the path of a file");
         arguments->restore = value;
+        return 0;
+    case OPTION_KEEP_USERS:
+        choose_users(arguments, value, state);
         return 0;
     case OPTION_SUBTRACT_AGE:
         arguments->subtract_age = value;

@@ -116,7 +116,7 @@ struct kv_users *written_users_salt(const struct kv_users *written, const struct
 {
     const struct kv_argument name = argument_of("default");
     struct kv_users *users = access_make_administrator(&name, password);
-    for (u32 i = 0; i < written->count; i++) {
+    for (u32 i = 0; written != NULL && i < written->count; i++) {
         struct kv_user user = *kv_users_at(written, i);
         for (u32 n = 0; n < user.password_count; n++)
             user.passwords[n] = access_salt(&user.passwords[n].digest);

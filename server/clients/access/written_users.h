@@ -23,8 +23,8 @@ WARN_UNUSED enum error_code written_users_add_redis(struct kv_users **written, c
 /* Adds "default" with `password` and Redis' categories, unless the table has it. */
 void written_users_add_default(struct kv_users **written, const struct password *password);
 
-/* The table to found a cluster with at this entry: these users and, unless it is among them,
- * "default" with `password`. Ownership: the caller's. */
+/* The table to found a cluster with at this entry: these users, which may be NULL, and, unless it
+ * is among them, "default" with `password`. Ownership: the caller's. */
 struct kv_users *written_users_salt(const struct kv_users *written, const struct password *password,
                                     const struct machine_context *entry);
 

@@ -157,6 +157,8 @@ struct kv_users *kv_users_decode(const u8 *data, size_t size);
 
 /* Gives a new key-value machine the users that its cluster is founded with; consumes the table. */
 void kv_give_users(struct machine *machine, struct kv_users *users);
+/* The table of a key-value machine, until it applies an entry. NULL: it has none. */
+const struct kv_users *kv_users_of(struct machine *machine);
 
 /* ---- the board ---- */
 

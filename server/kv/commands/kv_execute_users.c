@@ -27,6 +27,11 @@ void kv_give_users(struct machine *machine, struct kv_users *users)
     take_table(kv_of(machine), users);
 }
 
+const struct kv_users *kv_users_of(struct machine *machine)
+{
+    return kv_of(machine)->users;
+}
+
 /* Replaces `*users` by a table that has the user after these words, and "default". */
 static const char *put_user(const struct kv *kv, struct kv_users **users, struct kv_user *user,
                             const struct kv_argument *words, u32 count)
