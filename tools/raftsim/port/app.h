@@ -29,7 +29,7 @@ enum app_parting {
     PARTING_NONE,
     PARTING_CLOSED,    /* by the server, or by the end of its process */
     PARTING_TIMEOUT,   /* of the application */
-    PARTING_NO_ANSWER, /* the balancer has cut it, because its checks timed out */
+    PARTING_NO_ANSWER, /* the balancer has cut it, because its checks got no answer */
     PARTING_UNREADY,   /* the balancer has cut it, because the server told it to */
     PARTING_SWITCH     /* a sentinel has named another master */
 };
@@ -39,12 +39,13 @@ struct app_connection {
     struct app *app;
     bool is_ready; /* the handshake has its reply */
     enum app_parting parting;
+    u64 replaced_ns; /* when its server returned, after a switch without it; 0: it has not */
 
     /* As of the parting. */
     u64 parted_ns;
-    u64 failed_ns;          /* when its server had last crashed or frozen; 0: never */
-    bool is_beyond_stop;    /* a stop had used up stop-timeout */
-    bool is_beyond_release; /* sentinels no longer had to wait for its server */
+    u64 failed_ns;        /* when its server had last crashed or frozen; 0: never */
+    bool is_beyond_stop;  /* a stop had used up stop-timeout */
+    u64 release_ended_ns; /* when sentinels no longer had to wait for its server; 0: they had to */
 };
 
 enum copy_reply { COPY_UNANSWERED, COPY_SUCCEEDED, COPY_TIMED_OUT, COPY_REFUSED };
@@ -181,6 +182,8 @@ void resends_note_applied(struct apps *apps, const u8 *command, size_t size,
                           const struct buffer *reply);
 /* The connection has got its `parting`. Notes what may excuse its copies. */
 void resends_note_parting(struct app_connection *connection);
+/* The server is about to thaw (`was_linked`), or to get its links back. */
+void resends_note_return(struct apps *apps, server_id id, bool was_linked);
 /* The copy has its reply, or will get none. */
 void resends_note_end(struct copy *copy);
 

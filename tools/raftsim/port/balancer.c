@@ -42,7 +42,12 @@ static enum check_result answer_of(const struct sim_port *port, const struct ser
 {
     struct health health;
     health_judge(status, &(const struct health_world){0}, &health);
-    return health.ready && !port->server->asked_to_stop ? CHECK_READY : CHECK_UNREADY;
+    const struct balancer_check check = {
+        .is_ready = health.ready, .is_stopping = port->server->asked_to_stop, .can_drain = true};
+    enum balancer_advice advice = clients_advise_balancer(port->clients, check);
+    return advice == BALANCER_OPEN    ? CHECK_READY
+           : advice == BALANCER_DRAIN ? CHECK_DRAINING
+                                      : CHECK_UNREADY;
 }
 
 static void tell_status(struct command_sink *sink, struct command *command,
@@ -91,9 +96,12 @@ static void check(void *object, u64 id)
         return;
     if (backend->check != 0)
         take_result(backend, CHECK_NO_ANSWER);
-    backend->check = ++apps->checks;
-    if (port != NULL && port->clients != NULL && !port->is_stopping)
+    bool is_listening = port != NULL && port->clients != NULL && !port->is_stopping;
+    backend->check = is_listening ? ++apps->checks : 0;
+    if (is_listening)
         ask(backend, port->server);
+    else
+        take_result(backend, CHECK_NO_ANSWER);
     world_at(&apps->ports->cluster->world, apps_now_ns(apps) + INTERVAL_NS, check, backend, id);
 }
 

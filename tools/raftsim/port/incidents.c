@@ -8,6 +8,9 @@
 enum { INCIDENTS_PER_RUN = 4 };
 
 #define RUSH_NS (100 * NS_PER_MS) /* before an incident begins, and after */
+/* One way. Default election timeouts, and the waits of Sentinel's switch, need a shorter round trip
+ * than the slowest network of chaos has. */
+#define LATENCY_NS_MAX (60 * NS_PER_MS)
 
 static u64 draw_ns(struct apps *apps, u64 low_ms, u64 high_ms)
 {
@@ -78,6 +81,7 @@ static void freeze(struct apps *apps, server_id id)
     rush(apps);
     strike(apps, cluster_set_of(id), cluster_pause);
     cluster_run(cluster_of(apps), draw_ns(apps, 100, 6000));
+    resends_note_return(apps, id, true);
 }
 
 static void isolate(struct apps *apps, server_id id)
@@ -85,6 +89,7 @@ static void isolate(struct apps *apps, server_id id)
     rush(apps);
     cluster_isolate(cluster_of(apps), cluster_set_of(id));
     cluster_run(cluster_of(apps), draw_ns(apps, 100, 6000));
+    resends_note_return(apps, id, false);
 }
 
 /* A few outlast the time for which a blocking pop waits for its outcome. */
@@ -157,6 +162,8 @@ static void restart_with_defaults(struct ports *ports)
     struct error error;
     chaos_each(cluster, cluster_all(cluster), cluster_kill);
     host_use_defaults(ports);
+    if (cluster->config.latency.max_ns > LATENCY_NS_MAX)
+        cluster->config.latency = (struct cluster_range){LATENCY_NS_MAX / 2, LATENCY_NS_MAX};
     for (server_id id = 1; id <= cluster->count; id++) {
         for (const struct cluster_option *each = options; each < options + ARRAY_LENGTH(options);
              each++)

@@ -248,5 +248,8 @@ bool port_workload_add_last_fault(struct cluster *cluster)
         install_behind_clients(workload);
     if (workload->has_local_reads)
         time_out_local_readers(workload);
+    workload_await_departure(workload);
+    if (is_intact(cluster) && !chaos_has_sized_disks(cluster))
+        incidents_run(cluster->ports);
     return true;
 }

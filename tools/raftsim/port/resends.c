@@ -8,10 +8,13 @@
 
 #include "tools/raftsim/port/app.h"
 
-/* The documented bounds, less the time that a server keeps for its last replies. */
-#define STOP_RESERVE_NS (300 * NS_PER_MS)
-#define RELEASE_NS      (1200 * NS_PER_MS)
-#define POP_WAIT_NS     (59 * NS_PER_S)
+/* The end of stop-timeout, which a server keeps for its last replies. */
+#define STOP_RESERVE_NS (800 * NS_PER_MS)
+/* After an election: for how long the old master tries to finish, and its peers wait for that. */
+#define FINISH_NS (1200 * NS_PER_MS)
+#define AWAIT_NS  (1500 * NS_PER_MS)
+/* For the outcome of a pop, with a margin for fast clocks. */
+#define POP_WAIT_NS (59 * NS_PER_S)
 
 /* ---- tokens ---- */
 
@@ -36,6 +39,16 @@ static struct copy *first_copy(const struct apps *apps, const u8 *bytes, size_t 
     return next_copy(apps, &(struct resp_cursor){bytes, bytes + size});
 }
 
+/* A server sends what it has decided only after the round's sync, during which it may be frozen. */
+static u64 round_began_ns(const struct sim_server *server)
+{
+    u64 now_ns = server->cluster->world.now_ns;
+    if (server->server == NULL || server->server->loop_time.began_ns == 0) /* it has ended */
+        return now_ns;
+    return now_ns -
+           (skewed_clock_local_ns(&server->clock, now_ns) - server->server->loop_time.began_ns);
+}
+
 void resends_note_passed_on(struct cluster *cluster, const u8 *commands, size_t size)
 {
     const struct apps *apps = cluster->ports->apps;
@@ -44,23 +57,42 @@ void resends_note_passed_on(struct cluster *cluster, const u8 *commands, size_t 
     struct resp_cursor cursor = {commands, commands + size};
     for (struct copy *copy; (copy = next_copy(apps, &cursor)) != NULL;) {
         if (copy->passed_ns == 0)
-            copy->passed_ns = cluster->world.now_ns;
+            copy->passed_ns = round_began_ns(copy->connection->client.socket.port->server);
     }
 }
 
 /* ---- excuses ---- */
 
-/* Sentinels wait for the old master for a bounded time, and only while they are linked to it. */
-static bool is_beyond_release(const struct app_connection *connection)
+/* When the sentinels' wait for the old master has run out; 0: it has not. */
+static u64 wait_ended_ns(struct cluster *cluster)
+{
+    server_id leader = cluster_leader(cluster);
+    u64 elected_ns = cluster->checks.servers[leader].led_since_ns;
+    bool has_passed = leader != SERVER_NONE && cluster->world.now_ns >= elected_ns + FINISH_NS;
+    return has_passed ? u64_min(cluster->world.now_ns, elected_ns + AWAIT_NS) : 0;
+}
+
+/* A sentinel waits only while it is linked to the old master. */
+static u64 release_ends_ns(const struct app_connection *connection)
 {
     struct cluster *cluster = connection->app->apps->ports->cluster;
     struct sim_port *sentinel = connection->app->sentinel->client.socket.port;
     server_id master = connection->client.socket.port->server->id;
-    server_id leader = cluster_leader(cluster);
     if (sentinel->server->id != master && !port_links_are_connected(sentinel, master))
-        return true;
-    return leader != SERVER_NONE &&
-           cluster->world.now_ns >= cluster->checks.servers[leader].led_since_ns + RELEASE_NS;
+        return cluster->world.now_ns;
+    return u64_max(wait_ended_ns(cluster), connection->replaced_ns);
+}
+
+void resends_note_return(struct apps *apps, server_id id, bool was_linked)
+{
+    struct cluster *cluster = apps->ports->cluster;
+    server_id leader = cluster_leader(cluster);
+    if (leader == SERVER_NONE || leader == id || (was_linked && wait_ended_ns(cluster) == 0))
+        return;
+    for (struct app *app = apps->all; app < apps->all + APP_COUNT; app++) {
+        if (app_server(app) == id)
+            app->connection->replaced_ns = cluster->world.now_ns;
+    }
 }
 
 void resends_note_parting(struct app_connection *connection)
@@ -69,8 +101,8 @@ void resends_note_parting(struct app_connection *connection)
     connection->failed_ns = connection->app->apps->failed_ns[port->server->id];
     connection->is_beyond_stop =
         port->is_draining && connection->parted_ns + STOP_RESERVE_NS >= port->drain_ends_ns;
-    connection->is_beyond_release =
-        connection->parting == PARTING_SWITCH && is_beyond_release(connection);
+    if (connection->parting == PARTING_SWITCH)
+        connection->release_ended_ns = release_ends_ns(connection);
 }
 
 static enum port_excuse excuse_for_close(const struct copy *copy)
@@ -93,16 +125,19 @@ static enum port_excuse excuse_of(const struct copy *copy)
         return EXCUSE_NONE;
     if (copy->passed_ns <= connection->failed_ns)
         return EXCUSE_SERVER_FAILED;
-    /* The server cannot know of the close while that is on its way. */
-    bool was_in_time = copy->passed_ns <= connection->parted_ns + connection->app->latency_ns;
     switch (connection->parting) {
     case PARTING_CLOSED:
         return excuse_for_close(copy);
     case PARTING_TIMEOUT:
     case PARTING_NO_ANSWER:
-        return was_in_time ? EXCUSE_CLIENT_TIMEOUT : EXCUSE_NONE;
+        /* The server cannot know of the close while that is on its way. */
+        return copy->passed_ns <= connection->parted_ns + connection->app->latency_ns
+                   ? EXCUSE_CLIENT_TIMEOUT
+                   : EXCUSE_NONE;
     case PARTING_SWITCH:
-        return was_in_time && connection->is_beyond_release ? EXCUSE_SENTINEL_BOUND : EXCUSE_NONE;
+        if (copy->passed_ns <= connection->release_ended_ns)
+            return EXCUSE_SENTINEL_BOUND;
+        return connection->replaced_ns != 0 ? EXCUSE_MISSED_SWITCH : EXCUSE_NONE;
     case PARTING_UNREADY:
     case PARTING_NONE:
         return EXCUSE_NONE;

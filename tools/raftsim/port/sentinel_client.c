@@ -48,6 +48,8 @@ static void take(struct resp_client *client, struct resp_cursor reply)
     const struct resp_value whole = {.text = reply.at, .size = (size_t)(reply.end - reply.at)};
     if (resp_is_push(reply))
         follow(link->app, named_server(&whole));
+    else if (reply.at[0] == '-' || client->ending != ENDING_NONE) /* it may not be subscribed */
+        take_answer(link, SERVER_NONE);
     else if (link->setup_replies > 0)
         link->setup_replies--;
     else

@@ -7,7 +7,7 @@
 #include "common/types.h"
 
 /* Why a command of an application (app.h) may take effect although the application has given up on
- * it. All but the first and the last need a command that was forwarded or logged by then. */
+ * it. The second to the fifth need a command that was forwarded or logged by then. */
 enum port_excuse {
     EXCUSE_TIMEOUT_REPLY,  /* it got -TIMEOUT, and is no blocking pop */
     EXCUSE_SERVER_FAILED,  /* its server crashed or froze */
@@ -15,6 +15,9 @@ enum port_excuse {
     EXCUSE_SENTINEL_BOUND, /* the sentinels had stopped waiting for the old master */
     EXCUSE_POP_BOUND,      /* a pop had waited a minute for its outcome */
     EXCUSE_SLOW_PIPELINE,  /* during a stop, its pipeline paused or outlasted stop-timeout */
+    /* The master was replaced while it was frozen or cut off, and its client hears of that only
+       after both have resumed their work. */
+    EXCUSE_MISSED_SWITCH,
     EXCUSE_NONE
 };
 
