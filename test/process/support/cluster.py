@@ -308,6 +308,7 @@ class Cluster(launcher.Cluster):
 class Case(unittest.TestCase):
     """A test with a directory of its own; afterwards nothing runs, and no server has complained of
     itself."""
+    KEEPS_CLIENTS = True  # most tests read an outage's errors on one connection
 
     def setUp(self):
         self.directory = tempfile.mkdtemp(prefix="mailraft-")
@@ -326,8 +327,8 @@ class Case(unittest.TestCase):
                 self.assertIsNone(bad, bad and log[bad.start():][:20000])
 
     def cluster(self, count=3, settings="", name="cluster", cluster_id="test"):
-        if "shed-clients" not in settings.lower():
-            settings += "\nshed-clients no\n"  # most tests read an outage's errors on one connection
+        if self.KEEPS_CLIENTS and "shed-clients" not in settings.lower():
+            settings += "\nshed-clients no\n"
         cluster = Cluster(os.path.join(self.directory, name), count, settings, cluster_id)
         self.clusters.append(cluster)
         return cluster
