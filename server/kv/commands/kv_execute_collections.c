@@ -2,7 +2,6 @@
 #include "server/kv/commands/kv_execute_collections.h"
 
 #include "server/kv/kv_due_fields.h"
-#include "server/kv/kv_field_expiry.h"
 #include "server/kv/kv_glob.h"
 #include "server/kv/types/kv_fields.h"
 #include "server/kv/types/kv_score.h"
@@ -97,7 +96,6 @@ void kv_delete_entries(const struct execution *execution, enum kv_type type, con
     i64 deleted = 0;
     if (!kv_open(execution, 0, type, &handle))
         return;
-    kv_expire_named_fields(&handle, execution->arguments + 1, execution->count - 1, 1);
     for (u32 i = 1; i < execution->count && kv_afford_copies(execution->kv, 0); i++) {
         const struct kv_argument *key = &execution->arguments[i];
         if (handle.editing || kv_tree_find(&handle.value.entries, key, NULL, NULL))

@@ -81,6 +81,12 @@ void kv_execute_hsetnx(struct execution *execution)
 
 void kv_execute_hdel(struct execution *execution)
 {
+    struct kv_handle hash;
+    if (kv_level(execution->kv)->hides_due_keys) {
+        if (!kv_open(execution, 0, KV_TYPE_HASH, &hash))
+            return;
+        kv_expire_named_fields(&hash, execution->arguments + 1, execution->count - 1, 1);
+    }
     kv_delete_entries(execution, KV_TYPE_HASH, "hdel");
 }
 

@@ -2,7 +2,6 @@
 #include "server/rules/time/outages.h"
 
 #include "server/rules/time/dates.h"
-#include "server/rules/time/overdue.h"
 
 /* If the first replies disagree by more, the leader waits briefly for the other clocks. */
 enum { AGREEMENT_MS = 1000 };

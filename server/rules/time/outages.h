@@ -39,6 +39,12 @@ static inline bool outages_are_counted(const struct raft *raft)
            raft->configuration.feature >= FEATURE_VOLUME;
 }
 
+/* Whether a tick has hidden what the outage has left. */
+static inline bool overdue_is_hidden(const struct raft *raft, const struct overdue *overdue)
+{
+    return overdue->tick_index != 0 && overdue->tick_index <= raft->last_applied;
+}
+
 /* Whether a new leader still lacks the last anchor or the date. It appends no tick until then. */
 bool outages_delay_ticks(const struct raft *raft, const struct leadership *leadership);
 

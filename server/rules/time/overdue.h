@@ -33,12 +33,6 @@ void overdue_note_poll(const struct raft *raft, struct leadership *leadership, u
 /* Call after a tick was appended. */
 void overdue_note_tick(const struct raft *raft, struct leadership *leadership);
 
-/* Whether a tick has hidden what the outage has left. */
-static inline bool overdue_is_hidden(const struct raft *raft, const struct overdue *overdue)
-{
-    return overdue->tick_index != 0 && overdue->tick_index <= raft->last_applied;
-}
-
 /* Whether reads and writes must wait. */
 bool overdue_holds_commands(const struct raft *raft, const struct leadership *leadership);
 /* The same, with the reason. */
