@@ -185,8 +185,8 @@ struct mailraft_options {
      * in the log, in mailraft_health and by MAILRAFT_EVENT_DIVERGED. */
     bool stop_when_diverged;
 
-    /* RESTORE: how long ago the backup was made. This is subtracted from every TTL and session.
-     * 0: they resume where they were. */
+    /* RESTORE: how long ago the backup was made. This is subtracted from every TTL and session, so
+     * 1 resumes them where they were. 0: the key-value store uses the date in the backup. */
     uint64_t restore_age_ms;
 
     /* Discards the stored state of a `machine` that has one, even another cluster's, and rebuilds

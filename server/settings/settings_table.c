@@ -62,7 +62,7 @@ static const struct config_key keys[] = {
     DURATION("read-lease", RUNTIME, server.read_lease_ns, "0ms", 0, READ_LEASE_NS_MAX),
     WORD("readonly-reads", RUNTIME, clients.readonly_reads, "linearizable", read_words),
     YES_NO("hold-feature-level", RUNTIME, server.holds_feature_level, "no"),
-    YES_NO("ttl-counts-outages", RUNTIME, server.ttl_counts_outages, "no"),
+    YES_NO("ttl-counts-outages", RUNTIME, server.ttl_counts_outages, "yes"),
     DURATION("leader-wait", RUNTIME, server.leader_wait_ns, "2s", 0, 60 * NS_PER_S),
     DURATION("forward-timeout", RUNTIME, server.forward_timeout_ns, "5s", 10 * NS_PER_MS,
              600 * NS_PER_S),

@@ -12,7 +12,6 @@ from fixtures import fixture_cluster, fixture_file
 from wire import Wire
 
 pytestmark = pytest.mark.extended
-COUNTS = "ttl-counts-outages yes\n"
 PAUSES = "ttl-counts-outages no\n"
 PATIENT = "leader-wait 30s\nforward-timeout 30s\n"
 HOUR = 3600
@@ -20,7 +19,7 @@ HOUR = 3600
 
 class Restarts(Case):
     def start(self, count, settings):
-        self.group = self.cluster(count, CALM + PATIENT + (settings or COUNTS)).start()
+        self.group = self.cluster(count, CALM + PATIENT + settings).start()
         return Wire(self, self.group[1])
 
     def restart(self, hours, *options, waiting=None, delay_ms=0):
@@ -205,6 +204,6 @@ class Outages(Restarts):
         set_date(path, time.time() - 2 * HOUR)
         # By default the anchor counts the rest of the 8 hours. An explicit age is the whole age.
         for name, options, hours in ("default", (), 8), ("explicit", ("--subtract-age", "5h"), 5):
-            self.group = self.cluster(1, COUNTS + "leader-wait 30s\n", name=name)
+            self.group = self.cluster(1, "leader-wait 30s\n", name=name)
             self.assertEqual(run(*self.group[1].words("--restore", path, *options))[0], 0)
             self.assertAlmostEqual(self.restart(8)("TTL day"), (24 - hours) * HOUR, delta=300)

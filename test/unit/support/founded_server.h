@@ -12,6 +12,7 @@ UNIT_HELPER struct server_options founded_options(enum server_design design)
 {
     struct server_options options = settings_server_defaults();
     options.design = design;
+    options.ttl_counts_outages = false; /* scripted peers report no clocks */
     options.election_timeout_ns_min = options.leader_wait_ns = options.forward_timeout_ns =
         3600 * NS_PER_S;
     options.election_timeout_ns_max = 3601 * NS_PER_S;
