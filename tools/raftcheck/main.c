@@ -239,18 +239,21 @@ static bool is_jepsen(const struct options *options, enum history_syntax syntax)
     return (suffix != NULL && strcmp(suffix, ".edn") == 0) || syntax != HISTORY_OTHER;
 }
 
+static const char *file_name(const struct options *options)
+{
+    return strcmp(options->file, "-") == 0 ? "standard input" : options->file;
+}
+
 static enum error_code file_read(struct run *run, struct error *error)
 {
-    const char *name = run->options->file;
-    bool standard = strcmp(name, "-") == 0;
+    const char *name = file_name(run->options);
+    bool standard = strcmp(run->options->file, "-") == 0;
     FILE *file = standard ? stdin : fopen(name, "r");
     struct history_reader reader = {
         .go_on = reader_goes_on, .context = run, .memory_max = memory_max(run)};
     if (file == NULL)
         return error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno, "%s",
                                name);
-    if (standard)
-        name = "standard input";
     enum error_code code;
     text_file_skip_bom(file);
     enum history_syntax syntax = history_edn_detect(file);
@@ -329,7 +332,8 @@ static int lists_judge(struct run *run, const struct linearizability_limits *lim
         fprintf(stderr,
                 "raftcheck: %s:%" PRIu32 ": %.*s; --isolation needs reads and unique appends of "
                 "lists (see --help)\n",
-                options->file, result.line, (int)result.text.size, (const char *)result.text.data);
+                file_name(options), result.line, (int)result.text.size,
+                (const char *)result.text.data);
         code = error_exit_code(ERROR_FORMAT);
     }
     isolation_result_deinit(&result);

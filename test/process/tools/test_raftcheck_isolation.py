@@ -83,6 +83,18 @@ def test_a_jepsen_history():
     assert "T2, line 2, client 1, committed: read 2 []; append 1 6" in raftcheck(text, "--isolation", LEVELS[2])[1]
 
 
+def test_transactions_that_do_not_overlap_need_no_process():
+    events = [f"{{:type :{kind} :value [{step}]}}\n" for step in ("[:append 1 5]", "[:r 1 nil]")
+              for kind in ("invoke", "ok")]
+    assert [raftcheck("".join(events), "--isolation", level)[0] for level in LEVELS] == [0, 0, 0, 1]
+    named = events[2].replace("{", "{:process 0 ")
+    for text, why in ((events[0] + events[2], ":process is missing, and transactions overlap"),
+                      (events[0] + named, "only some operations have a :process"),
+                      (named + events[3], ":process is missing")):
+        status, output = raftcheck(text)
+        assert status == 65 and f"standard input:2: {why}\n" in output, output
+
+
 def test_other_histories_need_the_search():
     put = '{"op":"put","k":"y","v":"1","t0":0,"t1":1,"st":"ok"}\n'
     for text, why in (("".join(lines("x+1", "x+1", "x=1,1")), ":2: the same value is appended to this key twice"),
@@ -90,5 +102,5 @@ def test_other_histories_need_the_search():
                       ("".join(lines("x+1")) + put, ":2: the operation is neither a read nor an append")):
         assert raftcheck(text) == (0, "linearizable\n")
         status, output = raftcheck(text, "--isolation", LEVELS[3])
-        assert status == 65 and why in output, output
+        assert status == 65 and "standard input" + why in output, output
     assert raftcheck(put, "--isolation", "repeatable-read")[0] == 64

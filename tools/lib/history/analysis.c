@@ -34,11 +34,11 @@ static const char *misfit_of(const struct operation *operation)
     if (operation->kind == OPERATION_GET)
         return out == NULL || (out->size > 0 && out->data[out->size - 1] == ' ')
                    ? NULL
-                   : "the value that was read is not a list";
+                   : "the value that was read is not a list (in JSON lines, \"1 2 \" or null)";
     if (operation->kind != OPERATION_APPEND)
         return "the operation is neither a read nor an append";
     if (value->size < 2 || memchr(value->data, ' ', value->size) != &value->data[value->size - 1])
-        return "the appended value is not one element";
+        return "the appended value is not one element (in JSON lines, a space ends it: \"3 \")";
     return operation->number_known ? "the append returns a length" : NULL;
 }
 

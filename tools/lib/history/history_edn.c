@@ -33,6 +33,7 @@ struct reader {
     struct buffer scratch; /* the text being built */
     enum keys keys;
     bool seen_key_field[2]; /* whether a single operation without, and with, :key was read */
+    bool is_sequential;     /* the history has transactions without :process */
     u64 time;               /* maps read so far */
     u64 next_index;         /* the lowest :index that may follow */
 };
@@ -322,6 +323,8 @@ static bool read_invocation(struct reader *reader, const struct edn_node *map,
                             const struct text *process, u64 client)
 {
     size_t first = reader->history->count;
+    if (note_of(reader, process)->line != 0 && reader->is_sequential)
+        return fail(reader, ":process is missing, and transactions overlap");
     if (note_of(reader, process)->line != 0) {
         error_set(reader->error, ERROR_FORMAT,
                   "process %" PRIu64 " has not completed its invocation in line %" PRIu32, client,
@@ -355,21 +358,25 @@ static bool read_index(struct reader *reader, const struct edn_node *node)
 static bool read_map(struct reader *reader, const struct edn_node *map)
 {
     const struct edn_parser *parser = &reader->parser;
-    const struct text *name;
-    u64 client;
+    u64 client = 0;
     if (map->kind != EDN_MAP)
         return fail(reader, "expected a map such as {:process 0, :type :invoke, :f :read}");
     const struct edn_node *process = edn_get(parser, map, ":process");
     const struct edn_node *type = edn_get(parser, map, ":type");
-    if (process == NULL)
-        return fail(reader, ":process is missing");
-    if (edn_is(parser, process, ":nemesis") ||
-        (process->kind == EDN_ATOM && parser->text.data[process->offset] == ':'))
+    if (process != NULL &&
+        (edn_is(parser, process, ":nemesis") ||
+         (process->kind == EDN_ATOM && parser->text.data[process->offset] == ':')))
         return true;
-    if (!parse_natural(parser, process, &client))
+    if (reader->time == 0)
+        reader->is_sequential = process == NULL && is_steps(parser, edn_get(parser, map, ":value"));
+    if (reader->is_sequential != (process == NULL))
+        return fail(reader, process == NULL ? ":process is missing"
+                                            : "only some operations have a :process");
+    if (process != NULL && !parse_natural(parser, process, &client))
         return fail(reader, ":process must be a number, or a keyword such as :nemesis");
+    const struct text *name = process == NULL ? history_text(reader->history, "0", 1) : NULL;
     if (!read_index(reader, edn_get(parser, map, ":index")) ||
-        !read_text(reader, process, false, &name))
+        (process != NULL && !read_text(reader, process, false, &name)))
         return false;
     reader->time++;
     if (edn_is(parser, type, ":invoke"))

@@ -6,6 +6,7 @@
  * An invocation is completed by its process's next map: :ok, :fail (did not happen) or :info
  * (unknown, as is a missing completion). The order of the file is the order in time; :time is
  * ignored, and an :index must rise. Processes that are keywords, such as :nemesis, are ignored.
+ * A history of transactions that do not overlap may omit :process throughout.
  *
  * :f is :read or :get, :write or :put or :set, :cas, :append, :delete, or :txn with a value such as
  * [[:r k nil] [:w k 1] [:append k 2]]. nil is an absent key. The key is :key if there is one, and
