@@ -291,7 +291,7 @@ def cas(node, key, old, new):
 
     def test_a_long_report_ends_with_its_verdict(self):
         self.write(ADAPTER)
-        text = self.check(2, ["--least requires 9999", r"inconclusive\n  the load was sufficient: unclear\n$"],
+        text = self.check(2, [r"inconclusive\n  the load was sufficient: unclear\n    .*--least requires 9999.*\n$"],
                           "--least", "9999")
         self.assertNotIn("End of the log", text)
 

@@ -314,7 +314,8 @@ class Verdicts(WithServers):
         fault = Fault("kill", "one", True)
         fault.hit = {70}
         members = [SimpleNamespace(number=number, ended_ns=[]) for number in (5, 70)]
-        cluster = SimpleNamespace(everybody=members, leaderships=lambda: [(fault.began_ns, members[1], 1, True)])
+        cluster = SimpleNamespace(everybody=members, leaderships=lambda: [(fault.began_ns, members[1], 1, True)],
+                                  knows_leader=True)
         drawn = xml.etree.ElementTree.fromstring(picture.svg(SimpleNamespace(
             cluster=cluster, faults=[fault], began_ns=fault.began_ns, healed_ns=fault.began_ns + 1, wall_ns=0), []))
         heights = [float(part.get("y")) for part in drawn if "server 70" in "".join(part.itertext())]

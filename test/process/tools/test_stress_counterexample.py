@@ -24,7 +24,7 @@ def run_with(*verdicts):
     servers = [SimpleNamespace(number=number, address=f"host{number}:1", ended_ns=[]) for number in (1, 2, 3)]
     fault = SimpleNamespace(began_ns=at(2), ended_ns=at(4), words="isolate 3", hit={3})
     return SimpleNamespace(began_ns=BEGAN, healed_ns=at(6), wall_ns=0, faults=[fault], verdicts=verdicts,
-                           cluster=SimpleNamespace(everybody=servers, leaderships=list))
+                           cluster=SimpleNamespace(everybody=servers, leaderships=list, knows_leader=True))
 
 
 class Counterexamples(Case):

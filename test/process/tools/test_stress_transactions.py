@@ -120,14 +120,17 @@ class Model(WithRun):
         code, text = self.until_conclusive(self.target("serializable\ncontrol yes"), *self.WORDS)
         self.assertEqual(code, 1, text)
         self.assertRegex(text, r"T\d before T\d \(anti-dependency\): T\d read key list\d+ as \[.*\], without the \d+ ")
+        self.assertRegex(text, r"isolation: BROKEN\n    not serializable: write skew .*\n")
         seen = browser.look(f"{self.directory}/out/report.html", """
             const all = selector => [...document.querySelectorAll(selector)];
             const words = selector => all(selector).map(one => one.textContent);
+            told.legend = words(".legend")[0];
             told.titles = words("h2");
             told.boxes = words(".cycle .name").map(name => name.split(" ")[0]);
             told.marks = words(".mark title").map(title => title.split(":")[0]).sort();
             told.counts = [all(".arrow").length, all("li").length];""")
         self.assertEqual((seen["titles"], seen["errors"]), (["Anomaly: write skew (G2-item)"], []))
+        self.assertEqual(seen["legend"], "server accepts writes")
         self.assertEqual((seen["marks"], seen["counts"]), (seen["boxes"], [len(seen["boxes"])] * 2))
         self.assertEqual((self.recheck("serializable")[0], self.recheck("snapshot-isolation")[0]), (1, 0))
 
@@ -144,6 +147,21 @@ def transact(data, steps):
         code, text = self.stress(self.target("serializable"), *self.WORDS, "--rounds", "1", "--clients", "1")
         self.assertEqual(code, 2, text)
         self.assertRegex(text, r"promised isolation \| unclear \| \d+ commits, 0 of them in conflict")
+
+    def test_a_run_in_which_only_simple_transactions_commit_is_inconclusive(self):
+        """Without transactions that read and append, snapshot isolation looks serializable."""
+        target = self.target("serializable", '''
+isolated = transact
+def transact(data, steps):
+    if len({step[0] for step in steps}) > 1: raise Conflict()
+    return isolated(data, steps)
+''')
+        for rounds in ("1", "4", "16"):  # a busy host needs longer for enough commits
+            code, text = self.stress(target, *self.WORDS, "--rounds", rounds)
+            if "Run for longer" not in text:
+                break
+        self.assertEqual(code, 2, text)
+        self.assertIn("but only 0 that read one key and appended to another", text)
 
     def test_a_result_for_each_step_is_a_mistake(self):
         code, text = self.stress(self.target("serializable", "def transact(data, steps): return [None] * len(steps)"),

@@ -472,8 +472,10 @@ def publish(options, directory, one):
         print("raftstress: cannot save all results: %s" % problem, file=sys.stderr)
         status = status if is_broken else EXIT_NOT_SAVED
     if options.target:  # its settings and logs push the verdict off the screen
-        note += "\n\n" + "".join([told.title(), *("\n  %s: %s" % verdict[:2] for verdict in one.verdicts
-                                                  if verdict.state in (run.BROKEN, run.UNCLEAR))])
+        note += "\n\n" + told.title()
+        for promise, state, words in one.verdicts:
+            if state in (run.BROKEN, run.UNCLEAR):
+                note += "\n  %s: %s\n    %s" % (promise, state, words.partition("\n")[0])
     print(told.markdown() + note)
     return status
 

@@ -88,8 +88,8 @@ def draw_work(canvas, operations, top):
     canvas.text(0, top + WORK, "operations", "dim")
 
 
-def draw_legend(canvas, y):
-    for place, (kind, words) in enumerate(LEGEND):
+def draw_legend(canvas, y, knows_leader):
+    for place, (kind, words) in enumerate(LEGEND if knows_leader else (("", "server accepts writes"), *LEGEND[1:])):
         x = LEFT + 212 * place
         canvas.parts.append('<rect class="%s" x="%d" y="%d" width="16" height="11"%s/>' % (
             kind, x, y - 10, "" if kind else ' fill="%s"' % TERMS[0]))
@@ -137,7 +137,8 @@ def svg(run, operations, marks=()):
     for server in servers:
         canvas.text(0, lanes[server.number] + LANE - 8, "server %d" % server.number, "dim")
     for number, term, since, until in reigns(run):
-        words = "server %d led%s, %.2f s" % (number, " in term %d" % term if term else "", (until - since) / 1e9)
+        role = "led" if run.cluster.knows_leader else "accepted writes"
+        words = "server %d %s%s, %.2f s" % (number, role, " in term %d" % term if term else "", (until - since) / 1e9)
         canvas.box("", since, until, lanes[number] + 7, LANE - 14, words,
                    TERMS[term % len(TERMS)])
     # The burst of final reads would dwarf the other columns.
@@ -145,7 +146,7 @@ def svg(run, operations, marks=()):
     step = next(s for s in (1, 5, 10, 30, 60, 300, 600, 3600) if canvas.seconds / s <= 20 or s == 3600)
     for second in range(0, int(canvas.seconds) + 1, step):
         canvas.text(canvas.x(canvas.began_ns + second * 10**9), bottom + 14, "%d s" % second, "dim")
-    draw_legend(canvas, bottom + 38)
+    draw_legend(canvas, bottom + 38, run.cluster.knows_leader)
     draw_marks(canvas, marks, lanes, top + LANE * len(servers))
     if marks:
         canvas.text(LEFT, bottom + 58, "\u25c6 an operation of a counterexample, labelled as in its table")

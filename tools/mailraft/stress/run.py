@@ -516,7 +516,7 @@ class Run:
         promise = checks.EFFECTIVE
         if idle or not over:
             return Verdict(promise, UNCLEAR, "; ".join(idle) or "there was none")
-        return Verdict(promise, KEPT, "%d faults" % len(over))
+        return Verdict(promise, KEPT, "%d fault%s" % (len(over), "s" * (len(over) > 1)))
 
     def baseline(self):
         """Operations that were done, a second, before the first fault."""

@@ -11,6 +11,7 @@ KINDS = {"ww": ("appended first", "write dependency"), "wr": ("is seen by", "rea
          "rw": ("does not see", "anti-dependency"), "rt": ("ended before", "real time")}
 GUIDE = ("Each key is a list, and each number is appended to it only once. An arrow leads from a transaction to one "
          "that must come after it. Dots stand for the rest of a long list.")
+DIMMED = "Grey steps play no part in the anomaly."
 
 
 class Member(NamedTuple):
@@ -106,7 +107,7 @@ class Explanation(Finding):
         return lines
 
     def page(self) -> str:
-        parts = [summary.html_table(*self.table()), f"<p>{GUIDE}</p>" if self.examples else ""]
+        parts = [summary.html_table(*self.table()), f"<p>{GUIDE} {DIMMED}</p>" if self.examples else ""]
         for example in self.examples:
             reasons = "".join(f"<li><b>{arrow.title()}:</b> {html.escape(arrow.reason)}</li>"
                               for arrow in example.arrows)

@@ -11,7 +11,7 @@ from mailraft.stress.counterexample import Operation, Step
 from mailraft.stress.transactions.clients import Transaction
 from mailraft.stress.transactions.explanation import Arrow, Example, Explanation, Member
 
-COMMITS_MIN, CONFLICTS_MIN = 100, 20
+COMMITS_MIN, CONFLICTS_MIN, MIXED_MIN = 100, 20, 10
 # The lines of raftcheck's report; see tools/lib/history/anomalies.c.
 MEMBER = re.compile(r"  (T\d+), line (\d+), client \d+, ([^:]+): (.*)")
 ARROW = re.compile(r"  (T\d+) -> (T\d+) \((\w+)\): (.*)")
@@ -28,6 +28,12 @@ def count_conflicts(committed: list[Transaction]) -> int:
             for until in (used, written) if step["op"] == "append" else (used,):
                 until[step["k"]] = max(until[step["k"]], step["t1"])
     return conflicts
+
+
+def count_mixed(committed: list[Transaction]) -> int:
+    """The transactions that read one key and appended to another. Write skew needs them."""
+    return sum(len({step["op"] for step in steps}) > 1 and len({step["k"] for step in steps}) > 1
+               for steps in committed)
 
 
 def parse_example(text: str, operations: list[Operation], servers: dict[str, int]) -> Example:
@@ -68,4 +74,7 @@ def judge(cluster: Any, path: str, transactions: list[Transaction], unread: int)
     if len(committed) < COMMITS_MIN or conflicts < CONFLICTS_MIN:
         return checks.Verdict(checks.ISOLATED, checks.UNCLEAR, f"{counts}; a pass needs {COMMITS_MIN} and "
                               f"{CONFLICTS_MIN}. Run for longer, or raise --clients")
+    if (mixed := count_mixed(committed)) < MIXED_MIN:
+        return checks.Verdict(checks.ISOLATED, checks.UNCLEAR, f"{counts}, but only {mixed} that read one key and "
+                              f"appended to another; a pass needs {MIXED_MIN}. See the errors of transact()")
     return checks.Verdict(checks.ISOLATED, checks.KEPT, Explanation(f"{level}: {counts}", level, levels, []))
