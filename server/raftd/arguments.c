@@ -295,6 +295,15 @@ static u32 parse_id(const char *option, const char *value, const struct argp_sta
     return (u32)id;
 }
 
+static char *parse_design(char *value, const struct argp_state *state)
+{
+    if (strcmp(value, "per-state") != 0 && strcmp(value, "dispatch") != 0 &&
+        strcmp(value, "dispatch-mailbox") != 0 && strcmp(value, "step") != 0)
+        argp_error(state, "--design %s: expected per-state, dispatch, dispatch-mailbox or step",
+                   value);
+    return value;
+}
+
 static error_t parse_option(int key, char *value, struct argp_state *state)
 {
     struct arguments *arguments = state->input;
@@ -354,11 +363,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         arguments->log_file = value;
         return 0;
     case OPTION_DESIGN:
-        if (strcmp(value, "per-state") != 0 && strcmp(value, "dispatch") != 0 &&
-            strcmp(value, "dispatch-mailbox") != 0 && strcmp(value, "step") != 0)
-            argp_error(state, "--design %s: expected per-state, dispatch, dispatch-mailbox or step",
-                       value);
-        arguments->design = value;
+        arguments->design = parse_design(value, state);
         return 0;
     case ARGP_KEY_ARG:
         argp_error(state, "unexpected argument \"%s\"", redact(arguments, value));
