@@ -1,21 +1,24 @@
 /* kv_reads.c - see kv_reads.h. */
 #include "server/kv/kv_reads.h"
 
+#include <string.h>
+
+#include "common/bytes.h"
 #include "common/value.h"
-#include "server/kv/kv_store.h"
+#include "server/kv/kv_origin.h"
 
 #define HEAD ">2\r\n"
 
 enum { HEAD_SIZE = sizeof(HEAD) - 1, REVISION_SIZE = 8, REPORT_BYTES_MAX = 4 * 1024 * 1024 };
 
-void kv_reads_note(struct kv *kv, const struct kv_argument *key)
+void kv_reads_note(struct kv_reads *reads, const struct kv_origin *origin,
+                   const struct kv_argument *key)
 {
-    struct kv_reads *reads = &kv->reads;
-    if (!kv->origin.reports_reads)
+    if (!origin->reports_reads)
         return;
     if (reads->report.size == 0) {
         buffer_append(&reads->report, (const u8[REVISION_SIZE]){0}, REVISION_SIZE);
-        reads->reply_bytes_max = kv->origin.script.reply_bytes;
+        reads->reply_bytes_max = origin->script.reply_bytes;
     }
     reads->has_overflowed |= reads->report.size + sizeof(u32) + key->size > REPORT_BYTES_MAX;
     if (reads->has_overflowed)

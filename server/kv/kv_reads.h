@@ -15,7 +15,7 @@
 
 #include "server/kv/kv.h"
 
-struct kv;
+struct kv_origin;
 
 /* All zeros: no key was noted. */
 struct kv_reads {
@@ -25,7 +25,8 @@ struct kv_reads {
 };
 
 /* Does nothing unless the current command has asked for a report. */
-void kv_reads_note(struct kv *kv, const struct kv_argument *key);
+void kv_reads_note(struct kv_reads *reads, const struct kv_origin *origin,
+                   const struct kv_argument *key);
 /* Adds the noted keys, if any, to the reply that begins at `start`. `answer` may be NULL. */
 void kv_reads_report(struct kv_reads *reads, u64 revision, size_t start, struct buffer *answer);
 

@@ -167,7 +167,7 @@ static void note_reads(const struct kv_script_caller *caller, const struct kv_co
         for (u32 n = 0; is_new && n < u64_min(caller->key_count, COMPARED_MAX); n++)
             is_new = !kv_argument_equals(&caller->keys[n], &arguments[i]);
         if (is_new)
-            kv_reads_note(caller->kv, &arguments[i]);
+            kv_reads_note(&caller->kv->reads, &caller->kv->origin, &arguments[i]);
     }
 }
 

@@ -93,7 +93,7 @@ static bool look_up(struct sort *sort, const struct kv_argument *pattern,
     buffer_append(&sort->name, element->data, element->size);
     buffer_append(&sort->name, found + 1, name.size - star - 1);
     const struct kv_argument key = {sort->name.data, (u32)sort->name.size};
-    kv_reads_note(kv, &key);
+    kv_reads_note(&kv->reads, &kv->origin, &key);
     const struct kv_item *item = kv_find(kv, &key, kv_hash_here(kv, &key));
     if (item == NULL || item->type != (field.size > 0 ? KV_TYPE_HASH : KV_TYPE_STRING))
         return true;
