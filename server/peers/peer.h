@@ -245,7 +245,7 @@ void acceptor_run(void *argument);
 void reader_run(void *argument);
 void writer_run(void *argument);
 
-/* Hands a connection whose hello was accepted to the peer's reader; `version` is the protocol's.
+/* Hands a connection whose hello was accepted to the peer's reader.
  * Thread: the acceptor. */
 void reader_give(struct peer *peer, const struct pending *pending, const struct hello *hello);
 
@@ -261,7 +261,7 @@ void peer_learn_limits_from_reply(struct peer *peer, const struct hello *reply);
 bool peer_send(struct peer *peer, struct message *message);
 
 /* Sends a publication, or queues it. Returns false when it is lost, since too much waits already.
- * It is not when there is nobody to hear it: no connection, an older build, no member. Thread: any.
+ * It is not when there is nobody to hear it: no connection, no member. Thread: any.
  */
 bool peer_publish(struct peer *peer, const struct frame_head *head,
                   const struct publication *publication);

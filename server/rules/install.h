@@ -11,7 +11,6 @@
  * follower has no space for them. The leader keeps them, and returns to them if the transfer is
  * blocked. A follower that has space for neither is offered both in turn.
  *
- *
  * The follower's part of the file is named by the snapshot's last entry, size and checksum. Another
  * name begins another file; the same one goes on where it was, whoever leads by then.
  *

@@ -57,7 +57,7 @@ static const struct {
     {" memory memory-quota ",
      {"delete keys, add memory or correct maxmemory", "runbooks.md#memory-is-full"}},
     {" links link old-logs unheard stuck ",
-     {"check that the peer runs, then the firewall, routes and MTU between the servers",
+     {"check that the peer runs, both logs, and the firewall, routes and MTU between them",
       "monitoring.md#a-link-is-down"}},
     {" thread busy applied ",
      {"check raftctl slowlog, CPU limits and swapping", "monitoring.md#diagnosis"}},
