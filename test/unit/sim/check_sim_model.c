@@ -5,8 +5,9 @@
 #include "common/crc32c.h"
 #include "common/rng.h"
 #include "common/value.h"
+#include "server/kv/kv_removals.h"
 #include "server/kv/kv_transaction.h"
-#include "tools/raftsim/checks/model.h"
+#include "tools/raftsim/checks/model_state.h"
 #include "tools/raftsim/world/inside.h"
 
 static struct model model;
@@ -170,6 +171,99 @@ START_TEST(model_apply__as_the_machine_does)
     buffer_deinit(&answer);
     machine->ops->destroy(machine);
     model_deinit(&model);
+}
+END_TEST
+
+/* ---- WATCH on a missing key ---- */
+
+/* Applies `command` to both, and returns their common answer. */
+static i64 apply_to_both(struct machine *machine, u32 level)
+{
+    const struct machine_context context = {.id = {1, model.now.id.index + 1}, .level = level};
+    struct buffer answer;
+    buffer_init(&answer);
+    machine->ops->apply(machine, &context, command, command_size, &answer);
+    model_pass_time(&model, &context, false);
+    i64 expected = model_apply(&model, command, command_size).number;
+    i64 actual = model_answer_of(answer.data, answer.size, false).number;
+    if (actual != expected) /* a passing assertion is too slow for so many entries */
+        ck_assert_int_eq(actual, expected);
+    buffer_deinit(&answer);
+    return expected;
+}
+
+static void set_and_remove(struct machine *machine, u32 level, const char *key, bool flushes)
+{
+    encode(8, KV_SET, (const char *const[]){key, "1"}, 2);
+    (void)apply_to_both(machine, level);
+    encode(8, flushes ? KV_FLUSHALL : KV_DEL, &key, !flushes);
+    (void)apply_to_both(machine, level);
+}
+
+/* An empty transaction whose WATCH found "k" missing before the first entry. */
+static i64 exec_watching_k(struct machine *machine, u32 level)
+{
+    static const struct kv_limits limits = {1024, 1024, MIB};
+    static const struct buffer no_commands;
+    u8 key[] = {[9] = 1, [13] = 'k'};
+    const struct buffer watched = {.data = key, .size = sizeof(key)};
+    command_size = kv_transaction_size(&watched, &no_commands);
+    kv_transaction_encode(&limits, &watched, &no_commands, command);
+    return apply_to_both(machine, level);
+}
+
+static i64 unsure_answer(u32 level)
+{
+    return level >= FEATURE_DUE_KEYS ? (i64)crc32c(0, "EXECABORT", 9) : MODEL_ABORTED;
+}
+
+START_TEST(watch__sees_a_removal_before_a_flush)
+{
+    for (u32 level = FEATURE_LIVES; level <= FEATURE_NEWEST; level++) {
+        struct machine *machine = kv_create();
+        ck_assert_int_eq(exec_watching_k(machine, level), 0);
+        set_and_remove(machine, level, "k", true);
+        ck_assert_int_eq(exec_watching_k(machine, level), unsure_answer(level));
+        set_and_remove(machine, level, "k", false);
+        set_and_remove(machine, level, "k", true);
+        ck_assert_int_eq(exec_watching_k(machine, level), MODEL_ABORTED);
+        machine->ops->destroy(machine);
+        model_deinit(&model);
+    }
+}
+END_TEST
+
+/* The removal is of "k" itself, or of another key in its group. */
+static void outlast_the_record(u32 level, const char *key, i64 while_named)
+{
+    struct machine *machine = kv_create();
+    set_and_remove(machine, level, key, false);
+    for (u32 i = 1; i < MODEL_NAMED_REMOVALS; i++)
+        set_and_remove(machine, level, "other", false);
+    ck_assert_int_eq(exec_watching_k(machine, level), while_named);
+    set_and_remove(machine, level, "other", false);
+    ck_assert_int_eq(exec_watching_k(machine, level), unsure_answer(level));
+    machine->ops->destroy(machine);
+    model_deinit(&model);
+}
+
+static u64 group_of(const char *key)
+{
+    return kv_removal_name(0, &(struct kv_argument){(const u8 *)key, (u32)strlen(key)}) %
+           KV_REMOVED_GROUPS;
+}
+
+START_TEST(watch__outlasts_the_record_of_removals)
+{
+    char neighbour[16];
+    u32 number = 0;
+    do
+        (void)snprintf(neighbour, sizeof(neighbour), "n%u", number++);
+    while (group_of(neighbour) != group_of("k"));
+    for (u32 level = FEATURE_DUE_KEYS - 1; level <= FEATURE_DUE_KEYS; level++) {
+        outlast_the_record(level, "k", MODEL_ABORTED);
+        outlast_the_record(level, neighbour, 0);
+    }
 }
 END_TEST
 

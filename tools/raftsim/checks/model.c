@@ -150,10 +150,11 @@ static bool watched_key_changed(struct model *model, const u8 *at, const u8 *end
                              model_has_passed(model, model_first_field_ms(item, true, 0), true);
         if (at[WATCH_EXISTED] != 0 && (!exists || has_due_field))
             return true;
-        u64 removed = u64_max(item->removed, model->removed[model_group(item)]);
+        u64 removed = u64_max(item->removal.written, model->removed[model_group(item)]);
         u64 modified = item->value != NULL ? item->modified : u64_max(model->cleared, removed);
+        bool is_named = model->named_count - item->removal.number <= MODEL_NAMED_REMOVALS;
         bool is_sure = model->now.level < FEATURE_DUE_KEYS || item->value != NULL ||
-                       item->named_removal > load_u64(at);
+                       (is_named && item->removal.written > load_u64(at));
         if (modified > load_u64(at) && is_sure)
             return true;
         *is_unsure |= modified > load_u64(at);

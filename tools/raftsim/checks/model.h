@@ -8,13 +8,19 @@
 
 #include "server/kv/kv.h"
 
-enum { MODEL_KEY_GROUPS = 4096, MODEL_USERS_MAX = 8 };
+enum { MODEL_KEY_GROUPS = 4096, MODEL_NAMED_REMOVALS = 16384, MODEL_USERS_MAX = 8 };
 
 /* A fingerprint of a reply. */
 struct model_answer {
     bool refused; /* the reply is an error */
     i64 number;   /* an integer itself; 0 for OK; -1 for null; a checksum of a string or an error
                      code; an array's elements combined by model_answer_add */
+};
+
+struct model_removal {
+    u64 written; /* a WATCH from before this index has missed a change */
+    u64 number;  /* of earlier removals by name */
+    u32 group;
 };
 
 struct model_item {
@@ -32,11 +38,10 @@ struct model_item {
     struct model_consumer_group *group; /* of a stream, in one allocation; NULL: none */
     u64 revision;                       /* index of the entry that wrote the value */
     u64 modified;                       /* the same for the value or the expiry */
-    u64 removed;       /* of an absent key: a WATCH from before this index has missed a change */
-    u64 named_removal; /* the same from FEATURE_LIBRARIES on, when the store records the name */
-    u64 end_ns;        /* expiry in log time; 0: none */
-    u64 date_ms;       /* expiry date; 0: none */
-    u64 session;       /* that the key is bound to; 0: none */
+    struct model_removal removal; /* the latest that the store recorded by name; outlasts a flush */
+    u64 end_ns;                   /* expiry in log time; 0: none */
+    u64 date_ms;                  /* expiry date; 0: none */
+    u64 session;                  /* that the key is bound to; 0: none */
 };
 
 struct model_reply {
@@ -76,9 +81,11 @@ struct model {
     struct quota quota; /* logged by the leader; the caller sets it */
 
     /* Before FEATURE_LIBRARIES, a removal aborts a WATCH on any missing key of its group. Later
-     * ones do so only after 16,384 more (server/kv/kv_removals.h), which no simulated WATCH sees.
-     */
-    u64 removed[MODEL_KEY_GROUPS]; /* index of the latest removal */
+     * ones do so only after MODEL_NAMED_REMOVALS more (server/kv/kv_removals.h). */
+    struct model_removal *named; /* a ring, by number; lacks the keys of the port's clients */
+    u64 named_capacity;
+    u64 named_count;               /* including those that have left the ring */
+    u64 removed[MODEL_KEY_GROUPS]; /* the greatest `written` that is not in the ring */
     u64 cleared;                   /* index of the latest FLUSHALL that removed a key */
 
     struct model_session *sessions; /* by rising ID */

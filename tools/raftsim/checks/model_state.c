@@ -174,20 +174,31 @@ static void drop_value(struct model *model, struct model_item *item)
     model->used_bytes -= logical_size(item);
     sim_free(item->value);
     sim_free(item->group);
-    *item = (struct model_item){.key = item->key, .key_size = item->key_size, .hash = item->hash};
+    *item = (struct model_item){
+        .key = item->key, .key_size = item->key_size, .hash = item->hash, .removal = item->removal};
+}
+
+static void record_by_name(struct model *model, struct model_item *item)
+{
+    u64 written = model->now.level >= FEATURE_DUE_KEYS ? item->modified : model->now.id.index;
+    u64 at = model->named_count % MODEL_NAMED_REMOVALS;
+    model->named = sim_grow(model->named, &model->named_capacity, at, sizeof(*model->named));
+    struct model_removal *slot = &model->named[at];
+    if (model->named_count >= MODEL_NAMED_REMOVALS)
+        model->removed[slot->group] = u64_max(model->removed[slot->group], slot->written);
+    item->removal = (struct model_removal){written, model->named_count++, model_group(item)};
+    *slot = item->removal;
 }
 
 bool model_remove(struct model *model, struct model_item *item)
 {
     if (item->value == NULL)
         return false;
-    u64 removed = model->now.level >= FEATURE_DUE_KEYS ? item->modified : model->now.id.index;
-    drop_value(model, item);
-    item->removed = removed;
     if (model->now.level < FEATURE_LIBRARIES)
         model->removed[model_group(item)] = model->now.id.index;
     else
-        item->named_removal = removed;
+        record_by_name(model, item);
+    drop_value(model, item);
     note_change(model, item);
     return true;
 }
@@ -271,5 +282,6 @@ void model_deinit(struct model *model)
         sim_free(model->sessions[i].replies);
     sim_free(model->items);
     sim_free(model->sessions);
+    sim_free(model->named);
     memset(model, 0, sizeof(*model));
 }
