@@ -694,6 +694,9 @@ struct kv_instant {
     i64 date_ms;
 };
 struct kv_instant kv_instant_of(const struct kv *kv);
+/* The kv_life.due_ms for a command's expiry date. If the clocks were set back during a backlog,
+ * kv->passed would hide some future dates, so those become TTLs. */
+u64 kv_due_of_date(const struct kv *kv, i64 date);
 struct kv_due_option;
 /* When a key ends whose option is this; `item` is what it has now, or NULL. Returns false when that
  * time has come already: then there is no such key. */

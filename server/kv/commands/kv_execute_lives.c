@@ -69,6 +69,12 @@ static i64 log_time_of(const struct kv *kv, i64 date)
     return due_ms > 0 ? due_ms : 1;
 }
 
+u64 kv_due_of_date(const struct kv *kv, i64 date)
+{
+    u64 due_ms = kv_due_at_date((u64)date);
+    return date > date_ms(kv) && kv_has_passed(kv, due_ms) ? (u64)log_time_of(kv, date) : due_ms;
+}
+
 /* When the item ends; with a session: when that does if nobody uses it until then. */
 static i64 due_time(const struct kv *kv, const struct kv_item *item)
 {
@@ -104,7 +110,7 @@ bool kv_due_of(const struct kv *kv, const struct kv_due_option *option, const st
         if (!kv->origin.extended ||
             !kv_time_parse(option->time, option->kind == KV_DUE_EXAT, &ms) || ms <= date_ms(kv))
             return false;
-        *due_ms = kv_due_at_date((u64)ms);
+        *due_ms = kv_due_of_date(kv, ms);
         return true;
     }
     UNREACHABLE();
@@ -137,7 +143,7 @@ static void expire(struct execution *execution, enum kv_command command)
         kv_remove(kv, place.item, place.hash);
     else if (done)
         kv_set_due(kv, place.hash, place.item,
-                   dated ? kv_due_at_date((u64)options.ms) : (u64)due_ms);
+                   dated ? kv_due_of_date(kv, options.ms) : (u64)due_ms);
 }
 
 void kv_execute_expire(struct execution *execution)

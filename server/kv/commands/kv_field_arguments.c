@@ -42,7 +42,8 @@ static bool parse_time(const struct execution *execution, u32 argument, struct k
                     command_name(execution));
         return false;
     }
-    call->due_ms = (dated ? KV_DUE_DATED : (u64)now.log_ms) + (u64)(time * unit_ms);
+    call->due_ms = dated ? kv_due_of_date(execution->kv, time * unit_ms)
+                         : (u64)now.log_ms + (u64)(time * unit_ms);
     call->is_past = time * unit_ms <= (dated ? now.date_ms : 0);
     return true;
 }

@@ -177,7 +177,25 @@ START_TEST(date__of_a_tick_is_kept_only_while_something_is_due_by_it)
     ck_assert_uint_ne(store->ops->digest(store), digest);
     while (store->ops->due_date_ms(store) != 0)
         tick(1, DATE_MS - 1);
+    ck_assert_uint_eq(kv_of(store)->passed.date_ms, 0);
     EXPECT("set k 2 pxat 6000;get k", "$1 2");
+    close_store();
+}
+END_TEST
+
+START_TEST(date__in_the_future_outlasts_a_backlog_from_a_clock_that_was_ahead)
+{
+    start(FEATURE_NEWEST);
+    (void)pipeline("set aN 1 pxat 5000", BACKLOG);
+    tick(1, HOUR_MS);
+    EXPECT("set lock first nx pxat 6000;set lock second nx pxat 6000", "_");
+    EXPECT("set k 1;pexpireat k 6000;hsetex h pxat 6000 fields 1 f 1", ":1");
+    reload_store(4096);
+    while (store->ops->due_date_ms(store) != 0)
+        tick(0, 1);
+    EXPECT_EXEC("get lock;pexpiretime k;hpexpiretime h fields 1 f", "*3 $5 first :6000 *1 :6000");
+    tick(6000, 6000);
+    EXPECT("exists lock k h", ":0");
     close_store();
 }
 END_TEST

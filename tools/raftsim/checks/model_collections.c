@@ -286,6 +286,10 @@ static void set_due(const struct access *access, const struct kv_argument *name,
     field->due_ms = due_ms;
     field->dated =
         access->call->code == KV_HPEXPIREAT || kv_word_is(&access->call->arguments[1], "pxat");
+    if (field->dated && is_due(access->model, field)) { /* the clocks were set back */
+        field->due_ms = log_ms(access->model) + due_ms - access->call->wall_us / 1000;
+        field->dated = false;
+    }
     field->order[1] = 0;
     for (u32 i = 0; i < sizeof(u64); i++)
         field->order[1] = field->order[1] << 8 | (i < name->size ? name->data[i] : 0);

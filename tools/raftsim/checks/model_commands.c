@@ -109,6 +109,10 @@ static struct model_answer set(struct model *model, const struct model_call *cal
         (void)model_remove(model, item);
         return model_number(MODEL_OK);
     }
+    if (model_has_passed(model, date_ms, true)) { /* the clocks were set back */
+        end_ns = expiry_after(model, date_ms - call->wall_us / 1000);
+        date_ms = 0;
+    }
     model_write(model, item, 0, &call->arguments[1]);
     model_set_expiry(model, item, end_ns, session);
     item->date_ms = date_ms;
