@@ -285,13 +285,18 @@ static u64 recovery_index(const struct making *making, u64 last_index)
     return index;
 }
 
+static bool read_stored_date(const struct making *making, struct backup_date *date)
+{
+    return backup_date_read(making->from, date) && date->is_stored;
+}
+
 /* What to subtract from TTLs and sessions. By default, the first leader then subtracts any further
  * time since the backup's anchor (rules/time/outages.h). */
 static u64 age_of_backup_ms(const struct making *making)
 {
     struct backup_date date;
     if (making->age_ms != 0 || making->empty->ops->anchor == NULL ||
-        !backup_date_read(making->from, &date) || !date.is_stored)
+        !read_stored_date(making, &date))
         return making->age_ms;
     u64 now_ms = clock_wall_ns() / NS_PER_MS;
     return now_ms - u64_min(now_ms, date.date_ms);
@@ -302,6 +307,17 @@ static bool must_drop_anchor(const struct making *making, const struct machine *
 {
     return making->age_ms != 0 && machine->ops->anchor != NULL &&
            machine->ops->anchor(machine).date_ms != 0;
+}
+
+/* Whether the backup has TTLs or sessions, and nothing gives their age. */
+static bool lacks_age(const struct making *making, const struct machine *machine)
+{
+    struct backup_date date;
+    if (making->age_ms != 0 || machine->ops->anchor == NULL || read_stored_date(making, &date))
+        return false;
+    bool counts_from_anchor = making->settings->values.server.ttl_counts_outages &&
+                              machine->ops->anchor(machine).date_ms != 0;
+    return !counts_from_anchor && machine->ops->due_ns(machine) != 0;
 }
 
 static enum error_code restore_tried(struct making *making, struct vfs *from, const char *name,
@@ -350,6 +366,11 @@ static enum error_code restore_tried(struct making *making, struct vfs *from, co
     if (code == ERROR_NONE && age_ms >= 1000)
         buffer_append_format(making->told, "Every TTL and session is shortened by %" PRIu64 " s.\n",
                              age_ms / 1000);
+    if (code == ERROR_NONE && lacks_age(making, backup->machine))
+        buffer_append_format(making->told,
+                             "Warning: %s stores no date, so TTLs and sessions resume where they "
+                             "were. To shorten them, restore again with --subtract-age.\n",
+                             making->from);
     return code;
 }
 

@@ -207,3 +207,12 @@ class Outages(Restarts):
             self.group = self.cluster(1, "leader-wait 30s\n", name=name)
             self.assertEqual(run(*self.group[1].words("--restore", path, *options))[0], 0)
             self.assertAlmostEqual(self.restart(8)("TTL day"), (24 - hours) * HOUR, delta=300)
+
+    def test_a_restore_warns_if_the_age_is_unknown(self):
+        self.start(1, PAUSES)("SET code 1 EX 600")
+        path = os.path.join(self.directory, "backup")
+        self.assertEqual(run(RAFTCTL, "--config", self.group.config, "backup", path)[0], 0)
+        for name, date, options in ("dated", time.time(), ()), ("aged", 0, ("--subtract-age", "0s")), ("undated", 0, ()):
+            set_date(path, date)
+            status, output = run(*self.cluster(1, name=name)[1].words("--restore", path, *options))
+            self.assertEqual((status, "resume where they were" in output), (0, name == "undated"), output)
