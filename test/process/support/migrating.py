@@ -41,11 +41,16 @@ def fill(port):
 
 def groups_of(client, key):
     stream = client.xinfo_stream(key)
+    groups = client.xinfo_groups(key)
+    for group in groups:
+        # Redis 7.0 counts trimmed entries in the lag, unlike Redis 8 and mailraft.
+        if not client.xrange(key, "-", group["last-delivered-id"], 1) and stream["entries-added"] > stream["length"]:
+            del group["lag"]
     return [(group, [stream[name] for name in ("entries-added", "max-deleted-entry-id", "last-generated-id")],
              [consumer["name"] for consumer in client.xinfo_consumers(key, group["name"])],
              [{**row, "time_since_delivered": round(row["time_since_delivered"] / HOUR_MS)}
               for row in client.xpending_range(key, group["name"], "-", "+", 10000)])
-            for group in client.xinfo_groups(key)]
+            for group in groups]
 
 
 def contents(port):

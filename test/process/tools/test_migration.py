@@ -38,6 +38,16 @@ class Import(Migration):
         self.assert_result(self.run_import("--prune"), 0, "1 keys exist only in the cluster; they were deleted")
         self.assertEqual(contents(self.one.port), contents(self.redis_port))
 
+    def test_a_group_that_trimming_has_overtaken(self):
+        source = connect(self.redis_port)
+        for _ in range(6):
+            source.xadd("jobs", {"f": "v"})
+        source.pipeline().xgroup_create("jobs", "g", "0").xreadgroup("g", "c", {"jobs": ">"}, 1).execute()
+        source.xtrim("jobs", 2, approximate=False)
+        self.assert_result(self.run_import(), 0)
+        self.assertEqual(contents(self.one.port), contents(self.redis_port))
+        self.assertEqual(connect(self.one.port).xinfo_groups("jobs")[0]["lag"], 2)
+
     def test_hyperloglogs_keep_counting(self):
         source = connect(self.redis_port)
         for key, count in ("sparse", 100), ("dense", 20000):
