@@ -212,7 +212,7 @@ class Outages(Restarts):
         self.start(1, PAUSES)("SET code 1 EX 600")
         path = os.path.join(self.directory, "backup")
         self.assertEqual(run(RAFTCTL, "--config", self.group.config, "backup", path)[0], 0)
-        for name, date, options in ("dated", time.time(), ()), ("aged", 0, ("--subtract-age", "0s")), ("undated", 0, ()):
+        for name, date, *options in ("dated", time.time()), ("aged", 0, "--subtract-age", "0s"), ("undated", 0):
             set_date(path, date)
             status, output = run(*self.cluster(1, name=name)[1].words("--restore", path, *options))
             self.assertEqual((status, "resume where they were" in output), (0, name == "undated"), output)
