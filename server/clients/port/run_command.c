@@ -226,6 +226,15 @@ static enum dispatched dispatch_denied(struct clients *clients, struct connectio
     return DISPATCH_DONE;
 }
 
+/* Pub/sub gets no error, for the reasons of dispatch_shed. */
+static bool closes_unconfirmed(struct clients *clients, const struct connection *connection,
+                               const struct local_command *local)
+{
+    return clients->tunables.sheds_clients && !clients->access.guarded && local != NULL &&
+           strcmp(local->group, "pubsub") == 0 && connection->transaction == NULL &&
+           login_has_caught_up(clients);
+}
+
 /* Returns true if the command may run now; otherwise `*result` is what has become of it. */
 static bool confirm_login(struct clients *clients, struct connection *connection,
                           const struct kv_command_info *info, const struct local_command *local,
@@ -244,9 +253,16 @@ static bool confirm_login(struct clients *clients, struct connection *connection
         login->is_confirmed |= !login->check.failed;
         /* A subscriber receives nothing before login_has_caught_up. */
         if (!login->check.failed ||
-            (!clients->access.guarded && command_has(local, LOCAL_SUBSCRIBED)))
+            (!clients->access.guarded && command_has(local, LOCAL_SUBSCRIBED) &&
+             !login_has_caught_up(clients)))
             return true;
         why = login->check.why;
+    }
+    if (login_is_waived(clients, connection, local))
+        return true;
+    if (closes_unconfirmed(clients, connection, local)) {
+        *result = DISPATCH_END;
+        return false;
     }
     fail_watch(connection, info);
     *result =

@@ -41,7 +41,7 @@ enum local_flag {
     LOCAL_NO_DATA = 16, /* it exposes no data */
     LOCAL_APPLIED_DATA =
         32,              /* it exposes only applied state, and that state has no access control */
-    LOCAL_OWN_DATA = 64, /* it asks no other server, and this one has caught up and found none */
+    LOCAL_OWN_DATA = 64, /* it asks no other server (login_is_waived) */
 
     LOCAL_IN_MULTI = 128, /* as LOCAL_INSTANT inside MULTI, but timed outside */
     LOCAL_ADMIN = 256,    /* an admin port has it; it must not reach the state machine */

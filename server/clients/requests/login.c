@@ -110,6 +110,18 @@ static bool stays_confirmed(const struct clients *clients, const struct connecti
     return is_pubsub && !revocation_stops_pubsub(clients);
 }
 
+bool login_is_waived(struct clients *clients, const struct connection *connection,
+                     const struct local_command *local)
+{
+    if (clients->access.guarded || !command_has(local, LOCAL_OWN_DATA) ||
+        !login_has_caught_up(clients))
+        return false;
+    bool needs_quorum = clients->tunables.sheds_clients && strcmp(local->group, "pubsub") == 0;
+    bool is_outdated = clients->access.changes < clients->users.outdated_until;
+    return connection->login.is_confirmed ||
+           (clients->shedding.failing_since_ns != 0 && !needs_quorum && !is_outdated);
+}
+
 bool login_is_due(struct clients *clients, const struct connection *connection,
                   const struct local_command *local, const struct kv_argument *arguments, u32 count)
 {
@@ -144,8 +156,7 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
         return false;
     if (clients->access.guarded)
         return true;
-    return !command_has(local, LOCAL_APPLIED_DATA) &&
-           !(command_has(local, LOCAL_OWN_DATA) && login_has_caught_up(clients));
+    return !command_has(local, LOCAL_APPLIED_DATA) && !login_is_waived(clients, connection, local);
 }
 
 static bool rejects(const struct access *access, const struct kv_argument *name,
@@ -222,6 +233,7 @@ bool login_check_users(struct clients *clients, struct connection *connection)
     }
     if (suspension->step == STEP_USERS_VERSION &&
         version != kv_users_version(access->is_of_log ? access->users : NULL)) {
+        clients->users.outdated_until = access->changes + 1;
         suspension_submit(clients, connection, STEP_USERS_BARRIER,
                           (struct submission){.class = COMMAND_READ}); /* an empty read */
         return false;
@@ -229,6 +241,7 @@ bool login_check_users(struct clients *clients, struct connection *connection)
     login->check = (struct command_outcome){0};
     login->checked_at = suspension->received;
     clients->users.were_current = true;
+    clients->users.outdated_until = 0;
     revocation_note_check(clients, suspension->began_ns);
     return true;
 }

@@ -104,6 +104,7 @@ struct drain_state {
 struct users_state {
     _Atomic bool is_protected;     /* clients_protect */
     bool were_current;             /* at some time since the start (login.h) */
+    u64 outdated_until;            /* known to be outdated while access.changes is lower */
     _Atomic bool password_differs; /* requirepass is not the password in the log */
     u32 differing;                 /* `user` lines that the log contradicts */
     u64 seed_ns;                   /* when requirepass may next be submitted */

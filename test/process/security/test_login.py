@@ -35,7 +35,7 @@ class OutdatedServer(Logins):
             self.assertEqual(subscriber("SUBSCRIBE news"), ["subscribe", "news", 1])
             other = next(one for one in cluster.servers if one not in (server, self.leader))
             wait_for_log(server, "connection from server %d" % other.number, server.log().rindex("log recovered"))
-            wait_until("it has the password", lambda: Wire(self, other, "new")("PUBLISH news secret") == 0)
+            wait_until("it has the password", lambda: Wire(self, other, "new")("PUBLISH news secret") in (0, 1))
         self.ok("CONFIG", "SET", "fault", "")
         if how == "restarted":
             self.assertEqual(subscriber.read(), "")
@@ -73,6 +73,31 @@ class OutdatedServer(Logins):
         wait_until("the login waits for the new table of users", waits_to_catch_up)
         self.ok("CONFIG", "SET", "fault", "")
         wait_until("the login is revoked", lambda: revoked("GET secret").startswith("-NOAUTH"))
+
+    def miss_the_first_password(self, settings):
+        """Returns a follower that keeps its leader but receives no entries."""
+        cluster = self.start(3, settings="leader-wait 50ms\nforward-timeout 500ms\n" + settings)
+        server = cluster.followers()[0]
+        earlier = Wire(self, server)
+        wait_until("it serves", lambda: Wire(self, server)("GET secret") == "42")
+        self.assertEqual(earlier("CONFIG SET election-timeout 50s..60s"), "+OK")
+        self.assertEqual(earlier("SUBSCRIBE news"), ["subscribe", "news", 1])
+        self.ok("CONFIG", "SET", "fault", "%d loss=100%% only=append" % server.number)
+        self.ok("ACL SETUSER default resetpass >new")
+        self.admin("PUBLISH news still")
+        self.assertEqual(earlier.read(), ["message", "news", "still"])  # as in Redis, it stays logged in
+        return server
+
+    def test_a_follower_that_missed_the_first_password_refuses_pubsub_and_its_log(self):
+        server = self.miss_the_first_password("shed-clients no\n")
+        wait_until("it has asked the leader", lambda: "has not caught up" in Wire(self, server)("GET secret"))
+        for command in "SUBSCRIBE news", "PUBLISH news forged", "PUBSUB CHANNELS", "RAFT.LOG 1 9999":
+            self.assertRegex(str(Wire(self, server)(command)), "^-(BUSY|CLUSTERDOWN)", command)
+
+    def test_with_shedding_it_closes_the_pubsub_connection(self):
+        server = self.miss_the_first_password("shed-clients yes\n")
+        for command in "PSUBSCRIBE *", "PUBLISH news forged":
+            self.assertEqual(Wire(self, server)(command), "", command)
 
     def test_a_valid_login_survives_and_its_failed_watch_aborts_exec(self):
         cluster = self.cluster(2, "leader-wait 50ms\n")
