@@ -342,6 +342,52 @@ class OtherClusters(Archives):
         self.assertGreater(cluster[1].info()["raft_log_first_index"], last[0] + 1)
         self.assert_refused(cluster, last)
 
+    def compact_past(self, server, index):
+        fill(server, 8 * 1024)
+        server.client().execute_command("RAFT.SNAPSHOT")
+        segments = pathlib.Path(server.data, "log")
+        wait_until("compaction", lambda: server.info()["raft_log_first_index"] > index + 100 and
+                   len(list(segments.glob("*.seg"))) < 8)
+
+    def rotate_out(self, cluster, base):
+        archiver = self.follow(cluster, "--keep", "1")
+        wait_until("rotation", lambda: not base.exists())
+        archiver.kill()
+        archiver.wait()
+
+    def test_rotation_spares_the_history_before_a_rollback_that_looks_like_a_gap(self):
+        cluster = self.cluster(1, SMALL_LOG).start()
+        server = cluster[1]
+        server.kill()
+        shutil.copytree(server.data, self.top / "copy")
+        self.restart(cluster, 1)
+        archiver = self.follow(cluster)
+        last = self.archived(server)
+        archiver.kill()
+        archiver.wait()
+        server.kill()
+        shutil.rmtree(server.data)
+        shutil.copytree(self.top / "copy", server.data)
+        self.restart(cluster, 3)
+        self.compact_past(server, last[0])
+        self.rotate_out(cluster, self.bases()[0])
+        kept = list(self.archive.glob("through-*"))
+        self.assertEqual(len(kept), 1)
+        self.assertIn("a rollback cannot be ruled out", self.printed())
+        self.assert_recovers(last, source=kept[0])
+
+    def test_a_gap_without_a_restart_keeps_nothing(self):
+        cluster = self.cluster(1, SMALL_LOG).start()
+        wait_until("a whole second", lambda: cluster[1].client().info("server")["uptime_in_seconds"] >= 2)
+        archiver = self.follow(cluster)
+        last = self.archived(cluster[1])
+        archiver.kill()
+        archiver.wait()
+        self.compact_past(cluster[1], last[0])
+        self.rotate_out(cluster, self.bases()[0])
+        self.assertIn("gap in", self.printed())
+        self.assertEqual(list(self.archive.glob("through-*")), [])
+
 
 class Gaps(Archives):
     def test_a_gap_is_reported_and_followed_by_a_base(self):

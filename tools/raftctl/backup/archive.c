@@ -1,9 +1,11 @@
 /* archive.c - see archive.h. */
 #include "tools/raftctl/backup/archive.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "common/memory.h"
 #include "server/machine/adapter.h"
@@ -253,6 +255,31 @@ enum error_code archive_resume(struct vfs *vfs, const struct archive *archive,
 }
 
 /* ---- rotation ---- */
+
+static enum error_code link_into(const struct vfs *vfs, const char *directory, const char *name,
+                                 struct error *error)
+{
+    char from[PATH_MAX];
+    char to[PATH_MAX];
+    (void)snprintf(from, sizeof(from), "%s/%s", vfs->root, name);
+    (void)snprintf(to, sizeof(to), "%s/%s/%s", vfs->root, directory, name);
+    if (link(from, to) == 0 || errno == EEXIST)
+        return ERROR_NONE;
+    return error_set_errno(error, vfs_error_code(errno), errno, "link %s", to);
+}
+
+enum error_code archive_preserve(struct vfs *vfs, const struct archive *archive, const char *name,
+                                 struct error *error)
+{
+    enum error_code code = error_forgive(error, vfs_make_directory(vfs, name, error), ERROR_EXISTS);
+    for (size_t i = 0; i < archive->base_count && code == ERROR_NONE; i++)
+        code = link_into(vfs, name, archive->bases[i].path, error);
+    for (size_t i = 0; i < archive->file_count && code == ERROR_NONE; i++)
+        code = link_into(vfs, name, archive->files[i].name, error);
+    if (code == ERROR_NONE)
+        code = vfs_sync_directory(vfs, name, error);
+    return code == ERROR_NONE ? vfs_sync_directory(vfs, ".", error) : code;
+}
 
 enum error_code archive_trim(struct vfs *vfs, const struct archive *archive, struct error *error)
 {

@@ -45,6 +45,11 @@ WARN_UNUSED enum error_code archive_resume(struct vfs *vfs, const struct archive
                                            struct archive_writer *writer, u64 *next,
                                            struct error *error);
 
+/* Hard-links all files into the subdirectory `name`, which becomes an archive that is never
+ * rotated. No log file may be open. A repeat completes an interrupted call. */
+WARN_UNUSED enum error_code archive_preserve(struct vfs *vfs, const struct archive *archive,
+                                             const char *name, struct error *error);
+
 /* Removes the log files that end before the oldest base. */
 WARN_UNUSED enum error_code archive_trim(struct vfs *vfs, const struct archive *archive,
                                          struct error *error);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/clock.h"
 #include "common/memory.h"
 
 enum { READ_BYTES = 1024 * 1024 };
@@ -114,6 +115,20 @@ static enum error_code read_status(struct archive_feed *feed, struct error *erro
     target_take_info(&feed->server, reply->text);
     answer_free(reply);
     return ERROR_NONE;
+}
+
+bool archive_feed_has_run_since(struct archive_feed *feed, u64 wall_ms)
+{
+    static const char *const words[] = {"INFO", "server"};
+    static const char field[] = "\nuptime_in_seconds:";
+    struct answer *reply;
+    struct error ignored = {0};
+    if (ask_on(feed->connection, &feed->server, 2, words, &reply, &ignored) != ERROR_NONE)
+        return false;
+    const char *line = reply->text != NULL ? strstr(reply->text, field) : NULL;
+    u64 uptime_s = line != NULL ? strtoull(line + strlen(field), NULL, 10) : 0;
+    answer_free(reply);
+    return uptime_s * NS_PER_S + wall_ms * NS_PER_MS >= clock_wall_ns();
 }
 
 /* A leader whose term is below the archive's is either deposed or rolled back. A deposed one cannot

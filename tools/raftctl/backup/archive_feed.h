@@ -34,6 +34,9 @@ WARN_UNUSED enum error_code archive_feed_refresh(struct archive_feed *feed, u64 
                                                  const struct archive_end *end,
                                                  struct error *error);
 
+/* Whether the server's process is known to have run since that time on this host's wall clock. */
+bool archive_feed_has_run_since(struct archive_feed *feed, u64 wall_ms);
+
 /* Replaces `records` with verified, final entries from `first` on; with none if the server has
  * compacted that one. Errors: ERROR_UNAVAILABLE, and ERROR_MISMATCH if they cannot follow `end`. */
 WARN_UNUSED enum error_code archive_feed_read(struct archive_feed *feed, u64 first,

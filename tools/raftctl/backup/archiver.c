@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "common/backup_date.h"
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/notify_socket.h"
@@ -38,6 +39,7 @@ struct archiver {
     u64 next;            /* the first entry that is not archived; 0: not chosen yet */
     u64 base_needed;     /* a new base must reach this entry, as after a gap; 0: one does */
     u64 current_wall_ns; /* writes acknowledged before this time are archived */
+    u64 doubted;         /* the last entry for which preserve_if_in_doubt has decided */
     bool started;        /* a server has accepted the archiver */
     server_id failed;    /* whose feed failed last */
     bool is_log_full;    /* the last append lacked space */
@@ -97,6 +99,48 @@ static enum error_code note_base(struct archiver *archiver, struct error *error)
     }
     archive_deinit(&archive);
     return code == ERROR_NONE ? archive_writer_close(&archiver->writer, error) : code;
+}
+
+/* A rollback restarts the servers. */
+static bool may_be_rolled_back(struct archiver *archiver, const struct archive *archive)
+{
+    char path[PATH_MAX];
+    struct backup_date date;
+    (void)snprintf(path, sizeof(path), "%s/%s", archiver->vfs->root,
+                   archive->bases[archive->base_count - 1].path);
+    return !backup_date_read(path, &date) || !date.is_stored ||
+           !archive_feed_has_run_since(&archiver->feed, date.date_ms);
+}
+
+/* Once the archive's last entry is compacted, a rollback can look like a gap. The archive then has
+ * the only copy of the undone writes, so rotation must not delete it. */
+static enum error_code preserve_if_in_doubt(struct archiver *archiver, struct error *error)
+{
+    u64 last = archiver->writer.end.last.index;
+    if (!archiver->feed.unverified || archiver->job->keep == 0 || archiver->doubted == last)
+        return ERROR_NONE;
+    struct archive archive = {0};
+    char name[ARCHIVE_NAME_SIZE];
+    (void)snprintf(name, sizeof(name), "through-%" PRIu64, last);
+    enum error_code code = archive_list(archiver->vfs, &archive, error);
+    if (code == ERROR_NONE && archive.base_count > 0 && may_be_rolled_back(archiver, &archive)) {
+        code = archive_writer_close(&archiver->writer, error);
+        if (code == ERROR_NONE)
+            code = archive_preserve(archiver->vfs, &archive, name, error);
+        if (code == ERROR_NONE)
+            (void)fprintf(stderr,
+                          "raftctl: warning: %s has restarted and compacted entry %" PRIu64
+                          ", so a rollback cannot be ruled out; the earlier history is kept in "
+                          "%s/%s: delete that directory if the cluster was not rolled back\n",
+                          archiver->feed.server.address, last, archiver->vfs->root, name);
+        else
+            (void)error_add(error, "cannot keep the history from before a possible rollback; "
+                                   "follow the cluster in a new directory");
+    }
+    archive_deinit(&archive);
+    if (code == ERROR_NONE)
+        archiver->doubted = last;
+    return code;
 }
 
 /* ---- choosing a server ---- */
@@ -181,7 +225,8 @@ static enum error_code copy_entries(struct archiver *archiver, bool *idle, struc
     struct buffer *records = &archiver->records;
     u64 wall_ns = clock_wall_ns();
     if ((feed->connection == NULL && open_feed(archiver, error) != ERROR_NONE) ||
-        archive_feed_refresh(feed, writer->incarnation, &writer->end, error) != ERROR_NONE)
+        archive_feed_refresh(feed, writer->incarnation, &writer->end, error) != ERROR_NONE ||
+        preserve_if_in_doubt(archiver, error) != ERROR_NONE)
         return error->code;
     struct log_range entries = server_final_entries(&feed->server);
     writer->incarnation = server_incarnation(&feed->server);
