@@ -3,8 +3,9 @@
  *
  * A client of one Redis expects counts of all subscribers: socket.io waits for as many replies as
  * NUMSUB reports. A cluster client adds up the counts of all servers itself. So the other servers
- * are counted in redis-mode standalone, and in redis-mode all if Sentinel clients have been seen
- * and cluster clients have not. From FEATURE_DUE_KEYS on, the counts are exchanged in every mode.
+ * are counted in redis-mode standalone, and in redis-mode all until a cluster client is seen. From
+ * FEATURE_DUE_KEYS on, the counts are exchanged in every mode; before, redis-mode all waits for a
+ * Sentinel client.
  *
  * Each server broadcasts the changes of its counts as publications, which can be lost. Every
  * message, including a periodic empty one, carries a digest of all the sender's counts. A receiver

@@ -81,8 +81,7 @@ class Modes(Case):
     def test_the_default_mode_counts_as_its_clients_expect(self):
         cluster = self.cluster(3).start()
         subscribe(self, cluster.servers)
-        self.assertEqual([Wire(self, server)("PUBSUB NUMSUB a")[1] for server in cluster.servers], [1, 1, 1])
-        for command, count in ("SENTINEL MASTERS", 3), ("CLUSTER SLOTS", 1):
+        for command, count in ("PING", 3), ("CLUSTER SLOTS", 1), ("SENTINEL MASTERS", 1):
             Wire(self, cluster[1])(command)
             for server in cluster.servers:
                 self.wait_for_count(server, count)

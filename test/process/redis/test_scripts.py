@@ -159,7 +159,8 @@ class Replicated(Case):
         client = cluster[1].client()
         with self.assertRaisesRegex(redis.ResponseError, "script-max-steps"):
             client.pipeline().set("b", 1).publish("news", "undone").eval(SPIN, 0).set("c", 1).execute()
-        self.assertEqual(client.pipeline().dbsize().publish("news", "first").execute(), [0, 1])
+        wait_until("all are counted", lambda: client.pubsub_numsub("news")[0][1] == 3)
+        self.assertEqual(client.pipeline().dbsize().publish("news", "first").execute(), [0, 3])
         client.eval("redis.call('publish', 'news', 'second') redis.log(redis.LOG_WARNING, 'sent', 2)", 0)
         for listener in listeners:
             self.assertEqual([next(listener.listen())["data"] for _ in range(2)], ["first", "second"])

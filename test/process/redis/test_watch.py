@@ -15,7 +15,7 @@ pytestmark = pytest.mark.extended
 def listen(server, *channels, patterns=()):
     """A subscription that is known to stand."""
     heard = server.client().pubsub()
-    for subscribe, names in ((heard.subscribe, channels), (heard.psubscribe, patterns)):
+    for subscribe, names in ((heard.psubscribe, patterns), (heard.subscribe, channels)):
         if names:
             subscribe(*names)
             for _ in names:
@@ -38,10 +38,11 @@ class Published(Case):
         count = 300
         heard = [listen(server, "news", patterns=["n*"]) for server in self.three.servers]
         with self.three[2].client() as client:
+            wait_until("all are counted", lambda: client.pubsub_numsub("news") == [("news", 3)])
             with client.pipeline(transaction=False) as pipeline:
                 for number in range(count):
                     pipeline.publish("news", number)
-                self.assertEqual(set(pipeline.execute()), {2}, "who listens at this server")
+                self.assertEqual(set(pipeline.execute()), {6})
             client.publish("other", "x")
         for one in heard:
             got = [hear(one) for _ in range(2 * count)]
