@@ -12,11 +12,12 @@
  *                  because its next command could cross the close.
  *   PERIOD_PAUSED  Cuts where no input waits and none has just come. Only a connection whose
  *                  pipeline has had an effect gets this period, which lasts until shortly before
- * the deadline. A connection that is merely busy with writes looks the same. There is no such
- * period if a balancer would close the connection first. PERIOD_EMPTY   Cuts wherever no input
- * waits. PERIOD_LAST    Cuts inside waiting input, before a load balancer resets the connection.
- * This is the last resort: redis-py and go-redis resend a whole pipeline, including the commands
- * that have a reply.
+ *                  the deadline. A connection that is merely busy with writes looks the same.
+ *                  There is no such period if a balancer would close the connection first.
+ *   PERIOD_EMPTY   Cuts wherever no input waits.
+ *   PERIOD_LAST    Cuts inside waiting input, before a load balancer resets the connection. This is
+ *                  the last resort: redis-py and go-redis resend a whole pipeline, including the
+ *                  commands that have a reply.
  *
  * An open transaction or a partial command counts as waiting input. A blocked client with no pop in
  * flight counts as idle, and gets no reply, because an error would stop Celery and RQ. But if its

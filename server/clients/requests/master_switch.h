@@ -6,8 +6,8 @@
  *   1. The old master holds new data commands. A partial command or a transaction may finish.
  *   2. Once it has replied to the others, it announces the switch, and *releases* it to its peers.
  *   3. It holds commands a little longer, while its clients leave. Then it drops those of the
- *      closed connections, and executes the rest. node-redis leaves only after it has connected to
- * a sentinel and queried it, so its commands are held for longer.
+ *      closed connections, and executes the rest. node-redis leaves only after it has connected
+ *      to a sentinel and queried it, so its commands are held for longer.
  *
  * Until the release, peers announce nothing, and queries for the master wait. Every wait is
  * bounded. There is none if the old master's link has closed, below feature level 12, or with
