@@ -37,8 +37,11 @@ void log_dates_add(struct log_dates *dates, struct log_mark mark)
         bool same_term = mark.term == run->first.term;
         if (mark.term < run->first.term || (same_term && mark.time_ns < run->last_ns))
             return;
+        /* Log time stands still while a new leader holds commands, so the term's first mark dates
+         * later entries too early. */
+        bool begins_term = dates->count == 1 || run[-1].first.term != run->first.term;
         u64 expected_ms = date_by(&run->first, mark.time_ns);
-        if (same_term && mark.date_ms <= expected_ms + SAME_MS &&
+        if (same_term && !begins_term && mark.date_ms <= expected_ms + SAME_MS &&
             expected_ms <= mark.date_ms + SAME_MS) {
             run->last_ns = mark.time_ns;
             return;
