@@ -70,8 +70,11 @@ static void serve_handed_over(struct clients *clients)
         if (!connection->replies.closed) {
             if (clients->drain.active)
                 drain_note_answer(clients, connection);
-            if (!sentinel_defers_reply(clients, connection))
-                dispatch_resume(clients, connection);
+            bool was_blocked = connection->blocked != NULL;
+            bool has_relayed =
+                !sentinel_defers_reply(clients, connection) && dispatch_resume(clients, connection);
+            if (clients->drain.active && has_relayed && !was_blocked) /* such as EXEC's reply */
+                drain_note_answer(clients, connection);
             port_serve(clients, connection);
         }
         connection_release(connection, 1);

@@ -300,11 +300,12 @@ void submit_deferred(struct clients *clients, struct connection *connection)
         clients_flush(clients);
 }
 
-void dispatch_resume(struct clients *clients, struct connection *connection)
+bool dispatch_resume(struct clients *clients, struct connection *connection)
 {
     static const struct server_status no_status;
     u64 number;
     struct slot slot;
+    bool has_relayed = false;
     while (replies_take_completed(&connection->replies, &number, &slot)) {
         bool has_status = slot.class == COMMAND_STATUS && slot.bytes != NULL;
         struct completion completion = {
@@ -319,6 +320,7 @@ void dispatch_resume(struct clients *clients, struct connection *connection)
         dispatch_take_members(clients);
         if (slot.class == COMMAND_READ || slot.class == COMMAND_WRITE)
             tracking_take_report(connection, number, &completion.result);
+        has_relayed = slot.then->relays;
         slot.then->resume(&completion);
         const struct slot_reply reply = slot_reply_of(&clients->reply, completion.outcome);
         replies_settle(&connection->replies, number, &reply);
@@ -326,6 +328,7 @@ void dispatch_resume(struct clients *clients, struct connection *connection)
     }
     if (clients->reply.capacity > CAPACITY_KEPT)
         buffer_deinit(&clients->reply);
+    return has_relayed;
 }
 
 void stall_look(struct clients *clients)

@@ -83,8 +83,9 @@ void dispatch_reply(struct clients *clients, struct connection *connection,
 void dispatch_row_ends(struct clients *clients);
 /* Posts the batch. If the server cannot take it, its commands fail, or wait for a stall to end. */
 void dispatch_post(struct clients *clients);
-/* Runs the connection's continuations whose commands have completed. */
-void dispatch_resume(struct clients *clients, struct connection *connection);
+/* Runs the connection's continuations whose commands have completed.
+ * Returns whether the last one relayed a reply of the server. */
+bool dispatch_resume(struct clients *clients, struct connection *connection);
 
 /* Notes whether the server thread has stalled. */
 void stall_look(struct clients *clients);
