@@ -129,6 +129,7 @@ static struct message told(u64 directory_id)
     struct message told = {.kind = MESSAGE_UNRECOGNISED, .from = 2, .to = 1, .term = 1};
     told.as.unrecognised = (struct unrecognised){.directory_id = directory_id,
                                                  .start_count = server->raft.trust.own.start_count,
+                                                 .start_id = server->raft.trust.own.starts[0],
                                                  .why = DISTRUST_SET_BACK};
     return told;
 }

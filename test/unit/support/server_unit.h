@@ -440,6 +440,7 @@ UNIT_HELPER void hand_unrecognised(u64 term)
     struct message told = {.kind = MESSAGE_UNRECOGNISED, .from = 2, .term = term, .call = 1};
     told.as.unrecognised = (struct unrecognised){.directory_id = own->directory_id + 1,
                                                  .start_count = own->start_count,
+                                                 .start_id = own->starts[0],
                                                  .why = DISTRUST_SET_BACK};
     hand(told);
     told.as.unrecognised.directory_id = own->directory_id;
