@@ -65,7 +65,8 @@ struct command {
     u64 session;     /* WRITE: its taker's when it was last handed to a leader; 0: there was none */
     bool again; /* WRITE: a leader that was lost may have taken it. It is in a session, and goes
                    to the next one under the same serial */
-    bool is_patient;  /* WRITE: a blocking pop. It has no deadline once it may be in a log */
+    bool is_patient;  /* WRITE: it has no deadline once it may be in a log */
+    bool is_pop;      /* WRITE: a step of a blocking pop, which is always patient */
     bool takes_turns; /* the sink's: its client has waited for an earlier reply */
     u64 wait_index;   /* free for whoever holds the command: the log index that it waits for */
     u64 wait_round;   /* the same for a confirming round */

@@ -372,6 +372,11 @@ void replies_set_tracked(struct replies *replies, bool is_tracked);
 void replies_set_tls(struct replies *replies, struct tls_stream *tls);
 void replies_set_input_bytes(struct replies *replies, u64 bytes);
 
+/* Whether a patient write is in flight. If so, sets for how long the oldest one has been. */
+bool replies_await_outcome(struct replies *replies, u64 now_ns, u64 *waited_ns);
+/* Whether one is in flight, and no other command has been refused meanwhile. */
+bool replies_only_await_outcome(struct replies *replies);
+
 /* Hands over what was watched; the caller owns the buffer. No WATCH may be in flight. */
 struct watched replies_take_watched(struct replies *replies);
 /* The client has had all its replies, and begins a new pipeline. */

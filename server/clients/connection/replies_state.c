@@ -64,6 +64,34 @@ void replies_fail_watch(struct replies *replies)
     mutex_unlock(&replies->lock);
 }
 
+static const struct slot *oldest_patient_locked(struct replies *replies)
+{
+    for (u64 n = replies->first; n != replies->end; n++) {
+        const struct slot *slot = slot_at(replies, n);
+        if (slot->state == SLOT_IN_FLIGHT && slot->patient)
+            return slot;
+    }
+    return NULL;
+}
+
+bool replies_await_outcome(struct replies *replies, u64 now_ns, u64 *waited_ns)
+{
+    mutex_lock(&replies->lock);
+    const struct slot *slot = oldest_patient_locked(replies);
+    if (slot != NULL)
+        *waited_ns = (u64)((u32)(now_ns / NS_PER_MS) - slot->given_ms) * NS_PER_MS;
+    mutex_unlock(&replies->lock);
+    return slot != NULL;
+}
+
+bool replies_only_await_outcome(struct replies *replies)
+{
+    mutex_lock(&replies->lock);
+    bool awaits = replies->refusals.count == 0 && oldest_patient_locked(replies) != NULL;
+    mutex_unlock(&replies->lock);
+    return awaits;
+}
+
 struct replies_measures replies_measure(struct replies *replies)
 {
     mutex_lock(&replies->lock);

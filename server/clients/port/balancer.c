@@ -33,6 +33,7 @@ enum balancer_advice clients_advise_balancer(struct clients *clients, struct bal
         balancer->impatient_ns = clock_monotonic_ns();
         return check.is_ready && !check.is_stopping ? BALANCER_OPEN : BALANCER_CLOSE;
     }
+    balancer->patient_ns = clock_monotonic_ns();
     enum balancer_advice advice = advise(balancer, check);
     /* The health checks can notice a failure just before the port does. */
     if (advice != BALANCER_CLOSE || balancer->has_failed)
@@ -41,8 +42,17 @@ enum balancer_advice clients_advise_balancer(struct clients *clients, struct bal
     return advice;
 }
 
+static bool is_recent(const struct clients *clients, u64 checked_ns)
+{
+    return checked_ns != 0 && clients->now_ns < checked_ns + CHECK_INTERVAL_NS_MAX;
+}
+
 bool balancer_is_impatient(const struct clients *clients)
 {
-    u64 checked_ns = clients->port->balancer.impatient_ns;
-    return checked_ns != 0 && clients->now_ns < checked_ns + CHECK_INTERVAL_NS_MAX;
+    return is_recent(clients, clients->port->balancer.impatient_ns);
+}
+
+bool balancer_is_patient(const struct clients *clients)
+{
+    return is_recent(clients, clients->port->balancer.patient_ns);
 }

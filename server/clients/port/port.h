@@ -39,7 +39,8 @@ struct eviction {
 struct balancer {
     _Atomic u64 drains_from_ns; /* shedding.c: when new connections should stop; 0: not due */
     _Atomic u64 impatient_ns;   /* the latest check by a balancer that cannot drain; 0: none */
-    _Atomic bool is_open;       /* by the latest advice to one that can */
+    _Atomic u64 patient_ns;     /* the same for one that can */
+    _Atomic bool is_open;       /* by the latest advice to the latter */
     _Atomic bool has_failed; /* that advice was to close, which counts only when it is repeated */
 };
 
@@ -171,6 +172,8 @@ int users_timeout_ms(struct clients *clients);
 
 /* Whether a balancer is checking this server that closes its connections once it is unready. */
 bool balancer_is_impatient(const struct clients *clients);
+/* Whether one is checking it that leaves the closing to this server. */
+bool balancer_is_patient(const struct clients *clients);
 
 /* ---- held_input.c ---- */
 

@@ -6,8 +6,8 @@
 
 enum { CHECK_INTERVAL_MS = 100, IDLE_INTERVAL_MS = 500 };
 
-#define POP_PATIENCE_NS       (60 * NS_PER_S)
-#define POP_CHECK_INTERVAL_NS NS_PER_S
+#define OUTCOME_PATIENCE_NS       (60 * NS_PER_S)
+#define OVERDUE_CHECK_INTERVAL_NS NS_PER_S
 /* A failure is brief for this long, or for four election timeouts. */
 #define BRIEF_MIN_NS (1500 * NS_PER_MS)
 /* A balancer that checks twice a second must know before shedding begins. */
@@ -88,6 +88,7 @@ void shedding_refresh(struct clients *clients)
     }
     shedding->is_cut_off =
         shedding->failing_since_ns != 0 && clients->now_ns - shedding->failing_since_ns >= limit_ns;
+    shedding->has_patient_writes = clients->tunables.sheds_clients && balancer_is_patient(clients);
     bool was_active = shedding->is_active;
     shedding->is_active = shedding->is_cut_off && clients->tunables.sheds_clients;
     if (shedding->is_active == was_active)
@@ -97,15 +98,16 @@ void shedding_refresh(struct clients *clients)
 }
 
 /* An operator who has set longer timeouts wants clients to wait longer. */
-static void close_overdue_pops(struct clients *clients)
+static void close_overdue(struct clients *clients)
 {
     const struct liveness *liveness = clients->options.liveness;
-    u64 limit_ns = u64_max(POP_PATIENCE_NS, clients->tunables.leader_wait_ns +
-                                                (liveness != NULL ? liveness->patience_ns : 0));
+    u64 limit_ns = u64_max(OUTCOME_PATIENCE_NS, clients->tunables.leader_wait_ns +
+                                                    (liveness != NULL ? liveness->patience_ns : 0));
     for (struct connection *at = clients->connections, *next = NULL; at != NULL; at = next) {
         next = at->next;
-        if (at->blocked != NULL && at->blocked->is_popping &&
-            clients->now_ns >= at->blocked->active_ns + limit_ns)
+        u64 waited_ns = 0;
+        if (replies_await_outcome(&at->replies, clients->now_ns, &waited_ns) &&
+            waited_ns >= limit_ns)
             port_close(clients, at);
     }
 }
@@ -113,10 +115,10 @@ static void close_overdue_pops(struct clients *clients)
 void shedding_work(struct clients *clients)
 {
     struct shedding *shedding = &clients->shedding;
-    if (clients->feeds.waiters.count > 0 && !clients->stopping &&
-        clients->now_ns >= shedding->next_pop_check_ns) {
-        shedding->next_pop_check_ns = clients->now_ns + POP_CHECK_INTERVAL_NS;
-        close_overdue_pops(clients);
+    bool may_await = clients->feeds.waiters.count > 0 || clients->port->balancer.patient_ns != 0;
+    if (may_await && !clients->stopping && clients->now_ns >= shedding->next_overdue_check_ns) {
+        shedding->next_overdue_check_ns = clients->now_ns + OVERDUE_CHECK_INTERVAL_NS;
+        close_overdue(clients);
     }
     if (!shedding->is_active || clients->stopping || clients->now_ns < shedding->next_check_ns)
         return;
@@ -180,7 +182,8 @@ void shedding_close_connections(struct clients *clients)
 {
     for (struct connection *at = clients->connections; at != NULL; at = at->next) {
         if (at->replies.closing || !needs_cluster(at) || is_shed_later(clients, at) ||
-            is_attempting(at))
+            is_attempting(at) ||
+            (clients->shedding.is_active && replies_only_await_outcome(&at->replies)))
             continue;
         blocked_fail_stale(clients, at);
         if (!owes_errors(clients, at))

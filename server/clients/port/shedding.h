@@ -14,6 +14,10 @@
  * A connection is not shed while a step of its blocking command is in flight. A pop can wait for
  * its outcome through a whole outage, so its connection is closed after a minute in any case.
  *
+ * While a balancer leaves the closing to this server, every write is as patient as a pop: -TIMEOUT
+ * would stop a worker, and a close would make it write twice. Such a connection is shed only if
+ * another of its commands is refused, and then after the replies.
+ *
  * Rejected: shedding whenever the applied state is stale (freshness.h). That includes a server that
  * applies a backlog, so a bulk load would disconnect the clients of all servers.
  *

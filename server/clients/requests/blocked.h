@@ -17,7 +17,6 @@ struct blocked {
     u64 active_ns;   /* when the latest attempt began */
     bool muted;      /* by CLIENT REPLY */
     bool unblock_with_error;
-    bool is_popping;     /* the step in flight is a write */
     bool follows_effect; /* of an earlier command of its pipeline */
 };
 

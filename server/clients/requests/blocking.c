@@ -32,7 +32,7 @@ static void submit_step(struct clients *clients, struct blocked *blocked)
                                            request.command, request.arguments, request.count);
     step.then = &then;
     step.is_probe = request.may_be_stale && has_recent_quorum(clients, connection);
-    step.is_patient = blocked->is_popping = step.class == COMMAND_WRITE;
+    step.is_patient = step.class == COMMAND_WRITE;
     submit(clients, connection, &step);
     blocked->active_ns = clients->now_ns;
 }
@@ -123,7 +123,6 @@ static void take_reply(struct completion *completion)
         return;
     enum blocking_next next = blocking_steps_take_reply(&blocked->steps, &clients->feeds.waiters,
                                                         value, size, clients->now_ns);
-    blocked->is_popping = false;
     if (next == BLOCKING_REPLY) {
         completion_relay(completion);
         blocked_finish(clients, blocked, reply->to, value[0] != '-');

@@ -198,11 +198,18 @@ static bool was_frozen_since(const struct clients *clients, u64 since_ns)
            (clock_monotonic_ns() > round_ns + limit_ns || clients->thaw.thawed_ns > since_ns);
 }
 
+/* Only a patient write is still resent this late. Its client may have written elsewhere since. */
+static bool is_resent_late(const struct clients *clients, const struct command *command)
+{
+    return command->is_patient && command->again &&
+           clock_monotonic_ns() > command->arrived_ns + clients->tunables.leader_wait_ns;
+}
+
 /* A pop would take a job for nobody. For other writes, see port/thaw.h. */
 static bool sink_is_abandoned(struct command_sink *sink, const struct command *command)
 {
     struct connection *connection = command->owner;
-    return (command->is_patient ||
+    return (command->is_pop || is_resent_late(clients_of(sink), command) ||
             (command->takes_turns && was_frozen_since(clients_of(sink), command->arrived_ns))) &&
            replies_has_lost_client(&connection->replies);
 }

@@ -180,9 +180,10 @@ struct shedding {
     bool is_cut_off;
     bool is_active; /* it is cut off, and shed-clients is on */
     u64 active_since_ns;
-    bool has_served; /* at some time since the start */
-    u64 failed_ns;   /* when it last could not serve; 0: never */
-    u64 next_pop_check_ns;
+    bool has_served;         /* at some time since the start */
+    u64 failed_ns;           /* when it last could not serve; 0: never */
+    bool has_patient_writes; /* new writes wait for their outcome */
+    u64 next_overdue_check_ns;
     u64 next_check_ns;
 };
 

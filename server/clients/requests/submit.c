@@ -170,7 +170,10 @@ void submit(struct clients *clients, struct connection *connection,
         connection->input.has_effect = true;
     command->logged_read = submission->logged_read;
     command->is_probe = submission->is_probe;
-    command->is_patient = submission->is_patient;
+    command->is_pop = submission->is_patient;
+    command->is_patient =
+        submission->is_patient || (class == COMMAND_WRITE && clients->shedding.has_patient_writes &&
+                                   !continuation_is_internal(submission->then));
     command->takes_turns = connection->input.takes_turns;
     command->is_local_read = submission->is_local_read;
     command->by_own_log = submission->by_own_log;

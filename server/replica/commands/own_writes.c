@@ -64,7 +64,7 @@ bool own_writes_end_abandoned(struct server *server, struct command *command)
         server->loop_time.began_ns > command->arrived_ns + server->raft.election_timeout_ns_max;
     if (!is_delayed || sink->ops->is_abandoned == NULL || !sink->ops->is_abandoned(sink, command))
         return false;
-    server_fail(server, command, command->is_patient ? COMMAND_LEADER_LOST : COMMAND_STALLED);
+    server_fail(server, command, command->is_pop ? COMMAND_LEADER_LOST : COMMAND_STALLED);
     return true;
 }
 

@@ -39,6 +39,23 @@ class Balancer(Case):
         self.assertEqual(Wire(self, self.server)("CONFIG SET shed-clients no"), "+OK")
         wait_until("the balancer must close its connections", lambda: self.check() == 503)
 
+    def test_a_write_waits_for_its_outcome_through_an_outage(self):
+        self.start(SHEDDING + "election-timeout 2s..3s\n")
+        stays, idle = Wire(self, self.server), Wire(self, self.server)
+        self.assertEqual([stays("INCR n"), idle("GET n")], [1, "1"])
+        self.assertEqual(idle("CONFIG SET leader-wait 300ms forward-timeout 1s"), "+OK")
+        self.check()
+        others = self.group.others(self.server)
+        for other in others:
+            other.signal(signal.SIGSTOP)
+        wait_until("they are frozen", lambda: all(other.is_stopped() for other in others))
+        stays.send("INCR n")
+        self.assertEqual(idle.read(), "")  # it is shed after both timeouts have passed
+        self.assertEqual(Wire(self, self.server)("CONFIG SET leader-wait 30s forward-timeout 30s"), "+OK")
+        for other in others:
+            other.signal(signal.SIGCONT)
+        self.assertEqual([stays.read(), stays("GET n")], [2, "2"])
+
     def test_a_stopping_server_is_drained_and_waits_for_a_pipeline(self):
         self.start(CALM + "stop-grace 0ms\nstop-timeout 10m\n")
         wire = Wire(self, self.server)
