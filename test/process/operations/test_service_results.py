@@ -28,7 +28,7 @@ class Results(Tls):
             for lines in ("hartbeat 20ms", "stop-grace 1s\nstop-grace 2s", "maxmemory 1GiB\nmaxmemory 2GiB",
                           "requirepass one\nrequirepass two", "cluster-secret a b\ncluster-secret a"):
                 self.assertEqual(reload(lines), "refused", lines)
-            for lines in (text, "shed-clients yes\nSHED-CLIENTS = on", "maxmemory 1GiB\nmaxmemory 1024MiB",
+            for lines in (text, "shed-clients no\nSHED-CLIENTS = off", "maxmemory 1GiB\nmaxmemory 1024MiB",
                           'requirepass one\nrequirepass "one"', "announce 1 localhost:1\n" * 2):
                 self.assertEqual(reload(lines), "ok", lines)
             Path(self.authority.path("1.crt")).write_text("not a certificate")

@@ -124,6 +124,12 @@ static const char *entries_contradiction(void)
 {
     return tell_message(&f, append_of(2, f.raft.current_term + 1, (struct entry_id){2, 2}, "", 2));
 }
+static const char *entries_lacking(void)
+{
+    struct message request = append_of(2, f.raft.current_term + 1, (struct entry_id){1, 1}, "", 1);
+    request.as.append_request.lacking = (struct entry_id){1, 2};
+    return tell_message(&f, request);
+}
 
 static const char *accepted(void)
 {
@@ -370,6 +376,7 @@ static const struct situation {
     {ON_APPEND_ENTRIES_REQ, "of a newer term; the entry before is missing", entries_missing},
     {ON_APPEND_ENTRIES_REQ, "of a newer term; contradicts a committed entry",
      entries_contradiction},
+    {ON_APPEND_ENTRIES_REQ, "of a newer term; its sender lacks a committed entry", entries_lacking},
     {ON_APPEND_ENTRIES_RESP, "it accepts the newest entry", accepted},
     {ON_APPEND_ENTRIES_RESP, "it refuses: conflict", refused},
     {ON_APPEND_ENTRIES_RESP, "it refuses: newer term", refused_newer},
