@@ -19,6 +19,11 @@ def push(number):
     return ([command], [["EVAL", SCRIPT, "1", "jobs", job]], [["MULTI"], command, ["EXEC"]])[number % 3]
 
 
+def join_pause():
+    """All clients pause together every two seconds. Otherwise each stop would wait for all of stop-timeout."""
+    time.sleep(max(0, 0.25 - time.monotonic() % 2))
+
+
 class Resenders:
     """Producers push unique jobs, and blocked workers pop them. `connect(server)` returns a socket."""
 
@@ -73,12 +78,14 @@ class Resenders:
             unanswered.popleft()
             self.pushed.append(job)
             time.sleep(0.02 if overlaps else 0.02 / depth)
+            join_pause()
 
     def consume(self, link, replies, _, seconds):
         while not self.stopping.is_set():
             link.sendall(resp.command(["BLPOP", "jobs", seconds]))
             if isinstance(popped := self.read(replies), list):
                 self.popped.append(popped[1][1].decode())
+            join_pause()
 
     def wait_for_progress(self):
         enough = len(self.popped) + 50
