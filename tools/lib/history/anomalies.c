@@ -208,9 +208,9 @@ static void write_example(struct writer *writer, enum anomaly anomaly)
     const struct dependency *cycle = dependencies_in(&example->cycle, &length);
     memset(writer->names, 0, analysis->transaction_count * sizeof(u32));
     buffer_append_format(writer->to, "\n%s:\n", anomaly_title(anomaly));
-    for (size_t i = ARRAY_LENGTH(at); length == 0 && i-- > 0;)
-        if (at[i] != NONE)
-            introduce(writer, analysis->steps[at[i]].transaction);
+    for (size_t i = ARRAY_LENGTH(at); length == 0 && i > 0; i--)
+        if (at[i - 1] != NONE)
+            introduce(writer, analysis->steps[at[i - 1]].transaction);
     for (u32 i = 0; i < length; i++)
         introduce(writer, cycle[i].from);
     for (u32 i = 0; i < length; i++)
