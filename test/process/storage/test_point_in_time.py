@@ -187,6 +187,25 @@ class Damage(Archives):
         self.assertEqual(len(self.ranges()), 2)
         self.assertNotEqual(self.recover("--through", second[0])[0], 0)
 
+    def test_a_missing_newest_file_is_reported_until_it_is_fetched_again(self):
+        cluster = self.cluster(1).start()
+        archiver = self.follow(cluster)
+        self.archived(cluster[1])
+        archiver.kill()
+        archiver.wait()
+        archiver = self.follow(cluster)
+        last = self.archived(cluster[1])
+        archiver.kill()
+        archiver.wait()
+        newest = self.logs()[-1]
+        newest.unlink()
+        for result in run(RAFTCTL, "backup", "--verify", self.archive), self.recover():
+            self.assert_fails(result, 65, newest.name + ", the newest log file, is missing")
+        self.recovered("--through", re.search(r"--through (\d+)", self.recover()[1])[1])
+        self.follow(cluster)
+        wait_until("the archive is whole", lambda: run(RAFTCTL, "backup", "--verify", self.archive)[0] == 0)
+        self.assert_recovers(last)
+
     def test_a_corrupt_size_in_the_open_file_is_not_taken_for_its_end(self):
         cluster = self.cluster(1).start()
         archiver = self.follow(cluster)

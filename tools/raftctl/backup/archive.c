@@ -9,6 +9,7 @@
 
 #include "common/memory.h"
 #include "server/machine/adapter.h"
+#include "tools/raftctl/backup/archive_newest.h"
 #include "tools/raftctl/backup/backup.h"
 
 struct listing {
@@ -172,6 +173,11 @@ enum error_code archive_list(struct vfs *vfs, struct archive *archive, struct er
     if (archive->file_count > 0)
         qsort(archive->files, archive->file_count, sizeof(archive->files[0]), compare_files);
     omit_empty_files(vfs, archive);
+    struct error why = {0};
+    if (archive_newest_check(vfs, &why) != ERROR_NONE)
+        omit(&listing, &why);
+    if (error->code != ERROR_NONE)
+        return error->code;
     return keep_one_cluster(vfs, archive, error);
 }
 

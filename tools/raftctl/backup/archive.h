@@ -26,7 +26,7 @@ struct archive {
     size_t base_count;
     struct archive_file *files; /* by rising index */
     size_t file_count;
-    bool corrupt; /* a file was omitted and reported, because its header is unreadable */
+    bool corrupt; /* a file with an unreadable header, or a missing newest one, was reported */
 };
 
 /* Reads the headers of an archive. Backups of other clusters are reported and omitted.

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/crc32c.h"
+#include "tools/raftctl/backup/archive_newest.h"
 
 enum {
     AT_INCARNATION = 8,
@@ -240,6 +241,7 @@ static enum error_code create(struct archive_writer *writer, u64 first, struct e
         .incarnation = writer->incarnation, .first = first, .mark = writer->end.mark};
     (void)snprintf(file->name, sizeof(file->name), "%0*" PRIu64 ".log", DIGITS, first);
     writer->size = ARCHIVE_HEADER_SIZE;
+    writer->is_marked = false;
     enum error_code code = vfs_open(writer->vfs, file->name, VFS_CREATE, &writer->handle, error);
     if (code == ERROR_NONE)
         code = write_header(writer->handle, file, 0, error);
@@ -268,6 +270,10 @@ enum error_code archive_writer_append(struct archive_writer *writer, const u8 *r
         return code;
     }
     writer->size += size;
+    struct error ignored; /* the entries are stored, and the next append tries again */
+    if (!writer->is_marked)
+        writer->is_marked =
+            archive_newest_mark(writer->vfs, writer->file.name, &ignored) == ERROR_NONE;
     for (size_t at = 0; at < size; at += record_size_of(&entry)) {
         (void)record_peek(records + at, &entry);
         advance(&writer->end, &entry, records + at);

@@ -79,7 +79,8 @@ struct archive_writer {
     struct archive_end end;  /* of all synced entries */
     struct vfs_file *handle; /* NULL: the next append creates a file */
     struct archive_file file;
-    u64 size; /* of the synced part of that file */
+    u64 size;       /* of the synced part of that file */
+    bool is_marked; /* as the newest (archive_newest.h) */
 };
 
 /* Appends and syncs whole, verified records. While a file is open, they must follow its last entry.

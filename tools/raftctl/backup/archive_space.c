@@ -7,6 +7,7 @@
 
 #include "common/backup_date.h"
 #include "common/clock.h"
+#include "tools/raftctl/backup/archive_newest.h"
 #include "tools/raftctl/backup/backup.h"
 
 enum { BASE_BYTES_MIN = 64 * 1024 };
@@ -66,6 +67,8 @@ static enum error_code restart_log(const struct archive *archive, struct archive
     writer->size = 0;
     if (archive->file_count == 0)
         return ERROR_NONE;
+    if (archive_newest_mark(writer->vfs, NULL, error) != ERROR_NONE)
+        return error->code;
     return vfs_remove(writer->vfs, archive->files[archive->file_count - 1].name, error);
 }
 
