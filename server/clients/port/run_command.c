@@ -238,7 +238,7 @@ static bool closes_unconfirmed(struct clients *clients, const struct connection 
 /* Returns true if the command may run now; otherwise `*result` is what has become of it. */
 static bool confirm_login(struct clients *clients, struct connection *connection,
                           const struct kv_command_info *info, const struct local_command *local,
-                          enum dispatched *result)
+                          const struct kv_argument *arguments, u32 count, enum dispatched *result)
 {
     struct login *login = &connection->login;
     enum command_failure why = COMMAND_STOPPING;
@@ -258,7 +258,7 @@ static bool confirm_login(struct clients *clients, struct connection *connection
             return true;
         why = login->check.why;
     }
-    if (login_is_waived(clients, connection, local))
+    if (login_is_waived(clients, connection, local, arguments, count))
         return true;
     if (closes_unconfirmed(clients, connection, local)) {
         *result = DISPATCH_END;
@@ -442,7 +442,7 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
                             kv_command_check_sizes(&clients->options.limits, info, arguments + 1,
                                                    count - 1, &clients->reply);
     if (may_be_due && login_is_due(clients, connection, local, arguments, count) &&
-        !confirm_login(clients, connection, info, local, &result))
+        !confirm_login(clients, connection, info, local, arguments, count, &result))
         return result;
     if (monitors_exist(&clients->feeds.monitors) && is_monitored(info, local, arguments, count))
         monitors_prepare(&clients->feeds.monitors, connection, arguments, count);

@@ -77,6 +77,19 @@ static bool is_config_set(const struct kv_argument *arguments, u32 count, const 
     return false;
 }
 
+static bool is_replicated_setting(const struct kv_argument *arguments, u32 count)
+{
+    return is_config_set(arguments, count, "maxmemory") ||
+           is_config_set(arguments, count, "notify-keyspace-events");
+}
+
+/* These settings decide where data is sent and who can read it in transit. */
+static bool reroutes(const struct kv_argument *arguments, u32 count)
+{
+    return is_config_set(arguments, count, "dial") || is_config_set(arguments, count, "peer-tls") ||
+           is_config_set(arguments, count, "client-tls");
+}
+
 static bool is_broadcast_tracking(const struct kv_argument *arguments, u32 count)
 {
     if (count < 4 || !kv_word_is(&arguments[0], "client") || !kv_word_is(&arguments[1], "tracking"))
@@ -110,16 +123,40 @@ static bool stays_confirmed(const struct clients *clients, const struct connecti
     return is_pubsub && !revocation_stops_pubsub(clients);
 }
 
-bool login_is_waived(struct clients *clients, const struct connection *connection,
-                     const struct local_command *local)
+/* Whether the command administers only this server, and so must also work in an outage. */
+static bool controls_server(struct clients *clients, const struct local_command *local,
+                            const struct kv_argument *arguments, u32 count)
 {
+    if (local == NULL || count < 2 ||
+        access_right_of(&local->access, arguments + 1, count - 1) != KV_MAY_ADMIN)
+        return false;
+    if (strcmp(local->name, "client") == 0)
+        return !delays_fan_out(clients, arguments, count);
+    if (strcmp(local->name, "config") != 0 || kv_word_is(&arguments[1], "get") ||
+        is_replicated_setting(arguments, count))
+        return false;
+    if (reroutes(arguments, count))
+        return !clients->access.guarded && login_has_caught_up(clients);
+    return count != 4 || !is_config_set(arguments, count, "fault"); /* it ends an injected lag */
+}
+
+static bool is_outdated(const struct clients *clients)
+{
+    return clients->access.changes < clients->users.outdated_until;
+}
+
+bool login_is_waived(struct clients *clients, const struct connection *connection,
+                     const struct local_command *local, const struct kv_argument *arguments,
+                     u32 count)
+{
+    if (controls_server(clients, local, arguments, count))
+        return !is_outdated(clients);
     if (clients->access.guarded || !command_has(local, LOCAL_OWN_DATA) ||
         !login_has_caught_up(clients))
         return false;
     bool needs_quorum = clients->tunables.sheds_clients && strcmp(local->group, "pubsub") == 0;
-    bool is_outdated = clients->access.changes < clients->users.outdated_until;
     return connection->login.is_confirmed ||
-           (clients->shedding.failing_since_ns != 0 && !needs_quorum && !is_outdated);
+           (clients->shedding.failing_since_ns != 0 && !needs_quorum && !is_outdated(clients));
 }
 
 bool login_is_due(struct clients *clients, const struct connection *connection,
@@ -139,24 +176,25 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
         return revocation_doubts_users(clients);
     if (connection->login.is_confirmed && stays_confirmed(clients, connection, local))
         return false;
-    if (local == NULL || is_config_set(arguments, count, "maxmemory")) /* a replicated write */
-        return true;
-    if (is_config_set(arguments, count, "notify-keyspace-events")) /* likewise */
+    if (local == NULL || is_replicated_setting(arguments, count))
         return true;
     if (!connection->is_sentinel && delays_fan_out(clients, arguments, count))
         return true;
     if (is_broadcast_tracking(arguments, count)) /* it reveals key names */
         return clients->access.guarded || !login_has_caught_up(clients);
-    /* These decide where data is sent and who can read it in transit. */
-    if (is_config_set(arguments, count, "dial") || is_config_set(arguments, count, "peer-tls") ||
-        is_config_set(arguments, count, "client-tls"))
-        return clients->access.guarded || !login_has_caught_up(clients);
+    if (controls_server(clients, local, arguments, count))
+        return !connection->login.is_confirmed &&
+               (is_outdated(clients) ||
+                (revocation_doubts_users(clients) && clients->shedding.failing_since_ns == 0));
+    if (reroutes(arguments, count))
+        return true;
     if (command_has(local, LOCAL_NO_DATA) ||
         access_right_of(&local->access, arguments + 1, count - 1) == 0)
         return false;
     if (clients->access.guarded)
         return true;
-    return !command_has(local, LOCAL_APPLIED_DATA) && !login_is_waived(clients, connection, local);
+    return !command_has(local, LOCAL_APPLIED_DATA) &&
+           !login_is_waived(clients, connection, local, arguments, count);
 }
 
 static bool rejects(const struct access *access, const struct kv_argument *name,

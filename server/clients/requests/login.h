@@ -37,9 +37,11 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
 
 /* Whether a command that asks no other server runs unconfirmed. A server that knows no password may
  * have missed the first one, so it skips the check only while it cannot reach a leader. With
- * shed-clients, pub/sub ends in an outage anyway, and is never exempt. */
+ * shed-clients, pub/sub ends in an outage anyway, and is never exempt. CLIENT and CONFIG are
+ * checked only while the table is in doubt, and refused only if it is known to be outdated. */
 bool login_is_waived(struct clients *clients, const struct connection *connection,
-                     const struct local_command *local);
+                     const struct local_command *local, const struct kv_argument *arguments,
+                     u32 count);
 
 /* Whether the table has been current at some time since this server started. Until then no pub/sub
  * message is delivered. */

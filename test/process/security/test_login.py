@@ -94,6 +94,29 @@ class OutdatedServer(Logins):
         for command in "SUBSCRIBE news", "PUBLISH news forged", "PUBSUB CHANNELS", "RAFT.LOG 1 9999":
             self.assertRegex(str(Wire(self, server)(command)), "^-(BUSY|CLUSTERDOWN)", command)
 
+    def check_that_a_lagging_follower_is_not_administered(self, password):
+        cluster = self.start(3, password, "leader-wait 50ms\nforward-timeout 500ms\n")
+        server = cluster.followers()[0]
+
+        def on_a_new_connection(command):
+            return str(Wire(self, server, *self.credentials)(command))
+        confirmed = Wire(self, server, *self.credentials)
+        wait_until("it serves", lambda: confirmed("GET secret") == "42")
+        self.assertEqual(confirmed("CONFIG SET election-timeout 50s..60s"), "+OK")
+        self.ok("CONFIG", "SET", "fault", "%d loss=100%% only=append" % server.number)
+        self.ok("ACL SETUSER default resetpass >new")
+        wait_until("it has asked the leader", lambda: "has not caught up" in on_a_new_connection("GET secret"))
+        for command in "CONFIG SET log-level debug", "CONFIG SET dial ''", "CLIENT KILL TYPE normal", "CLIENT LIST":
+            self.assertRegex(on_a_new_connection(command), "^-(BUSY|CLUSTERDOWN)", command)
+        self.assertEqual(on_a_new_connection("CLIENT SETNAME app"), "+OK")
+        self.assertEqual(confirmed("CONFIG SET log-level info"), "+OK")
+
+    def test_a_lagging_follower_is_not_administered_with_a_withdrawn_password(self):
+        self.check_that_a_lagging_follower_is_not_administered("old")
+
+    def test_a_lagging_follower_is_not_administered_without_the_first_password(self):
+        self.check_that_a_lagging_follower_is_not_administered(None)
+
     def test_with_shedding_it_closes_the_pubsub_connection(self):
         server = self.miss_the_first_password("shed-clients yes\n")
         for command in "PSUBSCRIBE *", "PUBLISH news forged":

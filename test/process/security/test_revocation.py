@@ -67,8 +67,9 @@ class Revocation(SmallDisks):
         self.start_on_small_disks()
         wire = self.log_in()
         self.fill_follower()
-        self.admin.execute_command("ACL", "SETUSER", "default", "-set")
+        self.admin.execute_command("ACL", "SETUSER", "default", "-set", "-config")
         time.sleep(BOUND)
+        self.assertRegex(Wire(self, self.server)("CONFIG SET log-level debug"), "^-(BUSY|CLUSTERDOWN)")
         self.assertRegex(wire("SET mark 1"), "^-(BUSY|CLUSTERDOWN) .*nothing was executed")
         self.assertIsNone(self.admin.get("mark"))
 
