@@ -83,6 +83,7 @@
     .hides_due_keys = true, \
     .reports_unsure_watch = true, \
     .has_atomic_keys = true, \
+    .completes_info = true, \
     .counts_skipped_entries = true, \
     .denies_new_channels = true, \
     .renews_scripts = true

@@ -45,6 +45,7 @@ struct kv_level {
     bool dates_first_save;       /* LASTSAVE begins at the log's time, not at 0 */
     bool has_atomic_keys;        /* a lone KEYS has no limit on keys or steps */
     bool has_logged_reads;       /* an entry may be a read-only command */
+    bool completes_info;         /* see kv_key_counts.h */
     bool rewords_errors;         /* see kv_wording.h */
 
     /* Users */

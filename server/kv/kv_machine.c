@@ -2,6 +2,7 @@
 #include "common/value.h"
 #include "server/kv/kv_budget.h"
 #include "server/kv/kv_clock.h"
+#include "server/kv/kv_key_counts.h"
 #include "server/kv/kv_transaction.h"
 #include "server/kv/snapshot/kv_snapshot.h"
 #include "server/kv/snapshot/kv_verify.h"
@@ -122,9 +123,8 @@ static void update_view(const struct kv *kv)
     atomic_store_explicit(&kv->view->scripts, kv->scripts.count, memory_order_relaxed);
     atomic_store_explicit(&kv->view->script_bytes, kv->scripts.bytes, memory_order_relaxed);
     for (u32 i = 0; i < KV_DATABASES; i++) {
-        const struct kv_database *database = &kv->databases[i];
-        u64 expires = (u64)database->tables->dues.count + database->tables->dates.count;
-        atomic_store_explicit(&kv->view->keys[i], database->count, memory_order_relaxed);
+        u64 expires = kv_key_counts_expiring(kv, i);
+        atomic_store_explicit(&kv->view->keys[i], kv->databases[i].count, memory_order_relaxed);
         atomic_store_explicit(&kv->view->expires[i], expires, memory_order_relaxed);
     }
 }

@@ -2,6 +2,7 @@
 #include "server/kv/kv_transaction.h"
 
 #include "server/kv/kv_field_schedule.h"
+#include "server/kv/kv_key_counts.h"
 #include "server/kv/kv_lives.h"
 #include "server/kv/types/kv_string.h"
 
@@ -484,7 +485,7 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     u32 count;
     if (is_answered(part)) {
         if (answer != NULL)
-            buffer_append(answer, part->data + 1, part->size - 1);
+            kv_key_counts_complete(kv, part->data + 1, part->size - 1, answer);
         return;
     }
     bool decoded = kv_decode(kv, part->data, part->size, &command, &count);

@@ -2,7 +2,8 @@
  *
  * What concerns clients and the process is known here. The rest is in the status that the
  * server thread gives; INFO asks for that only when a wanted section needs it. Inside MULTI it
- * cannot wait for the status: it reports what the port knows, and omits the section "raft". */
+ * cannot wait for the status: it reports what the port knows, and omits the section "raft". The
+ * store then adds the counts of keys (kv_key_counts.h). */
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
@@ -14,6 +15,7 @@
 #include "server/clients/commands/status_text.h"
 #include "server/clients/figures.h"
 #include "server/include/mailraft.h"
+#include "server/kv/kv_key_counts.h"
 
 typedef void section_function(struct clients *clients, const struct server_status *status,
                               struct buffer *to);
@@ -68,16 +70,25 @@ static void write_sections(struct clients *clients, const struct connection *con
 {
     struct buffer text;
     buffer_init(&text);
+    bool defers_counts = false;
     for (u32 s = 0; s < ARRAY_LENGTH(sections); s++) {
         if ((wanted & 1U << s) == 0 || !has_section(connection, sections[s].write) ||
             (status == NULL && sections[s].write == write_raft))
             continue;
         buffer_append_format(&text, "%s# %s\r\n", text.size > 0 ? "\r\n" : "", sections[s].title);
-        sections[s].write(clients, status, &text);
+        /* Without a status, no section follows this one. */
+        defers_counts = sections[s].write == write_keyspace && status == NULL &&
+                        connection->transaction != NULL &&
+                        clients->configuration.feature >= FEATURE_DUE_KEYS;
+        if (!defers_counts)
+            sections[s].write(clients, status, &text);
         if (sections[s].write == write_server)
             buffer_append_format(&text, "redis_mode:%s\r\n", mode_name(clients, connection));
     }
-    reply_text(reply, text.data, text.size);
+    if (defers_counts)
+        kv_key_counts_defer(reply->to, &text);
+    else
+        reply_text(reply, text.data, text.size);
     buffer_deinit(&text);
 }
 
@@ -406,12 +417,8 @@ static void write_keyspace(struct clients *clients, const struct server_status *
 {
     const struct kv_view totals = {.keys = {status != NULL ? status->machine_keys : 0}};
     const struct kv_view *store = clients->options.store != NULL ? clients->options.store : &totals;
-    for (u32 i = 0; i < KV_DATABASES; i++) {
-        u64 keys = store->keys[i];
-        if (keys > 0)
-            buffer_append_format(to, "db%u:keys=%llu,expires=%llu,avg_ttl=0\r\n", i,
-                                 (unsigned long long)keys, (unsigned long long)store->expires[i]);
-    }
+    for (u32 i = 0; i < KV_DATABASES; i++)
+        kv_key_counts_write(to, i, store->keys[i], store->expires[i]);
 }
 
 static void write_raft(struct clients *clients, const struct server_status *status,

@@ -11,6 +11,7 @@
  * All queued commands together may be as large, and have as many words, as a single one. */
 #include "common/value.h"
 #include "server/clients/commands/exec_submission.h"
+#include "server/clients/commands/recount.h"
 #include "server/clients/connection/transaction.h"
 #include "server/clients/push/audience.h"
 #include "server/clients/requests/login.h"
@@ -102,6 +103,8 @@ static bool queue_machine(struct clients *clients, const struct connection *conn
     struct prepared prepared;
     dispatch_prepare(clients, connection, transaction->database,
                      kv_sort_as_read(info, arguments, count), arguments, count, &prepared);
+    if ((info->flags & (KV_PUBLISHES | KV_SCRIPTING)) != 0 && transaction->counted_ns == 0)
+        transaction->counted_ns = clients->now_ns;
     transaction->has_budget |= prepared.origin.script.steps != 0;
     kv_transaction_add_from(&transaction->commands, limits, &prepared.origin,
                             prepared.timed.info->command, prepared.timed.arguments,
@@ -249,6 +252,7 @@ void command_run_exec(struct call *call)
         return;
     }
     struct watched watched = replies_take_watched(&call->connection->replies);
+    recount_transaction(call->clients, transaction);
     if (transaction->spoilt || watched.has_failed) {
         reply_error(&call->reply, "EXECABORT Transaction discarded because of previous errors.");
     } else if (kv_transaction_size(&watched.keys, &transaction->commands) >

@@ -13,6 +13,7 @@ struct transaction {
     struct buffer commands; /* as kv_transaction_add makes them */
     u32 count;              /* how many */
     u64 words;              /* that they have together, with their names */
+    u64 counted_ns;         /* when the first one counted subscribers; 0: none has */
     bool has_budget;        /* one of them carries the limits for all */
     bool spoilt;            /* one was refused: EXEC executes nothing */
     u8 database;            /* selected for the next queued command */

@@ -50,6 +50,23 @@ class Transactions(Case):
             self.assertEqual((part["tcp_port"], size, "role" in part), (server.port, 1, False))
             self.assertEqual((whole["role"], whole["db0"]["keys"], "raft_term" in whole), (role, 1, False))
 
+    def test_info_counts_the_keys_at_its_place_in_the_transaction(self):
+        for server in self.cluster_.servers:
+            pipeline = server.client().pipeline().flushall().info("keyspace").set("a", 1).set("b", 1, ex=1000)
+            _, before, _, _, after, _, moved = pipeline.info().move("a", 3).info("keyspace").execute()
+            self.assertEqual((before, after["db0"]["keys"], after["db0"]["expires"]), ({}, 2, 1))
+            self.assertEqual({name: counts["keys"] for name, counts in moved.items()}, {"db0": 1, "db3": 1})
+
+    def test_subscribers_are_counted_at_exec(self):
+        wire, early, late = (Wire(self, self.leader) for _ in range(3))
+        script = "return redis.call('publish', 'late', 1)"
+        early("SUBSCRIBE early")
+        wire.pipeline("MULTI", "PUBLISH early m", "ECHO e", "SELECT 2", "PUBLISH late m", ("EVAL", script, 0), "INCR n")
+        early("UNSUBSCRIBE early")
+        late("SUBSCRIBE late")
+        self.assertEqual(wire("EXEC"), [0, "e", "+OK", 1, 1, 1])
+        self.assertEqual(wire("GET n"), "1")
+
     def test_of_redis_py_at_any_server(self):
         for server in self.cluster_.servers:
             with server.client() as client:
