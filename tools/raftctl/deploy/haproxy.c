@@ -69,6 +69,8 @@ static void write_timeouts(const struct haproxy *haproxy, struct buffer *text)
         text,
         "    default-server tcp-ut %" PRIu64 "s\n"
         "    option httpchk GET /readyz?balancer\n"
+        "    # Otherwise a distant server must connect and reply within one interval.\n"
+        "    timeout check 1s\n"
         "    # After a 404, the server closes its connections once it has replied.\n"
         "    http-check disable-on-404\n"
         "    # Start even if the name of a lost server no longer resolves.\n"
