@@ -12,6 +12,8 @@
 #include "server/settings/overrides.h"
 #include "tools/raftctl/deploy/bundles.h"
 #include "tools/raftctl/deploy/revisions.h"
+#include "tools/raftctl/deploy/secret_lines.h"
+#include "tools/raftctl/deploy/sharing.h"
 
 struct deployment *deployment_create(void)
 {
@@ -43,6 +45,32 @@ static enum error_code list_nodes(struct deployment *deployment, struct error *e
                           deployment->nodes, &deployment->node_count, error);
 }
 
+static enum error_code parse_config(struct deployment *deployment, struct error *error)
+{
+    settings_deinit(&deployment->settings);
+    settings_init(&deployment->settings);
+    deployment->settings.is_tool = true;
+    return settings_load_all(&deployment->settings, NULL, overrides_text(&deployment->config),
+                             error);
+}
+
+/* Each file is first parsed alone, so that an error names its line. */
+static enum error_code load_config(struct deployment *to, struct error *error)
+{
+    struct buffer secrets = {0};
+    if (settings_load(&to->settings, "cluster.conf", error) != ERROR_NONE ||
+        config_read("cluster.conf", &to->config, error) != ERROR_NONE)
+        return error->code;
+    buffer_drop_front(&to->config,
+                      text_file_bom_size(overrides_text(&to->config), to->config.size));
+    enum error_code code = secret_lines_read(&secrets, error);
+    secret_lines_join(&secrets, &to->config);
+    if (code == ERROR_NONE && secrets.size > 0 && parse_config(to, error) != ERROR_NONE)
+        code = error_add(error, "cluster.conf contradicts " SECRET_LINES_FILE);
+    buffer_deinit(&secrets);
+    return code;
+}
+
 enum error_code directory_load(struct deployment *to, struct error *error)
 {
     if (read_line("state/id", to->id, sizeof(to->id), error) != ERROR_NONE)
@@ -50,8 +78,7 @@ enum error_code directory_load(struct deployment *to, struct error *error)
     if (to->id[strspn(to->id, "0123456789abcdef")] != '\0') /* the hosts' shells read it */
         return error_set(error, ERROR_CONFIG,
                          "state/id is corrupt: copy /etc/mailraft/deployment-id from a server");
-    if (settings_load(&to->settings, "cluster.conf", error) != ERROR_NONE ||
-        config_read("cluster.conf", &to->config, error) != ERROR_NONE ||
+    if (sharing_check_secrets(error) != ERROR_NONE || load_config(to, error) != ERROR_NONE ||
         config_read("ca.crt", &to->ca.certificates, error) != ERROR_NONE ||
         read_line("password", to->password, sizeof(to->password), error) != ERROR_NONE ||
         read_line("token", to->token, sizeof(to->token), error) != ERROR_NONE ||
@@ -60,29 +87,55 @@ enum error_code directory_load(struct deployment *to, struct error *error)
     if (strstr(overrides_text(&to->ca.certificates), "PRIVATE KEY") != NULL)
         return error_set(error, ERROR_CONFIG,
                          "ca.crt goes to every host: remove the private key from it");
-    buffer_drop_front(&to->config,
-                      text_file_bom_size(overrides_text(&to->config), to->config.size));
     return ERROR_NONE;
+}
+
+/* Fills the two files. Outside git, cluster.conf keeps its secrets, because scripts may edit them
+ * there. */
+static void divide_config(struct deployment *deployment, struct buffer *config,
+                          struct buffer *secrets)
+{
+    secret_lines_split(&deployment->config, secrets);
+    if (secret_lines_exist(&deployment->config) && sharing_uses_git()) {
+        secret_lines_move(&deployment->config, secrets);
+        printf("This directory is in git, so the lines with secrets move from cluster.conf to "
+               "%s. If you have committed them, change those secrets.\n",
+               SECRET_LINES_FILE);
+    }
+    buffer_append(config, deployment->config.data, deployment->config.size);
+    secret_lines_join(secrets, &deployment->config);
+}
+
+static enum error_code derive(struct deployment *deployment, const struct roles *given, bool renew,
+                              struct files *files, struct error *error)
+{
+    struct buffer *history = revisions_begin(files);
+    roles_override(&deployment->roles, given);
+    roles_save(&deployment->roles, files);
+    if (parse_config(deployment, error) != ERROR_NONE ||
+        bundles_compose(deployment, renew, files, error) != ERROR_NONE ||
+        list_nodes(deployment, error) != ERROR_NONE)
+        return error->code;
+    return revisions_finish(deployment, history, files, error);
 }
 
 enum error_code directory_compose(struct deployment *deployment, const struct roles *given,
                                   bool renew, struct files *files, struct error *error)
 {
-    struct buffer *history = revisions_begin(files);
-    roles_override(&deployment->roles, given);
-    roles_save(&deployment->roles, files);
-    settings_deinit(&deployment->settings);
-    settings_init(&deployment->settings);
-    deployment->settings.is_tool = true;
-    const char *text = overrides_text(&deployment->config);
-    if (settings_load_all(&deployment->settings, NULL, text, error) != ERROR_NONE ||
-        bundles_compose(deployment, renew, files, error) != ERROR_NONE ||
-        list_nodes(deployment, error) != ERROR_NONE ||
-        revisions_finish(deployment, history, files, error) != ERROR_NONE)
-        return error->code;
-    buffer_append(files_add(files, ".", "cluster.conf"), deployment->config.data,
-                  deployment->config.size);
-    return ERROR_NONE;
+    struct buffer config = {0};
+    struct buffer secrets = {0};
+    divide_config(deployment, &config, &secrets);
+    sharing_begin(secret_lines_exist(&config), files);
+    enum error_code code = derive(deployment, given, renew, files, error);
+    if (code == ERROR_NONE) {
+        if (secrets.size > 0)
+            buffer_append(files_add(files, ".", SECRET_LINES_FILE), secrets.data, secrets.size);
+        sharing_finish(deployment, files);
+        buffer_append(files_add(files, ".", "cluster.conf"), config.data, config.size);
+    }
+    buffer_deinit(&secrets);
+    buffer_deinit(&config);
+    return code;
 }
 
 /* Removes the bundles of former members, and for a renewal every permission to create the cluster.

@@ -1,6 +1,7 @@
 /* directory.h - a deployment, and the working directory that stores it.
  *
- * The directory's sources are cluster.conf, the secrets and state/. Every action derives all
+ * The directory's sources are cluster.conf, the secrets and state/ (sharing.h says which of them
+ * git tracks). Every action derives all
  * bundles from them again, and writes cluster.conf last, so that it can be repeated after a
  * failure. */
 #ifndef MAILRAFT_TOOLS_RAFTCTL_DEPLOY_DIRECTORY_H
@@ -17,7 +18,7 @@ struct deployment {
     struct ca ca;             /* its key is read only when a certificate is needed */
     bool adopts_certificates; /* the servers keep theirs, whatever names those have */
     struct roles roles;
-    struct buffer config;         /* the text of the shared cluster.conf */
+    struct buffer config;         /* the text that all hosts share: see secret_lines.h */
     struct settings settings;     /* what that text says */
     struct node nodes[NODES_MAX]; /* set by directory_compose */
     u32 node_count;
