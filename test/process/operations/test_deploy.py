@@ -1,13 +1,24 @@
 """The files that raftctl deploy writes. test_guide and test_host_install install them."""
 import shutil
+import socketserver
+import threading
+import time
 from pathlib import Path
 
 import pytest
 from balancer import PAGE
-from cluster import RAFTCTL, Case, run
+from cluster import RAFTCTL, Case, free_ports, run, wait_until
 from doc_shell import blocks
+from mailraft.harness import launcher
 
 PEM = "server-%d/etc/mailraft/tls/server.pem"
+
+
+class DistantServer(socketserver.StreamRequestHandler):
+    def handle(self):
+        self.rfile.readline()
+        time.sleep(0.6)
+        self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n")
 
 
 class Deploy(Case):
@@ -55,7 +66,8 @@ class Deploy(Case):
 
     def test_a_renewal_changes_only_certificates_and_ends_the_first_start(self):
         self.assertEqual(self.changes("update prod"), set())
-        self.assertEqual({name for name in self.changes("renew prod") if not name.endswith("/revisions")},
+        self.assertEqual({name for name in self.changes("renew prod") if not name.endswith("/revisions")
+                          and not name.startswith("state/secret-digest")},
                          {name % number for name in (PEM, "server-%d/first-start") for number in (1, 2, 3)})
         self.assertEqual(list(self.top.glob("*/first-start")), [])
         self.assertTrue(self.verifies(3, "-verify_ip 10.0.0.10"))
@@ -131,13 +143,58 @@ class Deploy(Case):
         self.deploy("update prod")
         self.assertIn("inter 500ms fall 8 ", self.files()[name])
 
+    @pytest.mark.extended
+    def test_haproxy_waits_for_a_distant_server(self):
+        server = self.enterContext(socketserver.ThreadingTCPServer(("127.0.0.1", 0), DistantServer))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        port, = free_ports(1)
+        text = self.files()["balancer/etc/haproxy/mailraft.cfg"].partition("    server s1")[0]
+        path, log = self.top / "haproxy.cfg", self.top / "haproxy.log"
+        path.write_text(text.replace("10.0.0.10:6379", f"127.0.0.1:{port}") +
+                        f"    option log-health-checks\n    server s1 127.0.0.1:{server.server_address[1]}\n")
+        haproxy = launcher.Process(["/usr/sbin/haproxy", "-db", "-n", "200", "-f", str(path)], str(log), port)
+        self.addCleanup(haproxy.kill)
+        haproxy.start()
+        wait_until("a check succeeds", lambda: "mailraft/s1 succeeded" in log.read_text())
+
     def test_a_corrupt_id_reaches_no_script(self):
         (self.top / "state/id").write_text("12; reboot\n")
         self.assertEqual(self.changes("update prod", status=78), set())
 
-    def test_a_repeated_option_names_one_balancer_as_in_earlier_releases(self):
+    def test_every_edit_prints_the_roles(self):
+        self.assertIn("  server-2    db2.test\n  server-3    fd00::3\n  balancer    10.0.0.10\n", self.output)
+        self.deploy("update prod --balancer a.test --extra-balancer b.test,lb.test --prometheus m.test")
+        for arguments in "add prod c.test", "remove prod 4", "renew prod", "update prod":
+            self.assertIn("  balancer    a.test\n  balancer-2  b.test, also named lb.test\n  archiver    m.test\n"
+                          "  prometheus  m.test\n", self.deploy(arguments))
+
+    def test_a_replacement_inherits_the_priority(self):
+        with (self.top / "cluster.conf").open("a") as config:
+            config.write("Leader-Priority = 5 1=10 3=0 7=2  # sites\n")
+        for host, old, expected in (("a", 1, "5 4=10 3=0 7=2"), ("b", 2, "5 4=10 3=0 7=2"), ("c", 3, "5 4=10 6=0 7=2"),
+                                    ("d", 4, "5 4=10 6=0 7=2")):
+            self.deploy(f"add prod {host} --replace {old}")
+            self.assertIn(f"= {expected}  # sites\n", self.files()["cluster.conf"])
+
+    def test_ssh_finds_a_relative_path_from_the_directory(self):
+        here = self.top.parent.resolve()
+        for path in here / "key", self.top / "inner", here / "a b/key":
+            path.parent.mkdir(exist_ok=True)
+            path.touch()
+        for given, stored in (("-l key -i key -p 22", f"-l key -i {here}/key -p 22"), ("-4Fkey", f"-4F{here}/key"),
+                              ("-o userknownhostsfile=new", f"-o userknownhostsfile={here}/new"),
+                              ("-i prod/inner", "-i inner"), ("-i inner", "-i inner"),
+                              ("-i ~/key -F none -oUser=key -i /key", "-i ~/key -F none -oUser=key -i /key")):
+            self.assertEqual(run(RAFTCTL, "deploy", "update", "prod", "--ssh", given, cwd=here)[0], 0)
+            self.assertEqual(self.files()["state/ssh"], stored + "\n")
+        self.assertEqual(run(RAFTCTL, "deploy", "update", "../prod", "--ssh", "-i key", cwd=here / "a b")[0], 64)
+        self.assertEqual(run(RAFTCTL, "deploy", "create", "new", "a", "--ssh", "-i key", cwd=here / "a b")[0], 0)
+        self.assertEqual((here / "a b/new/state/ssh").read_text(), "-i ../key\n")
+
+    def test_a_repeated_balancer_option_is_refused(self):
         self.deploy("update prod --balancer 10.0.0.10,192.0.2.1")
-        self.assertEqual(self.changes("update prod --balancer 10.0.0.10 --balancer 192.0.2.1"), set())
+        self.assertIn("--extra-balancer", self.deploy("update prod --balancer 10.0.0.10 --balancer 192.0.2.1", 64))
         self.assertIn("bind [::]:6379", self.files()["balancer/etc/haproxy/mailraft.cfg"])
         self.assertEqual(self.changes("update prod --extra-balancer 10.0.0.12", status=64), set())
 

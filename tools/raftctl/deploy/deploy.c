@@ -11,10 +11,12 @@
 #include <unistd.h>
 
 #include "common/config_edit.h"
+#include "server/settings/overrides.h"
 #include "server/storage/metadata.h"
 #include "tools/raftctl/deploy/action.h"
 #include "tools/raftctl/deploy/adopt.h"
 #include "tools/raftctl/deploy/restore.h"
+#include "tools/raftctl/deploy/ssh_paths.h"
 #include "tools/raftctl/subcommand.h"
 
 enum {
@@ -108,6 +110,27 @@ static enum error_code create(struct deployment *deployment, struct files *files
     return host_parse("localhost", &deployment->roles.archiver, error);
 }
 
+/* A priority that is already listed for the successor stays. */
+static void pass_on_priority(struct deployment *deployment, server_id from, server_id to)
+{
+    struct priority_setting *setting = &deployment->settings.values.server.priorities;
+    u32 position = setting->count;
+    for (u32 i = 0; i < setting->count; i++) {
+        if (setting->listed[i].id == to)
+            return;
+        if (setting->listed[i].id == from)
+            position = i;
+    }
+    if (position == setting->count)
+        return;
+    struct buffer value = {0};
+    setting->listed[position].id = to;
+    config_format(config_find(settings_table(), "leader-priority"), &deployment->settings.values,
+                  &value);
+    config_edit(&deployment->config, "leader-priority", overrides_text(&value));
+    buffer_deinit(&value);
+}
+
 static enum error_code add(struct deployment *deployment, struct files *files, struct error *error)
 {
     const struct configuration *members = &deployment->settings.values.configuration;
@@ -126,6 +149,8 @@ static enum error_code add(struct deployment *deployment, struct files *files, s
     if (highest >= UINT32_MAX)
         return error_set(error, ERROR_CONFIG, "cluster.conf leaves no higher server ID");
     add_new_server(deployment, (server_id)highest + 1, host, files);
+    if (options.replaces)
+        pass_on_priority(deployment, options.leaving.ids[0], (server_id)highest + 1);
     return ERROR_NONE;
 }
 
@@ -164,9 +189,11 @@ static bool is_empty(void)
 
 static void print_next_steps(const struct deployment *deployment)
 {
-    printf("Wrote the files of cluster %s. No host has changed yet. To change them, run:\n"
+    printf("Wrote the files of cluster %s:\n", deployment->settings.values.cluster_id);
+    inventory_print(&deployment->roles, deployment->nodes, deployment->node_count);
+    printf("No host has changed yet. To change them, run:\n"
            "  raftctl deploy apply %s%s\n",
-           deployment->settings.values.cluster_id, options.directory,
+           options.directory,
            options.action == CREATE || options.action == ADD ? " PACKAGE.deb" : "");
     if (options.action != CREATE)
         return;
@@ -237,6 +264,8 @@ static enum error_code deploy_run(struct raftctl *raftctl, struct error *error)
     enum error_code code;
     if (flock(directory, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
         code = error_set(error, ERROR_LOCKED, "another raftctl deploy is changing it");
+    else if (ssh_paths_resolve(options.roles.ssh, path, error) != ERROR_NONE)
+        code = error->code;
     else if (fchdir(directory) != 0)
         code = error_set_errno(error, ERROR_IO, errno, "enter the directory");
     else
@@ -340,10 +369,11 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         options.name = value;
         return 0;
     case OPTION_BALANCER:
-        if (hosts_add(&options.roles.balancers[0], value, &error) != ERROR_NONE)
+        if (options.roles.balancer_count > 0)
+            argp_error(state, "--balancer is given twice. For another balancer, use "
+                              "--extra-balancer; for another name of the same one, --balancer A,B");
+        if (roles_add_balancer(&options.roles, value, &error) != ERROR_NONE)
             argp_error(state, "--balancer: %s", error.text);
-        if (options.roles.balancer_count == 0)
-            options.roles.balancer_count = 1;
         return 0;
     case OPTION_EXTRA_BALANCER:
         if (options.roles.balancer_count == 0)

@@ -137,3 +137,17 @@ enum error_code inventory_list(const struct configuration *members, const struct
             (struct node){NODE_PROMETHEUS, SERVER_NONE, "prometheus", roles->prometheus, NULL};
     return ERROR_NONE;
 }
+
+void inventory_print(const struct roles *roles, const struct node *nodes, u32 count)
+{
+    const struct hosts *names = roles->balancers;
+    for (u32 i = 0; i < count; i++) {
+        printf("  %-11s %s", nodes[i].bundle, nodes[i].host.text);
+        if (nodes[i].role == NODE_BALANCER) {
+            for (u32 j = 1; j < names->count; j++)
+                printf("%s%s", j == 1 ? ", also named " : ", ", names->items[j].text);
+            names++;
+        }
+        printf("\n");
+    }
+}

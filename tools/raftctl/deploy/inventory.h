@@ -58,4 +58,7 @@ WARN_UNUSED enum error_code inventory_list(const struct configuration *members,
                                            const struct roles *roles, struct node nodes[NODES_MAX],
                                            u32 *count, struct error *error);
 
+/* Prints a line with the role and host of each node, and a balancer's other names. */
+void inventory_print(const struct roles *roles, const struct node *nodes, u32 count);
+
 #endif
