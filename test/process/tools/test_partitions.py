@@ -6,11 +6,14 @@ import os
 import signal
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 
 from cluster import BUILD, TOP, Case, run
 from live_session import Session
+from mailraft.stress.partitions import sweep as sweeps
 
 pytestmark = pytest.mark.extended
 RAFTSIM = os.path.join(BUILD, "raftsim")
@@ -145,6 +148,17 @@ class Real(Case):
         first, *_, last = json.loads(Path(self.directory, "partitions.json").read_text())["rows"]
         self.assertEqual((sweep.returncode, len(first["results"][0]["served"])), (130, 2))
         self.assertIn("interrupted", last["results"][0]["unclear"])
+
+    def test_an_interrupt_while_a_run_starts_ends_that_run(self):
+        def interrupt_both():
+            os.kill(os.getppid(), signal.SIGINT)
+            os.kill(os.getpid(), signal.SIGINT)
+        job = sweeps.Job(SimpleNamespace(name="any", servers=3), sweeps.Column(None, ["sh", "-c", "exec sleep 60"]),
+                         Path(self.directory), 1)
+        self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
+        with mock.patch.object(sweeps.launcher, "die_with_parent", interrupt_both):
+            self.assertRaises(KeyboardInterrupt, list, sweeps.finish_all([job], 1))
+        self.assertEqual(job.process.returncode, -signal.SIGKILL)
 
     @pytest.mark.nightly
     def test_only_sentinel_loses_writes(self):

@@ -30,7 +30,7 @@ HELD = Rule(hold=True)
 class Network:
     """{(from, to): Rule} is in force until the next one; links that are not named are good."""
 
-    settings = {}  # for the cluster.conf of each, where its build knows them
+    settings = {}  # for the cluster.conf of each
 
     def __init__(self, servers, _build):
         """`servers`: the list of the members, which its owner changes."""

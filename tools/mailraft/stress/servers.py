@@ -2,7 +2,6 @@
 
 Thread: the one that made it, but for `ask`, which any may call."""
 import concurrent.futures
-import functools
 import json
 import os
 import re
@@ -30,13 +29,6 @@ trailing-entries 500
 
 class BadSetting(Exception):
     """A server rejects a setting from the command line or a scenario."""
-
-
-@functools.lru_cache(None)
-def knows(raftd, key):
-    """Whether this build has that key of cluster.conf: it has the word then."""
-    with open(raftd, "rb") as program:
-        return key.encode() in program.read()
 
 
 def as_logfmt(text):
@@ -83,11 +75,9 @@ class Server(launcher.Server):
         self.write_configuration()
 
     def write_configuration(self):
-        """For the build that it runs."""
         with open(self.own_config, "w", encoding="utf-8") as config:
             config.write(self.text + "".join("%s %s\n" % (key, value)
-                                             for key, value in self.cluster.network.settings.items()
-                                             if knows(self.raftd, key)))
+                                             for key, value in self.cluster.network.settings.items()))
 
     def start(self):
         """In a session of its own: what the terminal sends to the run is not meant for it."""

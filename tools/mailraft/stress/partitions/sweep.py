@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, Iterator, NamedTuple
 
 from mailraft.harness import launcher
-from mailraft.stress import checks, hosts, summary
+from mailraft.stress import checks, hosts, interrupts, summary
 from mailraft.stress.partitions.patterns import Pattern
 from mailraft.stress.summary import seconds
 from mailraft.stress.target import Target
@@ -113,8 +113,9 @@ def finish_all(jobs: list[Job], at_a_time: int) -> Iterator[Job]:
     try:
         while waiting or running:
             while waiting and len(running) < at_a_time:
-                waiting[0].start()
-                running.append(waiting.pop(0))
+                with interrupts.deferred():  # the child gets Ctrl-C too, until it has its own session
+                    waiting[0].start()
+                    running.append(waiting.pop(0))
             time.sleep(0.05)
             for job in [job for job in running if job.process.poll() is not None]:
                 running.remove(job)
