@@ -40,7 +40,7 @@ bench-kv: $(B)/test/unit/bench_kv ## measure pauses and speed of a large store (
 	@$< $(BENCH)
 
 .PHONY: bench-collections
-bench-collections: $(B)/test/unit/bench_collections ## measure values of 10 million elements, and memory against Redis (3 GB)
+bench-collections: $(B)/test/unit/bench_collections ## measure values of 10 million elements (3 GB)
 	@PYTHONPATH=tools python3 -B -m mailraft.bench.value_types $<
 
 .PHONY: bench-check

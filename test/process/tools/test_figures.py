@@ -13,7 +13,7 @@ from xml.etree import ElementTree
 import pytest
 from cluster import BUILD, CALM, TOP, Case, run
 
-from mailraft.bench import blocks, clusters, data_types, disks, faults, figures, host, publish, recovery, snapshots
+from mailraft.bench import blocks, clusters, disks, faults, figures, host, publish, recovery, snapshots
 from mailraft.bench import scripts
 from mailraft.bench import chart, everyday, per_machine, regression, replicated, round_trips, spread, turns, verdicts
 from mailraft.bench import applications
@@ -79,9 +79,7 @@ class Results(Case):
             "kills": {"per-state": [10, 12, 51]},
             "disks": {"5 ms": rows([disks.MOSTLY_READS], *everybody)}, "disk-targets": {"elections": [0]},
             "tails": rows([disks.WRITERS], "per-state"), "locks": rows([disks.WRITERS], "Redis", "mailraft"),
-            "groups": rows([disks.WRITERS], "Redis", "mailraft"), "bitmaps": [{"load": "SETBIT", "of_set": [1, 2]}],
-            "collections": [{"command": "HSET", "pipeline": pipeline, "rounds": [0.8]}
-                            for pipeline in data_types.PIPELINES],
+            "groups": rows([disks.WRITERS], "Redis", "mailraft"),
             "recovery": {"keys": 1000, **dict.fromkeys(recovery.MEASURES, [1, 2])},
             "memory": {"keys": 1000, "rows": [{"value_size": 16, "mailraft": [90], "Redis": [100]}]},
             "power": {"systems": [self.without_power("mailraft"), self.without_power("Redis", 9, "sync no")]},

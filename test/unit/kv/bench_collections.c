@@ -1,7 +1,6 @@
-/* bench_collections.c - speed, pauses and memory of large collections, without a server.
+/* bench_collections.c - speed and pauses of large collections, without a server.
  *
  *   bench_collections time COUNT ADD REMOVE   grows the key "k" to COUNT elements
- *   bench_collections memory COUNT ADD        prints the heap bytes that COUNT commands leave
  *
  * ADD and REMOVE are commands such as "sadd k member:#", where # becomes a running number. Times
  * are the thread's CPU time. tools/mailraft/bench/value_types.py runs this for every type. */
@@ -169,26 +168,13 @@ static void measure_times(u64 count, const char *add, const char *remove)
     measure_pauses(store, add, number);
 }
 
-static void measure_memory(u64 count, const char *add)
-{
-    struct machine *store = kv_create();
-    const struct mallinfo2 before = mallinfo2();
-    for (u64 i = 1; i <= count; i++)
-        run(store, add, i);
-    const struct mallinfo2 after = mallinfo2();
-    printf("%zu\n", after.arena + after.hblkhd - before.arena - before.hblkhd);
-    store->ops->destroy(store);
-}
-
 int main(int argc, char **argv)
 {
     u64 count = argc > 2 ? strtoull(argv[2], NULL, 10) : 0;
     (void)mallopt(M_MXFAST, 0); /* as in raftd */
     if (count > 0 && argc == 5 && strcmp(argv[1], "time") == 0)
         measure_times(count, argv[3], argv[4]);
-    else if (count > 0 && argc == 4 && strcmp(argv[1], "memory") == 0)
-        measure_memory(count, argv[3]);
     else
-        fail("usage: time COUNT ADD REMOVE, or memory COUNT ADD", "");
+        fail("usage: time COUNT ADD REMOVE", "");
     return 0;
 }

@@ -3,7 +3,7 @@ import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from mailraft.bench import bitmaps, data_types, disks, memory, recovery, targets
+from mailraft.bench import disks, memory, recovery, targets
 from mailraft.bench import chart, everyday, per_machine, replicated, round_trips, scripts, turns
 from mailraft.bench.spread import figure, spread
 from mailraft.stress import checks
@@ -321,23 +321,11 @@ def other_measures(results: Results) -> Iterator[Measure]:
         if part in results:
             rows = results[part]
             yield Measure(f"{words}, 64: ops/s ÷ Redis", ratios(rows, rows[0]["load"], "Redis", server="mailraft"))
-    for row in results.get("bitmaps", []):
-        if row["load"] != bitmaps.SET.name:
-            yield Measure(f"{row['load']}, 64: ops/s ÷ SET", row["of_set"])
-
-
-def collections(results: Results) -> str:
-    rows = [row for row in results["collections"] if row["command"] != "SET"]
-    return table([f"ops/s ÷ SET ({len(rows[0]['rounds'])} rounds)", *dict.fromkeys(row["command"] for row in rows)],
-                 ([f"{data_types.CLIENTS}" + f" x {pipeline}" * (pipeline > 1),
-                   *(spread(row["rounds"]) for row in rows if row["pipeline"] == pipeline)]
-                  for pipeline in data_types.PIPELINES))
 
 
 def other_ratios(results: Results) -> str:
     measures = list(other_measures(results))
     return "\n\n".join([baseline(results) if "headline" in results else NOT_MEASURED,
-                        collections(results) if "collections" in results else NOT_MEASURED,
                         measure_table("Measure", measures) if measures else NOT_MEASURED])
 
 

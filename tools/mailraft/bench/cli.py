@@ -21,9 +21,9 @@ import time
 from functools import partial
 
 from mailraft.bench import applications, clusters, costs, fail_over, hostile, idle, loads, networks, reference
-from mailraft.bench import bitmaps, blocks, everyday, faults, memory, recovery, regression, replicated, scale, secure
-from mailraft.bench import data_types, disks, groups, large_values, locks, sentinel, snapshots, tails, targets, verdicts
-from mailraft.bench import fault_regression, per_machine, round_trips, scripts
+from mailraft.bench import blocks, everyday, faults, memory, recovery, regression, replicated, scale, secure
+from mailraft.bench import disks, groups, large_values, locks, sentinel, snapshots, tails, targets, verdicts
+from mailraft.bench import fault_regression, per_machine, round_trips, scripts, sweep, sweep_memory
 from mailraft.harness import BUILD, INSTALLED, inputs, open_standard_streams, progress, release
 
 # How it is measured and shown, in this order; by itself only what is marked so.
@@ -65,8 +65,8 @@ PARTS = {
     "regression": (regression.measure, regression.show, False),
     "fault-regression": (fault_regression.measure, fault_regression.show, False),
     "groups": (groups.measure, groups.show, False),
-    "bitmaps": (bitmaps.measure, bitmaps.show, False),
-    "collections": (data_types.measure, data_types.show, False),
+    "sweep": (sweep.measure, sweep.show, False),
+    "sweep-memory": (sweep_memory.measure, sweep_memory.show, False),
     "large-values": (large_values.measure, large_values.show, False),
     "adversaries": (hostile.measure, hostile.show, False),
 }
@@ -120,6 +120,8 @@ def read_options():
                              "all hosts lose power; recovery: restart, "
                              "catch-up and snapshots; memory: bytes per key; everyday: messages, jobs and large "
                              "replies; scripts: Lua scripts and BullMQ; "
+                             "sweep, sweep-memory: the CPU time of every command, and the memory of each type, "
+                             "against Redis; "
                              "replicated: against Redis with two replicas and WAITAOF; zones: the "
                              "same, 1 ms apart; sustained, sustained-zones: the same, through snapshots; "
                              "small: writes of one design; bound: variants of the "
@@ -130,6 +132,8 @@ def read_options():
                              "regression: the headline, everyday and pipelined loads, with "
                              "--versus; fault-regression: jobs lost and the longest pause in a restart, a crash and an "
                              "outage, with --versus; quick: fail if a design is a fifth slower than --versus, or than --keep recorded")
+    target.add_argument("--command", metavar="PATTERN", action="append",
+                        help="limit sweep and sweep-memory to these commands, such as get, 'pf*' or @list; repeatable")
     sizing.add_argument("--rounds", "--runs", type=int, default=3,
                         help="rounds per load and server; medians are reported (default: 3)")
     sizing.add_argument("--seconds", type=float, default=0.7,
@@ -186,7 +190,7 @@ def read_options():
 
 def measure(bench):
     """{part: what it found}; a part that fails is said, and the others go on."""
-    print("%s, %d cores, Linux %s; values of 256 bytes, medians\n" % (
+    print("%s, %d cores, Linux %s; values of 256 bytes unless stated, medians\n" % (
         time.strftime("%Y-%m-%d"), os.cpu_count(), platform.release()))
     found = {}
     for name, (part, show, _) in PARTS.items():

@@ -43,8 +43,6 @@ PLAN = {
     "tails": Part("--design per-state --rounds 3 --seconds 0.6", 35),
     "locks": Part("--rounds 6 --seconds 0.4", 10),
     "groups": Part("--rounds 6 --seconds 0.4", 10),
-    "bitmaps": Part("--rounds 4 --seconds 0.4", 10),
-    "collections": Part("--rounds 6 --seconds 0.25", 25),
     "recovery": Part("--rounds 3 --data 128", 30),
     "memory": Part("--rounds 2 --keys 10000000", 30),
     "everyday": Part("--rounds 3 --seconds 0.4", 115),

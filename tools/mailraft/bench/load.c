@@ -13,8 +13,6 @@
  *   --etcd        speaks etcd's protocol; else Redis'
  *   --lock SHA    each client acquires a lock of its own and releases it with this script, in turn
  *   --group       each client adds a stream entry, reads one in a group and acknowledges it
- *   --setbit      writes set a bit of one string; the key's number is the offset
- *   --pfadd       writes add a new element to a HyperLogLog
  *   --multi       writes are transactions that set the key and the next one
  *   --waitaof     WAITAOF 1 1 follows each pipeline of SETs, which count when it returns
  *   --wait-first  WAIT 1 precedes each WAITAOF. Otherwise a lone client awaits the SETs' replies
@@ -334,7 +332,7 @@ static void usage(void)
 {
     fprintf(stderr,
             "usage: load [--keys N] [--first N] [--value N] [--gets N] [--rate N] [--fill] [--etcd]"
-            " [--pairs] [--multi] [--lock SHA] [--group] [--setbit] [--pfadd]"
+            " [--pairs] [--multi] [--lock SHA] [--group]"
             " [--waitaof] [--series] [--command WORDS] [--receive WORDS] [--expect TEXT]"
             " [--wait-first] [--receivers N] [--receiver-port N] [--spread N,N] [--readonly]"
             " [--tls FILE] [--user NAME] PORT CLIENTS PIPELINE SECONDS\n");
@@ -382,15 +380,14 @@ static bool options_conflict(void)
 static void read_options(int argc, char **argv)
 {
     static const struct option options[] = {
-        {"keys", 1, NULL, 'k'},          {"first", 1, NULL, 'n'},      {"value", 1, NULL, 'v'},
-        {"gets", 1, NULL, 'g'},          {"rate", 1, NULL, 'r'},       {"fill", 0, NULL, 'f'},
-        {"etcd", 0, NULL, 'e'},          {"tls", 1, NULL, 't'},        {"user", 1, NULL, 'u'},
-        {"lock", 1, NULL, 'l'},          {"group", 0, NULL, 'G'},      {"pairs", 0, NULL, 'p'},
-        {"setbit", 0, NULL, 'b'},        {"pfadd", 0, NULL, 'h'},      {"multi", 0, NULL, 'm'},
-        {"waitaof", 0, NULL, 'w'},       {"series", 0, NULL, 's'},     {"command", 1, NULL, 'c'},
-        {"expect", 1, NULL, 'x'},        {"receive", 1, NULL, 'R'},    {"receivers", 1, NULL, 'N'},
-        {"receiver-port", 1, NULL, 'P'}, {"wait-first", 0, NULL, 'W'}, {"spread", 1, NULL, 'S'},
-        {"readonly", 0, NULL, 'o'},      {NULL, 0, NULL, 0},
+        {"keys", 1, NULL, 'k'},      {"first", 1, NULL, 'n'},         {"value", 1, NULL, 'v'},
+        {"gets", 1, NULL, 'g'},      {"rate", 1, NULL, 'r'},          {"fill", 0, NULL, 'f'},
+        {"etcd", 0, NULL, 'e'},      {"tls", 1, NULL, 't'},           {"user", 1, NULL, 'u'},
+        {"lock", 1, NULL, 'l'},      {"group", 0, NULL, 'G'},         {"pairs", 0, NULL, 'p'},
+        {"multi", 0, NULL, 'm'},     {"waitaof", 0, NULL, 'w'},       {"series", 0, NULL, 's'},
+        {"command", 1, NULL, 'c'},   {"expect", 1, NULL, 'x'},        {"receive", 1, NULL, 'R'},
+        {"receivers", 1, NULL, 'N'}, {"receiver-port", 1, NULL, 'P'}, {"wait-first", 0, NULL, 'W'},
+        {"spread", 1, NULL, 'S'},    {"readonly", 0, NULL, 'o'},      {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         if (option == 'k')
@@ -413,8 +410,6 @@ static void read_options(int argc, char **argv)
             load_release_sha = optarg;
         else if (option == 'G')
             protocol = &load_groups;
-        else if (option == 'b' || option == 'h')
-            load_write = option == 'b' ? LOAD_SETBIT : LOAD_PFADD;
         else if (option == 'm')
             load_write = LOAD_MULTI;
         else if (option == 't')

@@ -40,7 +40,7 @@ extern const struct protocol load_resp, load_etcd, load_groups, load_commands;
 extern bool load_waits_for_aof, load_waits_first; /* --waitaof, --wait-first */
 extern bool load_waits_after_replies;
 extern u32 load_value_size;
-extern enum load_write { LOAD_SET, LOAD_SETBIT, LOAD_PFADD, LOAD_MULTI } load_write;
+extern enum load_write { LOAD_SET, LOAD_MULTI } load_write;
 extern const char *load_release_sha; /* --lock; NULL: none */
 
 /* An answer has come; `wrong` is what it said (`size` bytes), or NULL if it is right. */

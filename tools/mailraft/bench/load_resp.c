@@ -78,28 +78,6 @@ static void ask_lock(struct client *client)
     memcpy(load_room(client, (size_t)size), text, (size_t)size);
 }
 
-static void ask_bit_or_element(struct client *client, u32 key)
-{
-    static u32 element;
-    static int run;
-    char text[128];
-    char offset[16];
-    int size;
-    if (run == 0)
-        run = getpid(); /* an earlier run has added its own elements */
-    if (load_write == LOAD_SETBIT) {
-        int digits = snprintf(offset, sizeof(offset), "%u", key);
-        size = snprintf(text, sizeof(text),
-                        "*4\r\n$6\r\nSETBIT\r\n$4\r\nbits\r\n$%d\r\n%s\r\n$1\r\n1\r\n", digits,
-                        offset);
-    } else {
-        size = snprintf(text, sizeof(text),
-                        "*3\r\n$5\r\nPFADD\r\n$16\r\nhll:%012u\r\n$18\r\n%08d%010u\r\n", key, run,
-                        element++);
-    }
-    memcpy(load_room(client, (size_t)size), text, (size_t)size);
-}
-
 static void ask_set(struct client *client, u32 key)
 {
     static const char SET[] = "*3\r\n$3\r\nSET\r\n$16\r\nkey:";
@@ -142,12 +120,10 @@ static void ask(struct client *client, const struct asked *asked)
         memcpy(at + sizeof(GET) - 1 + DIGITS, "\r\n", 2);
         return;
     }
-    if (load_write == LOAD_SET)
-        ask_set(client, asked->key);
-    else if (load_write == LOAD_MULTI)
+    if (load_write == LOAD_MULTI)
         ask_transaction(client, asked->key);
     else
-        ask_bit_or_element(client, asked->key);
+        ask_set(client, asked->key);
 }
 
 void load_ask_for_aof(struct client *client)
@@ -238,8 +214,6 @@ static void take_line(struct client *client, u64 now)
         return;
     }
     bool right = !get && size == sizeof(OK) - 1 && memcmp(reader->line, OK, size) == 0;
-    if (!get && load_write != LOAD_SET)
-        right = reader->line[0] == ':';
     if (load_release_sha != NULL && reader->locks_answered++ % 2 != 0)
         right = strcmp(reader->line, ":1\r\n") == 0;
     answered(client, right ? NULL : reader->line, size, now);
