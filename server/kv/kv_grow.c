@@ -18,9 +18,7 @@
  * Rejected: a value as a list of pieces. Every reader would have to put it together, and a value
  * made of a million pieces would be slow to read, take and free. */
 #include "server/kv/kv_store.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
+#include "server/kv/kv_xxh3.h"
 
 enum { STATE_ALIGNMENT = 64, STATE_ROOM = (int)sizeof(XXH3_state_t) + STATE_ALIGNMENT - 1 };
 
@@ -38,8 +36,7 @@ static XXH3_state_t *state_of(struct block *block)
 
 static void hash_more(struct block *block, const u8 *data, u32 size)
 {
-    XXH_errorcode code = XXH3_64bits_update(state_of(block), data, size);
-    ASSERT(code == XXH_OK);
+    kv_xxh3_update(state_of(block), data, size);
 }
 
 /* A block with the item's value, and room for it to become `size` bytes and more, but hardly more

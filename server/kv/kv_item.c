@@ -3,7 +3,7 @@
 
 #include "common/memory.h"
 
-enum { ROOT_SIZE = sizeof(struct kv_node *) };
+enum { ROOT_SIZE = sizeof(struct kv_node *), APART_SIZE = sizeof(struct block *) + sizeof(u64) };
 
 enum {
     /* The allocator rounds up to this, and keeps so much of it for itself. What it would waste is
@@ -60,7 +60,7 @@ struct kv_item *kv_item_create_apart(const struct kv_argument *key, struct block
                                      bool lives)
 {
     ASSERT(size >= KV_APART_MIN && size <= block->size);
-    struct kv_item *item = create(key, sizeof(block), size, lives);
+    struct kv_item *item = create(key, APART_SIZE, size, lives);
     memcpy(item->data + key->size, &block, sizeof(block));
     return item;
 }
@@ -121,6 +121,7 @@ struct kv_item *kv_item_copy(const struct kv_item *item, bool lives)
                            : kv_item_create_collection(&key, &collection, lives);
     } else if (kv_item_is_apart(item)) {
         copy = kv_item_create_apart(&key, block_hold(kv_item_block(item)), item->size, lives);
+        kv_item_set_value_hash(copy, kv_item_value_hash(item));
     } else {
         copy = kv_item_create(&key, item->size, lives);
         memcpy(copy->data + key.size, kv_value_data(item), item->size);
@@ -149,7 +150,8 @@ bool kv_item_fits(const struct kv_item *item, u32 size)
 
 i64 kv_item_memory(const struct kv_item *item)
 {
-    u64 inline_size = item->size < KV_APART_MIN ? (u64)item->size : ROOT_SIZE;
+    u64 large_size = item->paged ? ROOT_SIZE : APART_SIZE;
+    u64 inline_size = item->size < KV_APART_MIN ? (u64)item->size : large_size;
     u32 block_size = kv_item_is_apart(item) ? kv_unshared_bytes(kv_item_block(item)) : 0;
     return (i64)(before(item->lives) + memory_of(item->key_size, inline_size) + block_size);
 }

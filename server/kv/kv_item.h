@@ -35,7 +35,7 @@ struct kv_item {
     u32 lives : 1;     /* a struct kv_life stands in front of it */
     u32 size : 31;     /* of the value, bytes; of a block the first ones */
     u32 grows : 1;     /* the block has room behind it, and more (kv_grow.c) */
-    u8 data[];         /* the key, then the value, or the address of its block */
+    u8 data[];         /* the key, then the value, or its block's address and hash */
 };
 
 /* When a key ends by itself. Only those that do, or once did, pay for it. */
@@ -115,6 +115,17 @@ static inline struct block *kv_item_block(const struct kv_item *item)
     struct block *block;
     memcpy(&block, item->data + item->key_size, sizeof(block));
     return block;
+}
+
+/* The XXH3 of a value that is apart. It is kept so that a copy need not read the value. */
+static inline u64 kv_item_value_hash(const struct kv_item *item)
+{
+    return load_u64(item->data + item->key_size + sizeof(struct block *));
+}
+
+static inline void kv_item_set_value_hash(struct kv_item *item, u64 hash)
+{
+    store_u64(item->data + item->key_size + sizeof(struct block *), hash);
 }
 
 static inline struct kv_life *kv_item_life(struct kv_item *item)

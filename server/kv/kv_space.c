@@ -3,12 +3,10 @@
  * It is KV_TABLES small tables, so that the one that is made anew is always a small one. */
 #include "server/kv/kv_field_schedule.h"
 #include "server/kv/kv_store.h"
+#include "server/kv/kv_xxh3.h"
 #include "server/kv/types/kv_groups.h"
 
 #include <endian.h>
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 enum {
     /* Two items are freed for each that is added, so that keys and garbage together are never more
@@ -160,6 +158,17 @@ static u32 *name_class_of(const struct kv *kv, const struct kv_item *item)
     return &kv->databases[item->database].tables->names[bits];
 }
 
+/* Call this after the item has entered or left its table. */
+static void count_in_group(const struct kv *kv, const struct kv_item *item, u64 hash, bool entered)
+{
+    struct kv_tables *tables = kv->databases[item->database].tables;
+    u32 number = kv_table_of(hash);
+    struct kv_table_group *group = &tables->groups[number / KV_GROUP_TABLES];
+    u64 bit = (u64)1 << (number % KV_GROUP_TABLES);
+    group->keys += entered ? 1 : UINT64_MAX;
+    group->filled = tables->tables[number].items > 0 ? group->filled | bit : group->filled & ~bit;
+}
+
 static void add_item(struct kv *kv, u64 hash, struct kv_item *item)
 {
     if (kv_garbage_is_any(kv))
@@ -170,6 +179,7 @@ static void add_item(struct kv *kv, u64 hash, struct kv_item *item)
     if (kv_table_add(table, hash, item))
         kv_snapshot_note_moved(kv, item->database, kv_table_of(hash));
     ++*name_class_of(kv, item);
+    count_in_group(kv, item, hash, true);
     kv->count++;
     kv->databases[item->database].count++;
 }
@@ -327,7 +337,9 @@ static void note_written(struct kv *kv, const struct kv_item *old, struct kv_ite
     if (item->type == KV_TYPE_STRING && item->size > kv->string_bytes_max)
         kv->string_bytes_max = item->size;
     if (kv_item_has_trees(item))
-        return;             /* see note_collection */
+        return; /* see note_collection */
+    if (kv_item_is_apart(item))
+        kv_item_set_value_hash(item, value_hash);
     if (kv->journal.active) /* APPEND does not copy a large value */
         kv->journal.bytes += kv->executing == KV_APPEND && kv_item_is_apart(item)
                                  ? (u64)item->key_size + KV_KEY_OVERHEAD
@@ -441,7 +453,7 @@ void kv_put_taken(struct kv *kv, const struct kv_argument *key, u64 hash, struct
     }
     kv_note_work(kv, size);
     struct kv_item *made = kv_item_create_apart(key, block, size, due_ms != 0);
-    put_item(kv, hash, item, made, XXH3_64bits(block->data, size), due_ms);
+    put_item(kv, hash, item, made, kv_xxh3(block->data, size), due_ms);
 }
 
 void kv_put_due(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
@@ -469,7 +481,9 @@ void kv_put_copy(struct kv *kv, const struct kv_argument *key, u64 hash, struct 
         else
             kv_put_collection(kv, key, hash, item, &collection, due_ms, "");
     } else if (kv_item_is_apart(from)) {
-        kv_put_taken(kv, key, hash, item, block_hold(kv_item_block(from)), from->size, due_ms);
+        struct block *block = block_hold(kv_item_block(from));
+        struct kv_item *shared = kv_item_create_apart(key, block, from->size, due_ms != 0);
+        put_item(kv, hash, item, shared, kv_item_value_hash(from), due_ms);
     } else {
         const struct kv_argument value = {kv_value_data(from), from->size};
         kv->journal.kept_bytes += value.size;
@@ -618,6 +632,7 @@ static void unlink_item(struct kv *kv, struct kv_item *item, u64 hash)
     if (kv_table_remove(table_of(kv, item->database, hash), hash, item))
         kv_snapshot_note_moved(kv, item->database, kv_table_of(hash));
     --*name_class_of(kv, item);
+    count_in_group(kv, item, hash, false);
     kv->count--;
     kv->databases[item->database].count--;
     count_item(kv, item->database, item, NULL);
@@ -759,18 +774,31 @@ bool kv_was_removed(const struct kv *kv, struct kv_removal_search *search,
            kv_removed_after(&kv->removals, search, kv_removal_name(kv->database, key), index);
 }
 
+u32 kv_next_filled_table(const struct kv *kv, u32 number)
+{
+    const struct kv_table_group *groups = kv_selected(kv)->tables->groups;
+    for (; number < KV_TABLES; number += KV_GROUP_TABLES - (number % KV_GROUP_TABLES)) {
+        u64 filled = groups[number / KV_GROUP_TABLES].filled >> (number % KV_GROUP_TABLES);
+        if (filled != 0)
+            return number + (u32)__builtin_ctzll(filled);
+    }
+    return KV_TABLES;
+}
+
 void kv_table_visit(const struct kv *kv, u32 number,
                     void (*each)(void *context, const struct kv_item *item), void *context)
 {
     ASSERT(number < KV_TABLES);
     const struct kv_table *table = &kv_selected(kv)->tables->tables[number];
     u32 places = kv_table_places(table);
-    for (u32 place = 0; place < places; place++) {
+    for (u32 place = 0, left = table->items; left > 0; place++) {
         if (place + VISIT_AHEAD < places)
             __builtin_prefetch(kv_table_at(table, place + VISIT_AHEAD));
         const struct kv_item *item = kv_table_at(table, place);
-        if (item != NULL)
-            each(context, item);
+        if (item == NULL)
+            continue;
+        each(context, item);
+        left--;
     }
 }
 

@@ -75,10 +75,17 @@ struct kv_value {
     u64 hash; /* of them */
 };
 
-enum { KV_NAME_CLASSES = 33 };
+enum { KV_NAME_CLASSES = 33, KV_GROUP_TABLES = 64 };
+
+/* Lets scans and random picks skip adjacent tables. */
+struct kv_table_group {
+    u64 filled; /* a bit for each table that has a key */
+    u64 keys;
+};
 
 struct kv_tables {
     u32 names[KV_NAME_CLASSES]; /* number of keys, by the bit width of their name's size */
+    struct kv_table_group groups[KV_TABLES / KV_GROUP_TABLES];
     struct kv_table tables[KV_TABLES];
     struct kv_dues dues;      /* of the items in them; stale once they are not in use */
     struct kv_dues dates;     /* the same of items with an expiry date */
@@ -226,6 +233,16 @@ struct kv_replay {
     struct kv_quota_view *quota_view;
 };
 
+/* A result of PFCOUNT. It is no part of the state: see kv_execute_hll.c. */
+struct kv_estimate {
+    uintptr_t item; /* with its revision and digest, this address identifies the value; 0: none */
+    u64 revision;
+    u64 digest;
+    i64 count;
+};
+
+enum { KV_ESTIMATES = 1024 };
+
 struct kv {
     struct machine machine;
     struct machine_context now; /* of the entry, or read, that is being executed */
@@ -283,6 +300,7 @@ struct kv {
     bool announced;       /* view->ready was told that this is a new state */
     bool is_replacement;  /* of another state, and not in use yet */
     u32 notify; /* KV_NOTIFY_IS_SET and the event classes; 0: each server uses its setting */
+    struct kv_estimate estimates[KV_ESTIMATES]; /* by the hash of the key */
 };
 
 /* The level of the current entry or read. */
@@ -422,6 +440,8 @@ void kv_clear_selected(struct kv *kv);
 bool kv_was_removed(const struct kv *kv, struct kv_removal_search *search,
                     const struct kv_argument *key, u64 index);
 
+/* The first table of the selected database, from this one on, that has a key; else KV_TABLES. */
+u32 kv_next_filled_table(const struct kv *kv, u32 number);
 /* Calls `each` for all items of a table, including those that are due. */
 void kv_table_visit(const struct kv *kv, u32 table,
                     void (*each)(void *context, const struct kv_item *item), void *context);

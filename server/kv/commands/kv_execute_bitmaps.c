@@ -1,6 +1,7 @@
 /* kv_execute_bitmaps.c - handlers of BITCOUNT, BITPOS and BITOP, which scan strings as arrays of
  * bits. Bit 0 is the highest bit of the first byte. */
 #include "server/kv/commands/kv_execute_collections.h"
+#include "server/kv/types/kv_bits.h"
 #include "server/kv/types/kv_string.h"
 
 /* ---- ranges of bits ---- */
@@ -21,49 +22,94 @@ static bool parse_unit(const struct execution *execution, u32 argument, struct b
                      kv_word_is(&execution->arguments[argument], "bit") ? NULL : KV_SYNTAX_ERROR);
 }
 
-/* Iterates over the bytes of a range, with the bits outside it cleared. */
+/* Iterates over the bytes that hold a range, and pays for them a chunk at a time. */
 struct bit_scan {
-    const struct kv_item *item;
-    u64 first;    /* bit */
-    u64 end;      /* the bit after the last; at most `first` if the range is empty */
-    bool inverts; /* the bits in the range */
-    u64 offset;   /* of `chunk` in the string */
-    u64 size;     /* bytes in `chunk`; zeros follow up to a multiple of 8 */
-    u8 chunk[KV_STRING_CHUNK_SIZE + 8];
+    const struct execution *execution;
+    u64 first;      /* bit */
+    u64 end;        /* the bit after the last; at most `first` if the range is empty */
+    u64 end_offset; /* the byte after the last */
+    u64 paid;       /* up to this offset */
+    bool is_refused;
+    u64 offset; /* of `part` */
+    struct kv_string_part part;
+    struct kv_string_reader reader;
 };
 
 /* As in GETRANGE, a position before the start means the start. */
-static void scan_open(struct bit_scan *scan, const struct kv_item *item,
-                      const struct bit_range *range, bool inverts)
+static void scan_open(struct bit_scan *scan, const struct execution *execution,
+                      const struct kv_item *item, const struct bit_range *range)
 {
     i64 units = (i64)((u64)item->size * 8 / range->unit);
     i64 first = range->given.first < 0 ? range->given.first + units : range->given.first;
     i64 last = range->given.last < 0 ? range->given.last + units : range->given.last;
-    scan->item = item;
+    scan->execution = execution;
     scan->first = u64_min(first < 0 ? 0 : (u64)first, (u64)units) * range->unit;
     scan->end = u64_min(last < 0 ? 1 : (u64)last + 1, (u64)units) * range->unit;
-    scan->inverts = inverts;
-    scan->offset = scan->first / 8;
-    scan->size = 0;
+    scan->paid = scan->first / 8;
+    scan->end_offset = scan->first < scan->end ? (scan->end + 7) / 8 : scan->paid;
+    scan->is_refused = false;
+    kv_string_reader_open(&scan->reader, item, scan->paid);
 }
 
 static bool scan_next(struct bit_scan *scan)
 {
-    u64 end_offset = (scan->end + 7) / 8;
-    scan->offset += scan->size;
-    if (scan->first >= scan->end || scan->offset == end_offset)
+    scan->offset = scan->reader.offset;
+    if (scan->offset == scan->end_offset)
         return false;
-    scan->size = u64_min(end_offset - scan->offset, KV_STRING_CHUNK_SIZE);
-    kv_string_read(scan->item, scan->offset, scan->chunk, scan->size);
-    memset(scan->chunk + scan->size, 0, 8); /* the last word may be partial */
-    for (u64 at = 0; scan->inverts && at < scan->size; at += 8)
-        store_u64(scan->chunk + at, ~load_u64(scan->chunk + at));
-    memset(scan->chunk + scan->size, 0, 8);
-    if (scan->offset == scan->first / 8)
-        scan->chunk[0] &= (u8)(0xFFU >> (scan->first % 8));
-    if (scan->offset + scan->size == end_offset)
-        scan->chunk[scan->size - 1] &= (u8)(0xFFU << ((end_offset * 8) - scan->end));
-    return true;
+    if (scan->offset == scan->paid) {
+        u64 size = u64_min(scan->end_offset - scan->offset, KV_STRING_CHUNK_SIZE);
+        scan->is_refused = !kv_afford_bytes(scan->execution, size);
+        scan->paid += size;
+    }
+    scan->part = kv_string_reader_next(&scan->reader, scan->paid - scan->offset);
+    return !scan->is_refused;
+}
+
+/* The bits of the part's byte at this position that are in the range. */
+static u8 scan_mask(const struct bit_scan *scan, u64 at)
+{
+    u64 offset = scan->offset + at;
+    u32 mask = offset == scan->first / 8 ? 0xFFU >> (scan->first % 8) : 0xFFU;
+    if (offset + 1 == scan->end_offset)
+        mask &= 0xFFU << ((scan->end_offset * 8) - scan->end);
+    return (u8)mask;
+}
+
+/* The bits of that byte that are set, but outside the range. */
+static u64 count_outside(const struct bit_scan *scan, u64 at)
+{
+    u8 bits = scan->part.data[at] & (u8)~scan_mask(scan, at);
+    return bits == 0 ? 0 : kv_bits_count(&bits, 1);
+}
+
+static u64 count_in_part(const struct bit_scan *scan)
+{
+    const struct kv_string_part part = scan->part;
+    if (part.data == NULL)
+        return 0;
+    u64 ones = kv_bits_count(part.data, part.size);
+    if (scan->offset > scan->first / 8 && scan->offset + part.size < scan->end_offset)
+        return ones;
+    return ones - count_outside(scan, 0) - (part.size > 1 ? count_outside(scan, part.size - 1) : 0);
+}
+
+/* The position of the part's first bit that differs from those of `skipped`, or -1. */
+static i64 find_in_part(const struct bit_scan *scan, u8 skipped)
+{
+    const struct kv_string_part part = scan->part;
+    if (part.data == NULL
+            ? skipped == 0
+            : part.data[0] == skipped && memcmp(part.data, part.data + 1, part.size - 1) == 0)
+        return -1;
+    for (u64 at = 0; at < part.size; at++) {
+        while (part.data != NULL && at + 8 < part.size &&
+               load_u64(part.data + at) == (skipped == 0 ? 0 : UINT64_MAX))
+            at += 8;
+        u32 bits = (u8)((part.data != NULL ? part.data[at] : 0) ^ skipped) & scan_mask(scan, at);
+        if (bits != 0)
+            return (i64)((scan->offset + at) * 8) + __builtin_clz(bits << 24);
+    }
+    return -1;
 }
 
 /* ---- BITCOUNT and BITPOS ---- */
@@ -90,14 +136,11 @@ void kv_execute_bitcount(struct execution *execution)
     if (!parse_unit(execution, 3, &range))
         return;
     struct bit_scan scan;
-    i64 ones = 0;
-    for (scan_open(&scan, item, &range, false); scan_next(&scan);) {
-        if (!kv_afford_bytes(execution, scan.size))
-            return;
-        for (u64 at = 0; at < scan.size; at += 8)
-            ones += __builtin_popcountll(load_u64(scan.chunk + at));
-    }
-    value_integer(execution->answer, ones);
+    u64 ones = 0;
+    for (scan_open(&scan, execution, item, &range); scan_next(&scan);)
+        ones += count_in_part(&scan);
+    if (!scan.is_refused)
+        value_integer(execution->answer, (i64)ones);
 }
 
 static bool parse_search_range(const struct execution *execution, struct bit_range *range)
@@ -114,21 +157,14 @@ static void reply_position(const struct execution *execution, const struct kv_it
                            const struct bit_range *range, bool wants_zero)
 {
     struct bit_scan scan;
-    for (scan_open(&scan, item, range, wants_zero); scan_next(&scan);) {
-        if (!kv_afford_bytes(execution, scan.size))
-            return;
-        for (u64 at = 0; at < scan.size; at += 8) {
-            u64 word = __builtin_bswap64(load_u64(scan.chunk + at));
-            if (word != 0) {
-                value_integer(execution->answer,
-                              (i64)((scan.offset + at) * 8) + __builtin_clzll(word));
-                return;
-            }
-        }
-    }
+    i64 position = -1;
+    for (scan_open(&scan, execution, item, range); position < 0 && scan_next(&scan);)
+        position = find_in_part(&scan, wants_zero ? 0xFF : 0);
     /* Without an end, the string counts as padded with zeros. */
-    bool finds_padding = wants_zero && !range->has_end && scan.first < scan.end;
-    value_integer(execution->answer, finds_padding ? (i64)scan.end : -1);
+    if (position < 0 && wants_zero && !range->has_end && scan.first < scan.end)
+        position = (i64)scan.end;
+    if (!scan.is_refused)
+        value_integer(execution->answer, position);
 }
 
 void kv_execute_bitpos(struct execution *execution)
@@ -147,62 +183,55 @@ void kv_execute_bitpos(struct execution *execution)
 
 /* ---- BITOP ---- */
 
-enum operation { OPERATION_AND, OPERATION_OR, OPERATION_XOR, OPERATION_NOT, OPERATION_UNKNOWN };
-
 enum { FIRST_SOURCE = 2 };
 
-static const char *parse_operation(const struct execution *execution, enum operation *operation)
+static const char *parse_operation(const struct execution *execution,
+                                   enum kv_bit_operation *operation)
 {
     static const char *const names[] = {"and", "or", "xor", "not"};
-    *operation = (enum operation)kv_word_index(&execution->arguments[0], names, OPERATION_UNKNOWN);
-    if (*operation == OPERATION_NOT && execution->count != FIRST_SOURCE + 1)
+    *operation =
+        (enum kv_bit_operation)kv_word_index(&execution->arguments[0], names, KV_BITS_COPY);
+    if (*operation == KV_BITS_NOT && execution->count != FIRST_SOURCE + 1)
         return "ERR BITOP NOT must be called with a single source key.";
-    return *operation == OPERATION_UNKNOWN ? KV_SYNTAX_ERROR : NULL;
-}
-
-static u64 combine_words(enum operation operation, u64 one, u64 other)
-{
-    if (operation == OPERATION_AND)
-        return one & other;
-    return operation == OPERATION_OR ? one | other : one ^ other;
+    return *operation == KV_BITS_COPY ? KV_SYNTAX_ERROR : NULL;
 }
 
 /* Combines the source with as many bytes of the result as it has. */
-static bool combine(const struct execution *execution, enum operation operation,
+static bool combine(const struct execution *execution, enum kv_bit_operation operation,
                     const struct kv_item *source, u8 *result)
 {
-    for (u64 offset = 0; offset < kv_string_size(source); offset += KV_STRING_CHUNK_SIZE) {
-        u8 chunk[KV_STRING_CHUNK_SIZE];
-        u8 *to = result + offset;
-        u64 size = u64_min(kv_string_size(source) - offset, sizeof(chunk));
-        u64 at = 0;
-        if (!kv_afford_bytes(execution, size))
-            return false;
-        kv_string_read(source, offset, chunk, size);
-        for (; at + 8 <= size; at += 8)
-            store_u64(to + at, combine_words(operation, load_u64(to + at), load_u64(chunk + at)));
-        for (; at < size; at++)
-            to[at] = (u8)combine_words(operation, to[at], chunk[at]);
+    static const struct bit_range whole = {.given = {0, -1}, .unit = 8};
+    struct bit_scan scan;
+    if (source == NULL)
+        return true;
+    for (scan_open(&scan, execution, source, &whole); scan_next(&scan);) {
+        if (scan.part.data != NULL)
+            kv_bits_combine(operation, result + scan.offset, scan.part.data, scan.part.size);
+        else
+            kv_bits_combine_zeros(operation, result + scan.offset, scan.part.size);
     }
-    return true;
+    return !scan.is_refused;
 }
 
-/* NOT is XOR with ones. AND starts with ones too, but only as far as every source reaches. */
-static bool store_result(const struct execution *execution, enum operation operation, u32 shortest,
-                         u32 longest)
+/* A source counts as padded with zeros. */
+static bool store_result(const struct execution *execution, enum kv_bit_operation operation,
+                         u32 shortest, u32 longest)
 {
     if (!kv_afford_memory(execution, longest) || !kv_afford_bytes(execution, longest))
         return false;
     struct block *result = block_create(longest);
-    u32 ones = operation == OPERATION_AND || operation == OPERATION_NOT ? shortest : 0;
-    memset(result->data, 0xFF, ones);
-    memset(result->data + ones, 0, longest - ones);
     for (u32 i = FIRST_SOURCE; i < execution->count; i++) {
-        if (!combine(execution, operation, kv_place_of(execution, i).item, result->data)) {
+        const struct kv_item *source = kv_place_of(execution, i).item;
+        bool copies = i == FIRST_SOURCE && operation != KV_BITS_NOT;
+        if (!combine(execution, copies ? KV_BITS_COPY : operation, source, result->data)) {
             block_release(result);
             return false;
         }
+        if (copies)
+            memset(result->data + kv_string_size(source), 0, longest - kv_string_size(source));
     }
+    if (operation == KV_BITS_AND)
+        memset(result->data + shortest, 0, longest - shortest);
     const struct kv_place target = kv_place_of(execution, 1);
     kv_put_taken(execution->kv, target.key, target.hash, target.item, result, longest, 0);
     return true;
@@ -210,7 +239,7 @@ static bool store_result(const struct execution *execution, enum operation opera
 
 void kv_execute_bitop(struct execution *execution)
 {
-    enum operation operation = OPERATION_UNKNOWN;
+    enum kv_bit_operation operation = KV_BITS_COPY;
     u32 shortest = UINT32_MAX;
     u32 longest = 0;
     if (!kv_passes(execution, parse_operation(execution, &operation)))

@@ -3,10 +3,8 @@
 #include "server/kv/commands/kv_execute_conditions.h"
 
 #include "server/kv/commands/kv_execute_collections.h"
+#include "server/kv/kv_xxh3.h"
 #include "server/kv/types/kv_string.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 enum { DIGEST_DIGITS = 16 };
 
@@ -14,18 +12,22 @@ enum { DIGEST_DIGITS = 16 };
 static bool compute_digest(const struct execution *execution, const struct kv_item *item,
                            char digits[DIGEST_DIGITS + 1])
 {
+    struct kv_string_reader reader;
     XXH3_state_t state;
     XXH3_INITSTATE(&state);
     (void)XXH3_64bits_reset(&state);
+    kv_string_reader_open(&reader, item, 0);
     for (u64 offset = 0; offset < item->size; offset += KV_STRING_CHUNK_SIZE) {
         u8 chunk[KV_STRING_CHUNK_SIZE];
         u64 size = u64_min(item->size - offset, sizeof(chunk));
         if (!kv_afford_bytes(execution, size))
             return false;
-        kv_string_read(item, offset, chunk, size);
-        (void)XXH3_64bits_update(&state, chunk, size);
+        if (kv_item_is_apart(item))
+            continue;
+        kv_string_reader_copy(&reader, chunk, size);
+        kv_xxh3_update(&state, chunk, size);
     }
-    u64 hash = XXH3_64bits_digest(&state);
+    u64 hash = kv_item_is_apart(item) ? kv_item_value_hash(item) : XXH3_64bits_digest(&state);
     for (u32 i = DIGEST_DIGITS; i > 0; i--, hash >>= 4)
         digits[i - 1] = "0123456789abcdef"[hash & 15];
     digits[DIGEST_DIGITS] = '\0';

@@ -1,6 +1,8 @@
 /* kv_execute_hll.c - handlers of PFADD, PFCOUNT and PFMERGE.
  *
- * PFCOUNT is a read: it uses an estimate that Redis has cached in a value, but never stores one. */
+ * PFCOUNT is a read: it uses an estimate that Redis has cached in a value, but never stores one
+ * there. It keeps its results in kv->estimates instead. That cache differs between servers, so a
+ * hit is charged exactly as a miss. */
 #include "server/kv/commands/kv_execute_collections.h"
 #include "server/kv/types/kv_hll.h"
 #include "server/kv/types/kv_string.h"
@@ -21,6 +23,18 @@ static bool read_header(const struct execution *execution, const struct kv_item 
                      kv_hll_header_is_valid(header, kv_string_size(item)) ? NULL : NOT_AN_HLL);
 }
 
+static bool afford_load(const struct execution *execution, const struct kv_item *item)
+{
+    return kv_passes(execution, item->size > KV_HLL_SIZE_MAX ? CORRUPT : NULL) &&
+           kv_afford_bytes(execution, item->size);
+}
+
+static void copy_value(const struct kv_item *item, struct kv_hll *hll)
+{
+    hll->size = item->size;
+    kv_string_read(item, 0, hll->bytes, hll->size);
+}
+
 /* A missing key gives an empty value. */
 static bool load(const struct execution *execution, const struct kv_item *item, struct kv_hll *hll)
 {
@@ -28,12 +42,9 @@ static bool load(const struct execution *execution, const struct kv_item *item, 
         kv_hll_init(hll);
         return true;
     }
-    if (!read_header(execution, item, hll->bytes) ||
-        !kv_passes(execution, item->size > KV_HLL_SIZE_MAX ? CORRUPT : NULL) ||
-        !kv_afford_bytes(execution, item->size))
+    if (!read_header(execution, item, hll->bytes) || !afford_load(execution, item))
         return false;
-    hll->size = item->size;
-    kv_string_read(item, 0, hll->bytes, hll->size);
+    copy_value(item, hll);
     return true;
 }
 
@@ -130,21 +141,60 @@ void kv_execute_pfadd(struct execution *execution)
 
 /* ---- PFCOUNT and PFMERGE ---- */
 
-void kv_execute_pfcount(struct execution *execution)
+/* Whether the item's revision identifies its value: only the entry that wrote it can change it and
+ * keep the revision. A read has no term, and comes after that entry. */
+static bool is_settled(const struct kv *kv, const struct kv_item *item)
 {
-    const struct kv_item *only = execution->count == 1 ? kv_place_of(execution, 0).item : NULL;
-    struct kv_hll scratch;
-    i64 cached = 0;
-    if (only != NULL && !read_header(execution, only, scratch.bytes))
+    return kv->now.id.term == 0 || item->revision != kv->now.id.index;
+}
+
+static void count_one(const struct execution *execution, const struct kv_place *place)
+{
+    const struct kv_item *item = place->item;
+    struct kv_estimate *cached = &execution->kv->estimates[place->hash % KV_ESTIMATES];
+    struct kv_estimate found = {(uintptr_t)item, item->revision, item->digest, 0};
+    struct kv_hll hll;
+    if (!read_header(execution, item, hll.bytes))
         return;
-    if (only != NULL && kv_hll_cached(scratch.bytes, &cached)) {
-        value_integer(execution->answer, cached);
+    if (kv_hll_cached(hll.bytes, &found.count)) {
+        value_integer(execution->answer, found.count);
         return;
     }
+    if (!afford_load(execution, item) || !kv_afford_bytes(execution, PASS_WORK))
+        return;
+    if (cached->item == found.item && cached->revision == found.revision &&
+        cached->digest == found.digest) {
+        found.count = cached->count;
+    } else {
+        struct kv_hll_histogram histogram;
+        copy_value(item, &hll);
+        if (!kv_passes(execution, kv_hll_histogram_of(&hll, &histogram) ? NULL : CORRUPT))
+            return;
+        found.count = kv_hll_estimate(&histogram);
+        if (is_settled(execution->kv, item))
+            *cached = found;
+    }
+    if (kv_afford_bytes(execution, PASS_WORK))
+        value_integer(execution->answer, found.count);
+}
+
+void kv_execute_pfcount(struct execution *execution)
+{
+    const struct kv_place only =
+        execution->count == 1 ? kv_place_of(execution, 0) : (struct kv_place){0};
+    if (only.item != NULL) {
+        count_one(execution, &only);
+        return;
+    }
+    struct kv_hll scratch;
+    struct kv_hll_histogram histogram;
     u8 ranks[KV_HLL_REGISTERS] = {0};
     bool has_dense = false;
-    if (merge_keys(execution, &scratch, ranks, &has_dense) && kv_afford_bytes(execution, PASS_WORK))
-        value_integer(execution->answer, kv_hll_estimate(ranks));
+    if (!merge_keys(execution, &scratch, ranks, &has_dense) ||
+        !kv_afford_bytes(execution, PASS_WORK))
+        return;
+    kv_hll_histogram_of_ranks(ranks, &histogram);
+    value_integer(execution->answer, kv_hll_estimate(&histogram));
 }
 
 void kv_execute_pfmerge(struct execution *execution)
@@ -155,10 +205,11 @@ void kv_execute_pfmerge(struct execution *execution)
     bool has_dense = false;
     bool changed = false;
     if (!merge_keys(execution, &hll, ranks, &has_dense) || !load(execution, place.item, &hll) ||
-        !kv_afford_bytes(execution, (u64)2 * PASS_WORK) ||
-        !kv_passes(execution, !has_dense || kv_hll_make_dense(&hll) ? NULL : CORRUPT))
+        !kv_afford_bytes(execution, (u64)2 * PASS_WORK))
         return;
-    for (u32 index = 0; index < KV_HLL_REGISTERS; index++) {
+    if (has_dense) /* the destination is among the merged keys */
+        kv_hll_set_dense(&hll, ranks);
+    for (u32 index = 0; index < KV_HLL_REGISTERS && !has_dense; index++) {
         const struct kv_hll_register to = {index, ranks[index]};
         if (to.rank != 0 && !raise_register(execution, &hll, to, &changed))
             return;

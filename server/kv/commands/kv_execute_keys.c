@@ -139,13 +139,18 @@ void kv_execute_randomkey(struct execution *execution)
         return;
     u64 skipped = kv_hash_pair(kv->now.time_ns, kv->draws++) % database->count;
     u32 number = 0;
+    for (const struct kv_table_group *group = database->tables->groups; skipped >= group->keys;
+         group++) {
+        skipped -= group->keys;
+        number += KV_GROUP_TABLES;
+    }
     while (skipped >= database->tables->tables[number].items)
         skipped -= database->tables->tables[number++].items;
     const struct kv_table *table = &database->tables->tables[number];
     u32 place = 0;
     while (kv_table_at(table, place) == NULL || skipped-- > 0)
         place++;
-    kv_note_work(kv, number * sizeof(*table) + place * sizeof(u64));
+    kv_note_work(kv, KV_GROUP_TABLES * sizeof(*table) + place * sizeof(u64));
     const struct kv_item *item = next_existing(kv, number, place);
     if (item != NULL)
         value_bytes(execution->answer, item->data, item->key_size);

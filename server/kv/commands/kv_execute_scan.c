@@ -90,8 +90,9 @@ void kv_execute_scan(struct execution *execution)
     u64 table = kv_cursor_table(kv, options.cursor);
     while (table < KV_TABLES && scan.seen < keys_wanted && kv->gathered.size < KV_SCAN_BYTES_MAX &&
            steps_max - scan.steps_left < KV_SCAN_STEPS_MAX / 2) {
-        kv_table_visit(kv, (u32)table, scan_key, &scan);
-        table++;
+        table = kv_next_filled_table(kv, (u32)table);
+        if (table < KV_TABLES)
+            kv_table_visit(kv, (u32)table++, scan_key, &scan);
     }
     note_matching(&scan, steps_max);
     if (scan.steps_left == 0) {
@@ -112,7 +113,8 @@ void kv_execute_scan(struct execution *execution)
 static void answer_keys(struct execution *execution, struct scan *scan)
 {
     u64 steps_max = scan->steps_left;
-    for (u32 table = 0; table < KV_TABLES; table++)
+    for (u32 table = kv_next_filled_table(execution->kv, 0); table < KV_TABLES;
+         table = kv_next_filled_table(execution->kv, table + 1))
         kv_table_visit(execution->kv, table, scan_key, scan);
     note_matching(scan, steps_max);
     if (scan->steps_left == 0) {
@@ -203,6 +205,9 @@ static u64 gather(struct state_piece *piece, u64 table, u64 bytes_max)
     u64 first = table;
     while (table < KV_TABLES && piece->seen < KV_SCAN_KEYS_MAX &&
            piece->gathered->size < KV_STATE_BYTES_MAX) {
+        table = kv_next_filled_table(piece->kv, (u32)table);
+        if (table == KV_TABLES)
+            break;
         size_t size_before = piece->gathered->size;
         u32 matches_before = piece->matches;
         kv_table_visit(piece->kv, (u32)table, take_key, piece);

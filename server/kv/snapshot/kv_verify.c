@@ -1,12 +1,10 @@
 /* kv_verify.c - see kv_verify.h. */
 #include "server/kv/snapshot/kv_verify.h"
 
+#include "server/kv/kv_xxh3.h"
 #include "server/kv/snapshot/kv_record.h"
 #include "server/kv/types/kv_digest.h"
 #include "server/kv/types/kv_fields.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 enum { PREFETCH_BYTES = 1024, CACHE_LINE = 64 };
 
@@ -220,7 +218,7 @@ static bool read_record(struct verifier *self, const u8 *data)
 static size_t continue_string(struct verifier *self, const u8 *data, size_t size)
 {
     size = (size_t)u64_min(size, self->value_left);
-    (void)XXH3_64bits_update(self->value_state, data, size);
+    kv_xxh3_update(self->value_state, data, size);
     self->value_left -= size;
     if (self->value_left == 0)
         end_record(self, XXH3_64bits_digest(self->value_state));

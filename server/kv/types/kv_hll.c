@@ -1,6 +1,8 @@
 /* kv_hll.c - the format of kv_hll.h. kv_hll_estimate.c has the estimator. */
 #include "server/kv/types/kv_hll.h"
 
+#include <endian.h>
+
 enum {
     ENCODING_AT = 4,
     CACHE_AT = 8,
@@ -105,14 +107,50 @@ static bool raise_dense(struct kv_hll *hll, struct kv_hll_register to)
     return kv_hll_dense_raise(hll->bytes + kv_hll_dense_range(to.index).offset, to);
 }
 
-/* Three bytes hold four registers. */
-static void merge_dense(const u8 *packed, u8 *ranks)
+/* As store_u64, which gcc would turn into many shuffles in the loops below. */
+static void store_word(u8 *to, u64 word)
 {
-    for (u32 index = 0; index < KV_HLL_REGISTERS; packed += 3) {
-        u32 bits = load_u16(packed) | ((u32)packed[2] << 16);
-        for (u32 i = 0; i < 4; i++, index++, bits >>= RANK_BITS)
-            ranks[index] = (u8)u64_max(ranks[index], bits & RANK_MASK);
+    word = htole64(word);
+    memcpy(to, &word, sizeof(word));
+}
+
+/* Six bytes hold eight registers. These two functions convert two such groups at a time, and touch
+ * the two bytes after each. */
+#define TWO_WORDS __attribute__((vector_size(16)))
+enum { GROUP_SIZE = 6 };
+
+static void unpack_dense(const struct kv_hll *hll, u8 *ranks)
+{
+    const u8 *packed = hll->bytes + KV_HLL_HEADER_SIZE;
+    for (size_t i = 0; i < KV_HLL_REGISTERS; i += 16, packed += 2 * (size_t)GROUP_SIZE) {
+        u64 TWO_WORDS bits = {load_u64(packed), load_u64(packed + GROUP_SIZE)};
+        bits = (bits & 0x0000000000FFFFFFU) | ((bits & 0x0000FFFFFF000000U) << 8);
+        bits = (bits & 0x00000FFF00000FFFU) | ((bits & 0x00FFF00000FFF000U) << 4);
+        bits = (bits & 0x003F003F003F003FU) | ((bits & 0x0FC00FC00FC00FC0U) << 2);
+        store_word(ranks + i, bits[0]);
+        store_word(ranks + i + 8, bits[1]);
     }
+}
+
+static void pack_dense(struct kv_hll *hll, const u8 *ranks)
+{
+    u8 *packed = hll->bytes + KV_HLL_HEADER_SIZE;
+    for (size_t i = 0; i < KV_HLL_REGISTERS; i += 16, packed += 2 * (size_t)GROUP_SIZE) {
+        u64 TWO_WORDS bits = {load_u64(ranks + i), load_u64(ranks + i + 8)};
+        bits = (bits & 0x003F003F003F003FU) | ((bits >> 2) & 0x0FC00FC00FC00FC0U);
+        bits = (bits & 0x00000FFF00000FFFU) | ((bits >> 4) & 0x00FFF00000FFF000U);
+        bits = (bits & 0x0000000000FFFFFFU) | ((bits >> 8) & 0x0000FFFFFF000000U);
+        store_word(packed, bits[0]);
+        store_word(packed + GROUP_SIZE, bits[1]);
+    }
+}
+
+static void merge_dense(const struct kv_hll *hll, u8 *ranks)
+{
+    u8 own[KV_HLL_REGISTERS];
+    unpack_dense(hll, own);
+    for (size_t i = 0; i < KV_HLL_REGISTERS; i++)
+        ranks[i] = own[i] > ranks[i] ? own[i] : ranks[i];
 }
 
 /* ---- sparse values ---- */
@@ -174,8 +212,10 @@ static void coalesce(struct kv_hll *hll, u32 offset)
 
 static enum kv_hll_result promote(struct kv_hll *hll, struct kv_hll_register to)
 {
-    if (!kv_hll_make_dense(hll))
+    u8 ranks[KV_HLL_REGISTERS] = {0};
+    if (!kv_hll_merge(hll, ranks))
         return KV_HLL_CORRUPT;
+    kv_hll_set_dense(hll, ranks);
     (void)raise_dense(hll, to);
     return KV_HLL_CHANGED;
 }
@@ -243,26 +283,58 @@ enum kv_hll_result kv_hll_raise(struct kv_hll *hll, struct kv_hll_register to)
     return raise_dense(hll, to) ? KV_HLL_CHANGED : KV_HLL_UNCHANGED;
 }
 
-bool kv_hll_make_dense(struct kv_hll *hll)
+void kv_hll_set_dense(struct kv_hll *hll, const u8 ranks[KV_HLL_REGISTERS])
 {
-    if (kv_hll_is_dense(hll->bytes))
-        return true;
-    u8 ranks[KV_HLL_REGISTERS] = {0};
-    if (!merge_sparse(hll, ranks))
-        return false;
     hll->bytes[ENCODING_AT] = 0;
     hll->size = KV_HLL_DENSE_SIZE;
-    memset(hll->bytes + KV_HLL_HEADER_SIZE, 0, KV_HLL_DENSE_SIZE - KV_HLL_HEADER_SIZE);
-    for (u32 index = 0; index < KV_HLL_REGISTERS; index++)
-        if (ranks[index] != 0)
-            (void)raise_dense(hll, (struct kv_hll_register){index, ranks[index]});
-    return true;
+    pack_dense(hll, ranks);
 }
 
 bool kv_hll_merge(const struct kv_hll *hll, u8 ranks[KV_HLL_REGISTERS])
 {
     if (!kv_hll_is_dense(hll->bytes))
         return merge_sparse(hll, ranks);
-    merge_dense(hll->bytes + KV_HLL_HEADER_SIZE, ranks);
+    merge_dense(hll, ranks);
     return true;
+}
+
+/* ---- histograms ---- */
+
+bool kv_hll_histogram_of(const struct kv_hll *hll, struct kv_hll_histogram *histogram)
+{
+    if (kv_hll_is_dense(hll->bytes)) {
+        u8 ranks[KV_HLL_REGISTERS];
+        unpack_dense(hll, ranks);
+        kv_hll_histogram_of_ranks(ranks, histogram);
+        return true;
+    }
+    u32 registers = 0;
+    *histogram = (struct kv_hll_histogram){{0}};
+    for (u32 offset = KV_HLL_HEADER_SIZE; offset < hll->size;) {
+        const struct run run = run_at(hll, offset);
+        histogram->counts[run.rank] += run.length;
+        registers += run.length;
+        offset += run.size;
+    }
+    return registers == KV_HLL_REGISTERS;
+}
+
+/* Each of eight neighbours has its own counters, so that an increment does not wait for the last.
+ */
+void kv_hll_histogram_of_ranks(const u8 ranks[KV_HLL_REGISTERS], struct kv_hll_histogram *histogram)
+{
+    u32 counts[8][KV_HLL_RANKS] = {{0}};
+    for (const u8 *eight = ranks; eight < ranks + KV_HLL_REGISTERS; eight += 8) {
+        if (load_u64(eight) == 0)
+            continue;
+#pragma GCC unroll 8
+        for (u32 i = 0; i < 8; i++)
+            counts[i][eight[i] % KV_HLL_RANKS]++;
+    }
+    *histogram = (struct kv_hll_histogram){{KV_HLL_REGISTERS}};
+    for (u32 rank = 1; rank < KV_HLL_RANKS; rank++) {
+        for (u32 i = 0; i < 8; i++)
+            histogram->counts[rank] += counts[i][rank];
+        histogram->counts[0] -= histogram->counts[rank];
+    }
 }

@@ -23,6 +23,7 @@
 
 enum {
     KV_HLL_REGISTERS = 16384,
+    KV_HLL_RANKS = 64,
     KV_HLL_HEADER_SIZE = 16,
     KV_HLL_DENSE_SIZE = KV_HLL_HEADER_SIZE + (KV_HLL_REGISTERS * 6 / 8),
     KV_HLL_SIZE_MAX = KV_HLL_HEADER_SIZE + (2 * KV_HLL_REGISTERS) /* a longer one is corrupt */
@@ -70,11 +71,23 @@ bool kv_hll_dense_raise(u8 *range, struct kv_hll_register to);
 void kv_hll_init(struct kv_hll *hll);
 /* Makes the value dense if it gets too long or the rank too high. */
 enum kv_hll_result kv_hll_raise(struct kv_hll *hll, struct kv_hll_register to);
-/* These two return false if the value is corrupt. The second raises `ranks` to the value's. */
-bool kv_hll_make_dense(struct kv_hll *hll);
+/* Raises `ranks` to the value's. Returns false if the value is corrupt. */
 bool kv_hll_merge(const struct kv_hll *hll, u8 ranks[KV_HLL_REGISTERS]);
+/* Makes the value dense, with these registers. */
+void kv_hll_set_dense(struct kv_hll *hll, const u8 ranks[KV_HLL_REGISTERS]);
 
+/* ---- estimates ---- */
+
+/* The number of registers with each rank. */
+struct kv_hll_histogram {
+    u32 counts[KV_HLL_RANKS];
+};
+
+/* Returns false if the value is corrupt. */
+bool kv_hll_histogram_of(const struct kv_hll *hll, struct kv_hll_histogram *histogram);
+void kv_hll_histogram_of_ranks(const u8 ranks[KV_HLL_REGISTERS],
+                               struct kv_hll_histogram *histogram);
 /* The number of distinct elements; INT64_MIN, as in Redis on x86-64, if that does not fit. */
-i64 kv_hll_estimate(const u8 ranks[KV_HLL_REGISTERS]);
+i64 kv_hll_estimate(const struct kv_hll_histogram *histogram);
 
 #endif

@@ -5,7 +5,7 @@
  * only the basic operations of IEEE 754, and no maths library. */
 #include "server/kv/types/kv_hll.h"
 
-enum { RANKS = 64, RANK_MAX = 51 /* that an element can have */ };
+enum { RANK_MAX = 51 /* that an element can have */ };
 
 /* Rounds the result, so that no compiler can fuse it with a following addition. */
 static double product(double one, double other)
@@ -71,19 +71,17 @@ static double tau(double share)
     }
 }
 
-i64 kv_hll_estimate(const u8 ranks[KV_HLL_REGISTERS])
+i64 kv_hll_estimate(const struct kv_hll_histogram *histogram)
 {
     const double registers = KV_HLL_REGISTERS;
     const double alpha = 0.721347520444481703680; /* 1 / (2 ln 2) */
-    u32 histogram[RANKS] = {0};
-    for (u32 i = 0; i < KV_HLL_REGISTERS; i++)
-        histogram[ranks[i] % RANKS]++;
-    if (histogram[0] == KV_HLL_REGISTERS)
+    const u32 *counts = histogram->counts;
+    if (counts[0] == KV_HLL_REGISTERS)
         return 0;
-    double sum = product(registers, tau((registers - histogram[RANK_MAX]) / registers));
+    double sum = product(registers, tau((registers - counts[RANK_MAX]) / registers));
     for (u32 rank = RANK_MAX - 1; rank > 0; rank--)
-        sum = product(sum + histogram[rank], 0.5);
-    sum += product(registers, sigma(histogram[0] / registers));
+        sum = product(sum + counts[rank], 0.5);
+    sum += product(registers, sigma(counts[0] / registers));
     double estimate = sum > 0 ? alpha * registers * registers / sum : 0x1p63;
     if (estimate >= 0x1p63)
         return INT64_MIN;

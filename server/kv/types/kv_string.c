@@ -18,27 +18,40 @@ static void read_one_page(const struct kv_tree *pages, u64 offset, u8 *to, u64 s
         memcpy(to, page.value.data + (offset % KV_PAGE_SIZE), size);
 }
 
+static void load_next_page(struct kv_string_reader *reader)
+{
+    struct kv_entry page;
+    reader->start = reader->end = UINT64_MAX;
+    if (!kv_cursor_next(&reader->pages, &page))
+        return;
+    reader->data = page.value.data;
+    reader->start = __builtin_bswap64(load_u64(page.key.data)) * KV_PAGE_SIZE;
+    reader->end = reader->start + KV_PAGE_SIZE;
+}
+
+static void open_pages(struct kv_string_reader *reader, const struct kv_tree *pages, u64 offset)
+{
+    u8 bytes[KV_PAGE_KEY_SIZE];
+    const struct kv_argument key = page_key(offset / KV_PAGE_SIZE, bytes);
+    u64 rank = 0;
+    (void)kv_tree_find(pages, &key, &rank, NULL);
+    kv_cursor_open(&reader->pages, pages, rank, false);
+    reader->offset = offset;
+    reader->start = reader->end = 0;
+}
+
 static void read_pages(const struct kv_tree *pages, u64 offset, u8 *to, u64 size)
 {
-    memset(to, 0, size);
     if ((offset % KV_PAGE_SIZE) + size <= KV_PAGE_SIZE) {
+        memset(to, 0, size);
         read_one_page(pages, offset, to, size);
         return;
     }
-    u8 bytes[KV_PAGE_KEY_SIZE];
-    const struct kv_argument key = page_key(offset / KV_PAGE_SIZE, bytes);
-    struct kv_cursor cursor;
-    struct kv_entry page;
-    u64 rank = 0;
-    (void)kv_tree_find(pages, &key, &rank, NULL);
-    for (kv_cursor_open(&cursor, pages, rank, false); kv_cursor_next(&cursor, &page);) {
-        u64 start = __builtin_bswap64(load_u64(page.key.data)) * KV_PAGE_SIZE;
-        u64 from = u64_max(start, offset);
-        u64 end = u64_min(start + KV_PAGE_SIZE, offset + size);
-        if (from >= end)
-            return;
-        memcpy(to + (from - offset), page.value.data + (from - start), end - from);
-    }
+    struct kv_string_reader reader;
+    open_pages(&reader, pages, offset);
+    kv_string_reader_copy(&reader, to, size);
+    if (reader.start < reader.offset) /* a script pays for visiting the page after the range */
+        load_next_page(&reader);
 }
 
 static void write_one_page(struct kv_tree *pages, u64 offset, const u8 *data, u64 size)
@@ -86,6 +99,45 @@ void kv_string_read(const struct kv_item *item, u64 offset, u8 *to, u64 size)
         read_pages(&pages.entries, offset, to, size);
     } else {
         read_flat(kv_value_data(item), item->size, offset, to, size);
+    }
+}
+
+void kv_string_reader_open(struct kv_string_reader *reader, const struct kv_item *item, u64 offset)
+{
+    reader->uncounted = (struct kv_forest){0};
+    if (item != NULL && item->paged) {
+        const struct kv_collection pages = kv_item_collection(item, &reader->uncounted);
+        open_pages(reader, &pages.entries, offset);
+        return;
+    }
+    const struct kv_collection none = kv_collection_of(KV_TYPE_STRING, &reader->uncounted);
+    kv_cursor_open(&reader->pages, &none.entries, 0, false);
+    reader->offset = offset;
+    reader->data = item != NULL ? kv_value_data(item) : NULL;
+    reader->start = 0;
+    reader->end = kv_string_size(item);
+}
+
+struct kv_string_part kv_string_reader_next(struct kv_string_reader *reader, u64 size_max)
+{
+    if (reader->offset >= reader->end)
+        load_next_page(reader);
+    u64 offset = reader->offset;
+    bool is_gap = offset < reader->start;
+    u64 size = u64_min(size_max, (is_gap ? reader->start : reader->end) - offset);
+    reader->offset += size;
+    return (struct kv_string_part){is_gap ? NULL : reader->data + (offset - reader->start), size};
+}
+
+void kv_string_reader_copy(struct kv_string_reader *reader, u8 *to, u64 size)
+{
+    for (u64 done = 0; done < size;) {
+        const struct kv_string_part part = kv_string_reader_next(reader, size - done);
+        if (part.data != NULL)
+            memcpy(to + done, part.data, part.size);
+        else
+            memset(to + done, 0, part.size);
+        done += part.size;
     }
 }
 

@@ -32,6 +32,27 @@ bool kv_string_equals(const struct kv_item *item, const struct kv_argument *valu
 /* Replies with a range, which must exist. */
 void kv_string_reply(struct buffer *answer, const struct kv_item *item, u64 offset, u64 size);
 
+/* Reads a string in order, without copying it. It must not be moved, nor the string changed. */
+struct kv_string_reader {
+    u64 offset;     /* of the next byte */
+    const u8 *data; /* the flat value, or the first page that ends after `offset` */
+    u64 start;      /* of `data` in the string; UINT64_MAX: only zeros follow */
+    u64 end;
+    struct kv_forest uncounted; /* callers pay by the byte, whatever the form */
+    struct kv_cursor pages;
+};
+
+struct kv_string_part {
+    const u8 *data; /* NULL: zeros */
+    u64 size;
+};
+
+/* `item` is as above. Bytes after the end are zeros. */
+void kv_string_reader_open(struct kv_string_reader *reader, const struct kv_item *item, u64 offset);
+/* Returns between 1 and `size_max` further bytes. */
+struct kv_string_part kv_string_reader_next(struct kv_string_reader *reader, u64 size_max);
+void kv_string_reader_copy(struct kv_string_reader *reader, u8 *to, u64 size);
+
 /* Reserves the time to process so many bytes, charges it to a script, and reports progress. */
 bool kv_afford_bytes(const struct execution *execution, u64 bytes);
 /* Whether a string may have this size. If not, replies with an error. */

@@ -79,6 +79,18 @@ static i64 bitop(struct model *model, const struct model_call *call)
     return size;
 }
 
+/* Unlike the store, this has no cache, and always unpacks the registers. */
+static i64 estimate_of(const struct kv_hll *hll)
+{
+    struct kv_hll_histogram histogram = {{0}};
+    u8 *ranks = sim_alloc_zero(KV_HLL_REGISTERS, 1);
+    bool is_valid = kv_hll_merge(hll, ranks);
+    for (u32 i = 0; i < KV_HLL_REGISTERS; i++)
+        histogram.counts[ranks[i]]++;
+    sim_free(ranks);
+    return is_valid ? kv_hll_estimate(&histogram) : -1;
+}
+
 /* PFADD with one element, and PFCOUNT with one key. */
 static i64 use_hll(struct model *model, struct model_item *item, const struct model_call *call)
 {
@@ -91,10 +103,8 @@ static i64 use_hll(struct model *model, struct model_item *item, const struct mo
     }
     bool was_dense = kv_hll_is_dense(hll->bytes);
     if (call->code == KV_PFCOUNT) {
-        u8 *ranks = sim_alloc_zero(KV_HLL_REGISTERS, 1);
         if (item->value != NULL && !kv_hll_cached(hll->bytes, &reply))
-            reply = kv_hll_merge(hll, ranks) ? kv_hll_estimate(ranks) : -1;
-        sim_free(ranks);
+            reply = estimate_of(hll);
     } else if (kv_hll_raise(hll, kv_hll_register_of(&call->arguments[1])) == KV_HLL_CHANGED) {
         (void)kv_hll_invalidate(hll->bytes);
         model_write_part(model, item, 0, &(const struct kv_argument){hll->bytes, hll->size},
