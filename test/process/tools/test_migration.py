@@ -38,6 +38,25 @@ class Import(Migration):
         self.assert_result(self.run_import("--prune"), 0, "1 keys exist only in the cluster; they were deleted")
         self.assertEqual(contents(self.one.port), contents(self.redis_port))
 
+    def test_strings_take_few_commands(self):
+        source = connect(self.redis_port)
+        source.mset({f"k{i}": i for i in range(20000)})
+        source.config_resetstat()
+        self.assert_result(self.run_import(), 0, "20000 keys are equal, 0 differ")
+        self.assertLess(source.info()["total_commands_processed"], 4.5 * 20000)
+
+    def test_other_keys_among_many_strings(self):
+        source = connect(self.redis_port)
+        source.mset({f"k{i}": i for i in range(3000)})
+        last = list(source.scan_iter(count=1000))[-3:]
+        source.pipeline().delete(last[0]).rpush(last[0], 1).set(last[1], "").pexpire(last[2], HOUR_MS).execute()
+        for rules in "+@all", "-mget -exists":
+            source.execute_command("ACL SETUSER default " + rules)
+            connect(self.one.port).flushall()
+            self.assert_result(self.run_import(), 0, "3000 keys are equal, 0 differ")
+            self.assertEqual(contents(self.one.port), contents(self.redis_port))
+        self.assertGreater(source.info("commandstats")["cmdstat_strlen"]["failed_calls"], 0)
+
     def test_a_group_that_trimming_has_overtaken(self):
         source = connect(self.redis_port)
         for _ in range(6):

@@ -105,7 +105,7 @@ enum error_code endpoint_take_optional(struct endpoint *endpoint, struct answer 
         return error_add(error, "%s", endpoint->name);
     }
     if ((*reply)->kind != VALUE_ERROR || has_code(*reply, "ERR") || has_code(*reply, "WRONGTYPE") ||
-        has_code(*reply, "NOGROUP") || has_code(*reply, "NOPERM"))
+        has_code(*reply, "NOGROUP") || has_code(*reply, "CROSSSLOT") || has_code(*reply, "NOPERM"))
         return ERROR_NONE;
     return fail_with(endpoint, reply, error);
 }

@@ -21,6 +21,8 @@ struct endpoint {
     struct machine_context context;
     struct pace *pace; /* limits the replies in flight; borrowed; NULL: a fixed limit */
     enum { FIELD_TTLS_UNKNOWN, FIELD_TTLS_SUPPORTED, FIELD_TTLS_UNSUPPORTED } field_ttls;
+    bool expects_strings;  /* the last page had no other type */
+    bool lacks_multi_key;  /* it has refused MGET or EXISTS */
     u8 database;           /* of the machine */
     struct buffer command; /* scratch */
     struct buffer replies; /* of the machine */
@@ -45,9 +47,9 @@ void endpoint_close(struct endpoint *endpoint);
 /* Queues a command. A machine executes it at once. */
 void endpoint_put(struct endpoint *endpoint, const struct kv_argument *words, u32 count);
 
-/* The next reply, which the caller frees; NULL after an error. It may be -ERR, -WRONGTYPE or
- * -NOGROUP, which concern only that command. Errors: ERROR_BUSY, ERROR_UNAVAILABLE. Blocks, as all
- * below. */
+/* The next reply, which the caller frees; NULL after an error. It may be -ERR, -WRONGTYPE,
+ * -NOGROUP or -CROSSSLOT, which concern only that command. Errors: ERROR_BUSY, ERROR_UNAVAILABLE.
+ * Blocks, as all below. */
 WARN_UNUSED enum error_code endpoint_take(struct endpoint *endpoint, struct answer **reply,
                                           struct error *error);
 /* The same for a command that the user may not be allowed to run: it may also be -NOPERM. */

@@ -130,11 +130,21 @@ static enum error_code compare_page(struct import *import, struct key_page *page
     return code;
 }
 
+static enum error_code find_extra_page(struct import *import, struct key_page *page,
+                                       struct error *error)
+{
+    bool all_exist = false;
+    if (import->survey.databases[import->database].exists &&
+        keys_all_exist(&import->source, page->keys, page->count, &all_exist, error) != ERROR_NONE)
+        return error->code;
+    return all_exist ? ERROR_NONE : import_find_extra(import, page, error);
+}
+
 /* ---- passes ---- */
 
 static enum error_code run_extra_pass(struct import *import, struct error *error)
 {
-    static const struct pass pass = {"scan", true, import_find_extra};
+    static const struct pass pass = {"scan", true, find_extra_page};
     if (import->is_shard)
         return ERROR_NONE;
     enum error_code code = import_run_pass(import, &pass, error);

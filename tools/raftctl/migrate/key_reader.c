@@ -16,6 +16,7 @@
 enum {
     PART_ELEMENTS = 512,
     PAGE_KEYS = 1000,
+    SAMPLE_KEYS_MIN = 100,        /* fewer say little about the next page */
     GUESSED_ELEMENT_BYTES = 1024, /* without MEMORY USAGE */
     FRAMING_BYTES = 32            /* of an element in a reply */
 };
@@ -185,6 +186,49 @@ static void put_about(struct endpoint *endpoint, const char *command, const stru
     endpoint_put(endpoint, words, ARRAY_LENGTH(words));
 }
 
+/* Runs a command on several keys; `words[0]` is its name. `*reply` is NULL if the server refuses
+ * that, as a Redis Cluster does. */
+static enum error_code ask_about_many(struct endpoint *endpoint, const struct kv_argument *words,
+                                      u32 count, struct answer **reply, struct error *error)
+{
+    if (count < 3 || endpoint->lacks_multi_key)
+        return ERROR_NONE;
+    endpoint_put(endpoint, words, count);
+    enum error_code code = endpoint_take_optional(endpoint, reply, error);
+    if (code == ERROR_NONE && (*reply)->kind == VALUE_ERROR) {
+        endpoint->lacks_multi_key = true;
+        answer_free(*reply);
+        *reply = NULL;
+    }
+    return code;
+}
+
+enum error_code keys_all_exist(struct endpoint *endpoint, const struct key *keys, u32 count,
+                               bool *all, struct error *error)
+{
+    struct answer *reply = NULL;
+    struct kv_argument *words = memory_alloc((count + 1U) * sizeof(*words));
+    words[0] = word_of("EXISTS");
+    for (u32 i = 0; i < count; i++)
+        words[i + 1] = keys[i].name;
+    enum error_code code = ask_about_many(endpoint, words, count + 1, &reply, error);
+    *all = reply != NULL && reply->kind == VALUE_INTEGER && reply->integer == count;
+    answer_free(reply);
+    memory_free(words);
+    return code;
+}
+
+/* Call this after the TTL has arrived, so that a copy never expires early. */
+static void begin_description(const struct endpoint *endpoint, struct key *key,
+                              const struct answer *ttl)
+{
+    i64 ttl_ms = ttl != NULL ? ttl->integer : 0;
+    *key = (struct key){.name = key->name,
+                        .ttl_ms = ttl_ms < 0 ? ttl_ms : (i64)u64_min((u64)ttl_ms, KEY_TTL_MS_MAX),
+                        .field_ttl_ms = -1,
+                        .described_ns = endpoint->machine != NULL ? 0 : clock_monotonic_ns()};
+}
+
 static void take_type(struct key *key, const struct answer *type, const struct answer *ttl)
 {
     size_t found = 0;
@@ -196,8 +240,6 @@ static void take_type(struct key *key, const struct answer *type, const struct a
         key_set_problem(key, "its type, %.40s, is not supported", type->text);
     else if (ttl->integer >= -1)
         key->type = (enum key_type)found;
-    key->ttl_ms = ttl->integer < 0 ? ttl->integer : (i64)u64_min((u64)ttl->integer, KEY_TTL_MS_MAX);
-    key->field_ttl_ms = -1;
 }
 
 /* From XINFO STREAM, which a source may lack. These fields precede the nested entries. */
@@ -287,8 +329,8 @@ static enum error_code describe_hash(struct endpoint *endpoint, struct key *key,
     return code;
 }
 
-enum error_code keys_describe(struct endpoint *endpoint, struct key *keys, u32 count,
-                              struct error *error)
+static enum error_code describe_any(struct endpoint *endpoint, struct key *keys, u32 count,
+                                    struct error *error)
 {
     enum error_code code = ERROR_NONE;
     for (const struct key *key = keys; key < keys + count; key++) {
@@ -301,9 +343,7 @@ enum error_code keys_describe(struct endpoint *endpoint, struct key *keys, u32 c
         code = endpoint_take(endpoint, &type, error);
         if (code == ERROR_NONE)
             code = endpoint_take(endpoint, &ttl, error);
-        /* Taken after the reply, so that a copy never expires early. */
-        *key = (struct key){.name = key->name,
-                            .described_ns = endpoint->machine != NULL ? 0 : clock_monotonic_ns()};
+        begin_description(endpoint, key, ttl);
         if (code == ERROR_NONE)
             take_type(key, type, ttl);
         answer_free(type);
@@ -322,6 +362,68 @@ enum error_code keys_describe(struct endpoint *endpoint, struct key *keys, u32 c
     return code;
 }
 
+/* Describes the keys that are strings and not empty, without TYPE. The others get KEY_MISSING. */
+static enum error_code describe_strings(struct endpoint *endpoint, struct key *keys, u32 count,
+                                        struct error *error)
+{
+    enum error_code code = ERROR_NONE;
+    for (const struct key *key = keys; key < keys + count; key++) {
+        put_about(endpoint, "STRLEN", key);
+        put_about(endpoint, "PTTL", key);
+    }
+    for (struct key *key = keys; key < keys + count && code == ERROR_NONE; key++) {
+        struct answer *size = NULL;
+        struct answer *ttl = NULL;
+        code = endpoint_take(endpoint, &size, error);
+        if (code == ERROR_NONE)
+            code = endpoint_take(endpoint, &ttl, error);
+        begin_description(endpoint, key, ttl);
+        if (code == ERROR_NONE && size->kind == VALUE_INTEGER && size->integer > 0 &&
+            ttl->kind == VALUE_INTEGER && ttl->integer >= -1) {
+            key->type = KEY_STRING;
+            key->size = (u64)size->integer;
+        }
+        answer_free(size);
+        answer_free(ttl);
+    }
+    return code;
+}
+
+static enum error_code describe_mostly_strings(struct endpoint *endpoint, struct key *keys,
+                                               u32 count, struct error *error)
+{
+    enum error_code code = describe_strings(endpoint, keys, count, error);
+    u32 other_count = 0;
+    for (u32 i = 0; i < count; i++)
+        other_count += keys[i].type != KEY_STRING;
+    if (code != ERROR_NONE || other_count == 0)
+        return code;
+    struct key *others = memory_alloc_zero(other_count, sizeof(*others));
+    for (u32 i = 0, j = 0; i < count; i++) {
+        if (keys[i].type != KEY_STRING)
+            others[j++].name = keys[i].name;
+    }
+    code = describe_any(endpoint, others, other_count, error);
+    for (u32 i = 0, j = 0; i < count; i++) {
+        if (keys[i].type != KEY_STRING)
+            keys[i] = others[j++];
+    }
+    memory_free(others);
+    return code;
+}
+
+enum error_code keys_describe(struct endpoint *endpoint, struct key *keys, u32 count,
+                              struct error *error)
+{
+    enum error_code code = endpoint->expects_strings
+                               ? describe_mostly_strings(endpoint, keys, count, error)
+                               : describe_any(endpoint, keys, count, error);
+    endpoint->expects_strings = count >= SAMPLE_KEYS_MIN;
+    for (const struct key *key = keys; key < keys + count; key++)
+        endpoint->expects_strings &= key->type == KEY_STRING;
+    return code;
+}
+
 /* ---- values ---- */
 
 /* The position in one key. */
@@ -335,9 +437,10 @@ struct reading {
     /* The current part: */
     u32 part_elements;
     bool is_whole_hash;
-    struct answer *reply;
-    const struct answer *list; /* its elements; NULL: a string, a stream or an error */
-    i64 *field_ttls_ms;        /* for each of them; NULL: they have none */
+    const struct answer *reply; /* NULL: it has not been fetched */
+    struct answer *own_reply;   /* the same, unless it belongs to the reply to an MGET */
+    const struct answer *list;  /* its elements; NULL: a string, a stream or an error */
+    i64 *field_ttls_ms;         /* for each of them; NULL: they have none */
 };
 
 static void request_part(struct reading *reading)
@@ -453,8 +556,8 @@ static u64 reply_bytes(const struct answer *reply)
 static enum error_code receive_part(struct reading *reading, struct error *error)
 {
     const struct key *key = reading->key;
-    enum error_code code = endpoint_take(reading->endpoint, &reading->reply, error);
-    const struct answer *reply = reading->reply;
+    enum error_code code = endpoint_take(reading->endpoint, &reading->own_reply, error);
+    const struct answer *reply = reading->reply = reading->own_reply;
     if (code != ERROR_NONE || reply->kind == VALUE_ERROR)
         return code;
     pace_note_reply(reading->endpoint->pace, estimate_bytes(key, reading->part_elements),
@@ -470,16 +573,21 @@ static enum error_code receive_part(struct reading *reading, struct error *error
     return ERROR_NONE;
 }
 
-/* Fetches the next part of each key. The caller calls drop_part on each, also after an error. */
+/* Fetches the next part of each key that has none. The caller calls drop_part on each, also after
+ * an error. */
 static enum error_code fetch_parts(struct endpoint *endpoint, struct reading *readings, u32 count,
                                    struct error *error)
 {
     enum error_code code = ERROR_NONE;
     const struct reading *end = readings + count;
-    for (struct reading *reading = readings; reading < end; reading++)
-        request_part(reading);
-    for (struct reading *reading = readings; reading < end && code == ERROR_NONE; reading++)
-        code = receive_part(reading, error);
+    for (struct reading *reading = readings; reading < end; reading++) {
+        if (reading->reply == NULL)
+            request_part(reading);
+    }
+    for (struct reading *reading = readings; reading < end && code == ERROR_NONE; reading++) {
+        if (reading->reply == NULL)
+            code = receive_part(reading, error);
+    }
     for (struct reading *reading = readings; reading < end && code == ERROR_NONE; reading++) {
         if (reading->field_ttls_ms != NULL)
             field_ttls_request(endpoint, reading->key, reading->list);
@@ -492,11 +600,42 @@ static enum error_code fetch_parts(struct endpoint *endpoint, struct reading *re
     return code == ERROR_NONE ? pace_refresh(endpoint, error) : code;
 }
 
+/* Fetches the strings with one MGET, whose reply the caller frees. A key that it does not return is
+ * left to GET, which tells a missing key from one whose type has changed. */
+static enum error_code fetch_strings(struct endpoint *endpoint, struct reading *readings, u32 count,
+                                     struct answer **values, struct error *error)
+{
+    struct kv_argument *words = memory_alloc((count + 1U) * sizeof(*words));
+    u32 strings = 0;
+    words[0] = word_of("MGET");
+    for (u32 i = 0; i < count; i++) {
+        if (readings[i].key->type == KEY_STRING)
+            words[++strings] = readings[i].key->name;
+    }
+    enum error_code code = ask_about_many(endpoint, words, strings + 1, values, error);
+    memory_free(words);
+    if (*values == NULL)
+        return code;
+    if ((*values)->count != strings)
+        return malformed(endpoint, "MGET", error);
+    const struct answer *value = (*values)->items;
+    for (struct reading *reading = readings; reading < readings + count; reading++) {
+        if (reading->key->type != KEY_STRING)
+            continue;
+        if (value->count > 0)
+            return malformed(endpoint, "MGET", error);
+        pace_note_reply(endpoint->pace, estimate_bytes(reading->key, 1), value->size);
+        reading->reply = value->kind == VALUE_BYTES ? value : NULL;
+        value++;
+    }
+    return ERROR_NONE;
+}
+
 static void drop_part(struct reading *reading)
 {
-    answer_free(reading->reply);
+    answer_free(reading->own_reply);
     memory_free(reading->field_ttls_ms);
-    reading->reply = NULL;
+    reading->reply = reading->own_reply = NULL;
     reading->list = NULL;
     reading->field_ttls_ms = NULL;
 }
@@ -556,12 +695,16 @@ static enum error_code read_together(struct endpoint *endpoint, struct key *keys
                                                     .cursor = "0",
                                                     .elements_max = PART_ELEMENTS};
     }
-    enum error_code code = fetch_parts(endpoint, readings, readable, error);
+    struct answer *values = NULL;
+    enum error_code code = fetch_strings(endpoint, readings, readable, &values, error);
+    if (code == ERROR_NONE)
+        code = fetch_parts(endpoint, readings, readable, error);
     for (u32 i = 0; i < readable; i++) {
         if (code == ERROR_NONE)
             code = read_key(&readings[i], error);
         drop_part(&readings[i]);
     }
+    answer_free(values);
     memory_free(readings);
     return code;
 }

@@ -84,6 +84,10 @@ void key_page_free(struct key_page *page);
 WARN_UNUSED enum error_code keys_describe(struct endpoint *endpoint, struct key *keys, u32 count,
                                           struct error *error);
 
+/* Sets `*all` if one command shows that all these keys exist. Otherwise they may or may not. */
+WARN_UNUSED enum error_code keys_all_exist(struct endpoint *endpoint, const struct key *keys,
+                                           u32 count, bool *all, struct error *error);
+
 /* Reads the described keys that exist and have no problem. Unless `one_by_one`, the first parts of
  * several keys are requested together. */
 WARN_UNUSED enum error_code keys_read(struct endpoint *endpoint, struct key *keys, u32 count,
