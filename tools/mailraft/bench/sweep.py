@@ -21,8 +21,8 @@ SMALL, LARGE, TENFOLD = Size("small", 10, 100), Size("large", 1000, 100000), Siz
 GROWTH_MAX = 1.5  # of the ratio to Redis, from LARGE to TENFOLD. It exceeds 1 by the noise and a factor of log n.
 TURN_US = 4000  # of CPU time on the slowest system
 TURN_LINES_MAX, DISTINCT_LINES_MAX, DISTINCT_BYTES_MAX = 4000, 200, 100000
-# Like Redis here, the servers take no snapshots. A busy host must not cause an election.
-SETTINGS = ("election-timeout 2s..3s", "snapshot-log-bytes 8GiB", "snapshot-apply-time 0")
+NO_SNAPSHOTS = ("snapshot-log-bytes 8GiB", "snapshot-apply-time 0")  # Redis does not rewrite its AOF either
+SETTINGS = (*NO_SNAPSHOTS, "election-timeout 2s..3s")  # a busy host must not cause an election
 
 
 def read_table(port: int) -> Table:

@@ -1,6 +1,7 @@
 """The part `sweep-memory`: resident memory for each shape of data, relative to the current Redis.
 
-Each shape gets new servers. A first portion fills their buffers, and each round adds another."""
+Each shape gets new servers. The first data fills their buffers, and is not counted. Each round adds a portion, and
+divides all growth since then by the data, which evens out the growth of hash tables."""
 import functools
 from statistics import median
 from typing import Any, NamedTuple
@@ -15,12 +16,12 @@ from mailraft.harness.launcher import memory_kib
 from mailraft.harness.patience import Stuck
 
 RATIO_MAX = 1.5
-PORTION_KIB = 6144
+WARM_UP_KIB, PORTION_KIB = 12288, 6144
 BATCH_BYTES, BATCH_LINES_MAX = 100000, 1000
 NUMBER = "#########"  # stands for the number of the line
 KEY = "key:" + NUMBER
 # The history, the log's cache and huge pages would grow with the data, up to their own limits.
-SETTINGS = (*sweep.SETTINGS, *clusters.SMALL_FILES, "watch-history-bytes 1MiB", "segment-bytes 2MiB")
+SETTINGS = (*sweep.NO_SNAPSHOTS, *clusters.SMALL_FILES, "watch-history-bytes 1MiB", "segment-bytes 2MiB")
 ENVIRONMENT = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=0"}
 
 
@@ -65,15 +66,15 @@ def line_of(shape: Shape, number: int) -> bytes:
 def bytes_per_line(shape: Shape, server: Any, rounds: int) -> list[float]:
     port, (pid,) = server.find()
     batch = max(1, min(BATCH_BYTES // len(template_of(shape)), BATCH_LINES_MAX))
-    found, sent = [], 0
+    sent, empty_kib = 0, memory_kib(pid)
+    marks: list[tuple[int, int]] = []  # of lines and KiB
     with Pipeline(port) as pipeline:
-        for _ in range(rounds + 1):
-            before, first = memory_kib(pid), sent
-            while (grown := memory_kib(pid) - before) < PORTION_KIB:
+        for done in range(rounds + 1):
+            while (kib := memory_kib(pid)) < (marks[-1][1] + PORTION_KIB if done else empty_kib + WARM_UP_KIB):
                 pipeline.run(b"".join(line_of(shape, sent + i) for i in range(batch)))
                 sent += batch
-            found.append(grown * 1024 / (sent - first))
-    return found[1:]
+            marks.append((sent, kib))
+    return [(kib - marks[0][1]) * 1024 / (lines - marks[0][0]) for lines, kib in marks[1:]]
 
 
 def measure(bench: Any) -> list[dict[str, Any]]:
