@@ -102,6 +102,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     case ARGP_KEY_END:
         if (arguments->heartbeat_ns >= arguments->election_timeout.low)
             argp_error(state, "--heartbeat must be below --election-timeout");
+        if (!arguments->json && isatty(STDOUT_FILENO))
+            argp_error(state, "standard output is a terminal, which alters binary frames: use a "
+                              "pipe, or give --json");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;

@@ -422,6 +422,13 @@ class RaftPipeRefuses(unittest.TestCase):
         self.check(state(base=(3, 5)), b"snapshot is out of bounds")
         self.check(state(base=(0, 5)), b"without a term")
 
+    def test_only_json_goes_to_a_terminal(self):
+        _, terminal = os.openpty()
+        for words, status in ([], 64), (["--json"], 0):
+            done = subprocess.run([RAFTPIPE, *words], stdin=subprocess.DEVNULL, stdout=terminal,
+                                  stderr=subprocess.PIPE, timeout=PATIENCE)
+            self.assertEqual(done.returncode, status, done.stderr)
+
     def test_usage(self):
         for words in (["--design", "other"], ["--heartbeat", "1s"], ["--election-timeout", "x"],
                       ["more"]):
