@@ -62,9 +62,8 @@ struct secure_options {
 };
 
 struct login_options {
-    bool is_protected;                    /* without a password, only local clients are accepted */
-    const struct kv_users *written_users; /* written_users.h; borrowed; NULL: none */
-    const char *acl_file;                 /* the path for ACL LOAD; borrowed; NULL or "": none */
+    bool is_protected;    /* without a password, only local clients are accepted */
+    const char *acl_file; /* the path for ACL LOAD; borrowed; NULL or "": none */
     struct password password;
     struct password rescue;       /* of the user "rescue", for this start only (credentials.h) */
     struct kv_users_board *users; /* borrowed; NULL: `password` alone decides */

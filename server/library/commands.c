@@ -305,6 +305,9 @@ enum mailraft_result mailraft_reload(struct mailraft *server, struct mailraft_er
     struct error refused = {0};
     if (server_hold(server)) {
         (void)!tls_reload(server->tls, &refused);
+        if (server->login_watch != NULL)
+            login_watch_reload(server->login_watch, server->options.config_file,
+                               server->options.config);
         server_release(server);
     }
     const struct reread_set set = {set_again, server};

@@ -75,15 +75,17 @@ void server_judge(void *context, const struct server_status *status, struct heal
     name_watch_warning(&server->name_watch, world.address);
     if (server->tls != NULL)
         (void)tls_has_trouble(server->tls, world.certificate, sizeof(world.certificate));
+    if (server->login_watch != NULL)
+        login_watch_warning(server->login_watch,
+                            (status->head.parts & STATUS_SERVER) != 0 && status->raft_blank == 0,
+                            world.logins);
     next_start_describe(settings, world.restart, sizeof(world.restart));
     mutex_lock(&settings->lock);
     world.memory_bytes = settings->memory_bytes;
     world.written =
         settings->reread.count > 0 ? &settings->reread : &settings->values.configuration;
-    if (settings->clients != NULL) {
+    if (settings->clients != NULL)
         clients_count(settings->clients, &world.clients, &world.clients_max);
-        world.password_differs = clients_password_differs(settings->clients);
-    }
     health_judge(status, &world, health);
     mutex_unlock(&settings->lock);
 }

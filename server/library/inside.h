@@ -10,6 +10,7 @@
 #include "server/library/hand_over.h"
 #include "server/library/leader_notice.h"
 #include "server/library/listeners.h"
+#include "server/library/login_watch.h"
 #include "server/library/name_watch.h"
 #include "server/library/names.h"
 #include "server/library/relay.h"
@@ -74,7 +75,8 @@ struct mailraft {
     struct thread announcer;
     struct watcher watcher;
     struct name_watch name_watch;
-    _Atomic u32 members; /* of the cluster */
+    struct login_watch *login_watch; /* NULL: the state machine has no users */
+    _Atomic u32 members;             /* of the cluster */
 };
 
 /* Returns the result that stands for `code`, and sets it with the sentence in `from`. `error` may

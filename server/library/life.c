@@ -400,7 +400,11 @@ static enum error_code open_all(struct mailraft *server, struct error *error)
     if (code != ERROR_NONE)
         return code;
     name_watch_init(&server->name_watch, server->peers, &server->report);
-    code = open_clients(server, error);
+    if (server->users != NULL)
+        code = login_watch_start(&server->settings.values, server->users, &server->report,
+                                 &server->login_watch, error);
+    if (code == ERROR_NONE)
+        code = open_clients(server, error);
     if (code != ERROR_NONE)
         return code;
     watch_names(server);
@@ -465,6 +469,7 @@ static void close_all(struct mailraft *server)
     if (server->clients != NULL)
         clients_destroy(server->clients);
     name_watch_deinit(&server->name_watch);
+    login_watch_stop(server->login_watch);
     tls_destroy(server->tls);
     close_trace(server);
     if (server->history != NULL)
@@ -481,6 +486,7 @@ static void close_all(struct mailraft *server)
     server->server = NULL;
     server->peers = NULL;
     server->clients = NULL;
+    server->login_watch = NULL;
     server->tls = NULL;
     server->history = NULL;
     server->users = NULL;

@@ -260,8 +260,8 @@ static void compare_members(struct mailraft *server)
     }
 }
 
-/* A cluster that was founded with users has them in every state. Where there are some, the client
- * port compares them with the `user` lines. */
+/* A cluster that was founded with users has them in every state. Where there are some,
+ * login_watch.h compares them with the `user` lines. */
 static void compare_users(struct mailraft *server)
 {
     if (server->settings.values.users != NULL && server->server->raft.log.last_index > 0 &&

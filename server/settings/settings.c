@@ -385,7 +385,6 @@ void settings_clients_options(struct settings *settings, struct clients_options 
     options->election_ns = values->server.election_timeout_ns_max;
     options->window_bytes_max = values->server.client_mail_bytes_max / COMMAND_WINDOW_PARTS;
     options->window_period_ns = values->server.election_timeout_ns_min;
-    options->logins.written_users = values->users;
     options->logins.acl_file = values->acl_file;
     options->logins.password = settings_password(values);
     options->arguments_max = KV_ARGUMENTS_MAX + 1;

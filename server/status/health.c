@@ -259,10 +259,8 @@ static void judge_clients(const struct health_world *world, struct health *healt
                  "%" PRIu32 " clients are connected, and the limit is %" PRIu32
                  ": see CLIENT LIST, then set timeout or raise max-clients",
                  world->clients, world->clients_max);
-    if (world->password_differs)
-        COMPLAIN(health, HEALTH_PASSWORD,
-                 "requirepass is not a password of user default: add it with ACL SETUSER, or "
-                 "correct the setting and restart");
+    if (world->logins[0] != '\0')
+        COMPLAIN(health, HEALTH_PASSWORD, "%s", world->logins);
 }
 
 /* The quota counts only the data, and cannot prevent this. */

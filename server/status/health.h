@@ -132,7 +132,7 @@ struct health_world {
     char restart[HEALTH_WHY_SIZE];       /* what a restart would change; "": nothing */
     u32 clients;                         /* connections */
     u32 clients_max;                     /* 0: there is no client port */
-    bool password_differs;               /* the replicated ACL rejects requirepass */
+    char logins[HEALTH_WHY_SIZE];        /* how the configured ones differ; "": they do not */
     u64 free_bytes;                      /* where the data directory is; */
     u64 log_file_bytes;                  /* the log's next file takes so much; 0: not known */
     u64 resident_bytes;                  /* of this process */

@@ -403,7 +403,6 @@ static void submit_load(struct call *call, const struct kv_users *written)
             words[next - 1].size++;
     }
     words[0] = (struct kv_argument){(const u8 *)"load", 4};
-    call->clients->options.logins.written_users = NULL; /* the file as it was at startup */
     if (kv_command_size(words, count) > call->clients->limits.bytes_max)
         reply_error(&call->reply,
                     "ERR the users of the aclfile exceed %llu bytes (client-input-bytes)",

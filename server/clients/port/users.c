@@ -1,6 +1,5 @@
 /* users.c - keeps the connections in step with the cluster's users: protected mode, a new table,
  * and the first password. */
-#include "server/clients/access/written_users.h"
 #include "server/clients/commands/commands.h"
 #include "server/clients/connection/transaction.h"
 #include "server/clients/port/port.h"
@@ -56,43 +55,6 @@ static void follow(struct clients *clients, struct connection *connection)
         bounds_note(clients, connection); /* starts the timeout for AUTH */
 }
 
-/* Warns if the cluster's user default does not accept the password of cluster.conf. */
-static void compare_password(struct clients *clients)
-{
-    const struct password *given = &clients->options.logins.password;
-    const struct kv_user *user = kv_users_find(clients->access.users, &default_name);
-    bool fits = !given->is_set || user->needs_no_password; /* then the file's applies */
-    fits |= access_find_password(user, &given->digest) != NULL;
-    fits |= given->has_trimmed && access_find_password(user, &given->trimmed) != NULL;
-    bool was_logged = clients->users.password_differs;
-    clients->users.password_differs = !fits;
-    if (!fits && !was_logged)
-        REPORT(clients->report, REPORT_WARN, "clients",
-               "requirepass in the configuration is not the password of user default: the "
-               "replicated ACL takes precedence (ACL SETUSER)");
-}
-
-/* The same for its `user` lines: logged whenever more of them differ than before. */
-static void compare_written(struct clients *clients)
-{
-    const struct kv_users *written = clients->options.logins.written_users;
-    const struct kv_user *example = NULL;
-    u32 count = 0;
-    for (u32 i = 0; written != NULL && i < written->count; i++) {
-        const struct kv_user *user = kv_users_at(written, i);
-        if (!written_user_matches(user, kv_users_find(clients->access.users, &user->name))) {
-            example = user;
-            count++;
-        }
-    }
-    if (example != NULL && count > clients->users.differing)
-        REPORT(clients->report, REPORT_WARN, "clients",
-               "the configuration differs from the cluster in user %.*s and %u more: user lines "
-               "apply only at bootstrap; use ACL SETUSER, or ACL LOAD for an aclfile",
-               (int)example->name.size, (const char *)example->name.data, count - 1);
-    clients->users.differing = count;
-}
-
 void users_take(struct clients *clients)
 {
     struct kv_users_board *board = clients->options.logins.users;
@@ -109,8 +71,6 @@ void users_take(struct clients *clients)
     kv_users_release(before);
     REPORT(clients->report, REPORT_INFO, "clients", "ACL table applied index=%llu users=%u",
            (unsigned long long)clients->access.users->revision, clients->access.users->count);
-    compare_password(clients);
-    compare_written(clients);
 }
 
 /* ---- requirepass becomes the cluster's ---- */

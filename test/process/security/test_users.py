@@ -274,7 +274,7 @@ class Passwords(Case):
         cluster.password = "other"
         cluster[1].start()
         cluster.wait_for_leader()
-        wait_until("it says so", lambda: "requirepass in the configuration is not" in cluster[1].log())
+        wait_until("it says so", lambda: "requirepass is not a password" in cluster[1].log())
 
     def test_a_password_for_a_cluster_that_has_users(self):
         """The log has an open "default" since somebody made a user: requirepass closes the door none the less."""
@@ -337,7 +337,7 @@ class Passwords(Case):
         cluster[1].start()
         cluster.wait_until_equal()
         self.assertEqual(cluster[1].client().acl_users(), ["default", "reader"])
-        wait_until("it says so", lambda: "differs from the cluster in user app and 0 more" in cluster[1].log())
+        wait_until("it says so", lambda: "differs from the cluster in user app," in cluster[1].log())
         self.assertNotIn("bootstrapped without", cluster[1].log())
         self.assertEqual(run("grep", "-rl", "hush-", cluster[1].data, cluster[1].log_path), (1, ""))
 
