@@ -154,6 +154,8 @@ static void check_periodically(void *context, u64 now_ns)
     struct mailraft *server = context;
     leader_notice_look(&server->leader_notice, &server->server->liveness, now_ns);
     name_watch_look(&server->name_watch, now_ns);
+    if (server->login_watch != NULL)
+        login_watch_look(server->login_watch, now_ns);
 }
 
 static const struct watcher_ops watcher_ops = {tell_stall, give_up, check_periodically};

@@ -29,7 +29,9 @@ struct login_watch {
     struct kv_users_board *board;
     struct report *report;
     struct thread thread;
-    struct mutex lock; /* a leaf */
+    u64 due_ns;                   /* of the watchdog's next look */
+    char logged[HEALTH_WHY_SIZE]; /* what its last look found */
+    struct mutex lock;            /* a leaf */
     struct condition stopped;
     bool is_stopped;      /* Guarded by lock. */
     struct logins logins; /* Guarded by lock. */
@@ -167,10 +169,22 @@ void login_watch_warning(struct login_watch *watch, bool has_state, char warning
     kv_users_release(logins.users);
 }
 
+void login_watch_look(struct login_watch *watch, u64 now_ns)
+{
+    char warning[HEALTH_WHY_SIZE] = "";
+    if (now_ns < watch->due_ns)
+        return;
+    watch->due_ns = now_ns + INTERVAL_NS;
+    login_watch_warning(watch, false, warning);
+    if (warning[0] != '\0' && strcmp(warning, watch->logged) != 0)
+        REPORT(watch->report, REPORT_WARN, "clients", "%s", warning);
+    memcpy(watch->logged, warning, sizeof(warning));
+}
+
 /* ---- the thread ---- */
 
 /* False: the watch was stopped. */
-static bool pause_between_looks(struct login_watch *watch)
+static bool pause_between_reads(struct login_watch *watch)
 {
     u64 until_ns = clock_monotonic_ns() + INTERVAL_NS;
     mutex_lock(&watch->lock);
@@ -184,17 +198,11 @@ static bool pause_between_looks(struct login_watch *watch)
 static void run(void *context)
 {
     struct login_watch *watch = context;
-    char logged[HEALTH_WHY_SIZE] = "";
-    while (pause_between_looks(watch)) {
+    while (pause_between_reads(watch)) {
         struct logins logins;
-        char warning[HEALTH_WHY_SIZE] = "";
         copy_logins(watch, &logins);
         read_files(&logins);
         put_logins(watch, &logins, false);
-        login_watch_warning(watch, false, warning);
-        if (warning[0] != '\0' && strcmp(warning, logged) != 0)
-            REPORT(watch->report, REPORT_WARN, "clients", "%s", warning);
-        memcpy(logged, warning, sizeof(logged));
     }
 }
 
@@ -209,6 +217,8 @@ enum error_code login_watch_start(const struct settings_values *values,
     condition_init(&made->stopped);
     take_settings(&made->logins, values);
     *watch = made;
+    if (values->requirepass_file[0] == '\0' && values->acl_file[0] == '\0')
+        return ERROR_NONE;
     return thread_start(&made->thread, "logins", run, made, error);
 }
 
@@ -220,8 +230,7 @@ void login_watch_stop(struct login_watch *watch)
     watch->is_stopped = true;
     condition_broadcast(&watch->stopped);
     mutex_unlock(&watch->lock);
-    if (watch->thread.started)
-        thread_join(&watch->thread);
+    thread_join(&watch->thread);
     kv_users_release(watch->logins.users);
     condition_deinit(&watch->stopped);
     mutex_deinit(&watch->lock);

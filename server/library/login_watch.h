@@ -2,10 +2,10 @@
  *
  * Users are replicated, so editing the configuration withdraws no password. The `user` lines are
  * taken at a start and at a reload. requirepass-file and aclfile are also read periodically,
- * because Kubernetes replaces a Secret's files without a signal. A thread of its own does that and
- * logs the warning, since a read can block.
+ * because Kubernetes replaces a Secret's files without a signal. A read can block, so a server
+ * that has one of those files starts a thread for that.
  *
- * Thread: any, except for starting and stopping. */
+ * Thread: any, unless noted, and except for starting and stopping. */
 #ifndef MAILRAFT_LIBRARY_LOGIN_WATCH_H
 #define MAILRAFT_LIBRARY_LOGIN_WATCH_H
 
@@ -24,6 +24,9 @@ void login_watch_stop(struct login_watch *watch);
 /* Takes the logins from the file at `path` and the lines `given` (or NULL), if they are valid.
  * Blocks. */
 void login_watch_reload(struct login_watch *watch, const char *path, const char *given);
+
+/* Logs a new warning. Thread: the watchdog's. Reads no file. */
+void login_watch_look(struct login_watch *watch, u64 now_ns);
 
 /* Writes the warning, or "". `has_state`: the server has joined, so if it knows no user, the
  * cluster has none. Reads no file. */
