@@ -41,7 +41,9 @@ class Lab(Case):
         status, said = self.raftlab("grade", "--json", self.lab, "--time-limit", limit, *tests)
         self.assertIn(status, (0, 1), said)
         grade = json.loads(said)
-        self.assertEqual(status == 0, grade["points"] == grade["of"])
+        if "--real-time" in tests:
+            grade["tests"] = [test for test in grade["tests"] if test["ran"]]
+        self.assertEqual(status == 0, all(test["points"] == test["of"] for test in grade["tests"]))
         return grade
 
     def passes(self, *tests):
@@ -210,4 +212,4 @@ class ThroughAPipe(Lab):
             self.assertEqual(self.passes(), 100)
             self.passes("--real-time")
             self.new(lab, "--command", RAFTPIPE)
-            self.passes()
+            self.passes("--real-time")

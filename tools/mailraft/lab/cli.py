@@ -13,7 +13,7 @@ from mailraft.lab.course import (DESIGNS, EXIT_CANNOT_MAKE, EXIT_DATA, EXIT_IN_U
                                  LABS, PYTHON_ONLY, ROOT, RULES, Failure, Refused, Test, read, write)
 
 EPILOG = """Example: raftlab new 1 lab1, then raftlab grade lab1.
-The course is described in %s. Exit status: 0 success, or full marks; 1 points were
+The course is described in %s. Exit status: 0 success, or full marks (with --real-time, in the tests that ran); 1 points were
 lost; 64 usage error; 65 an invalid file; 66 something is missing; 73 DIR cannot be written; 75 DIR is in use.""" % (
     "README.md" if PYTHON_ONLY else "tools/lab/README.md")
 EXIT_BROKEN_PIPE = 141
@@ -161,14 +161,25 @@ def explain(failure):
                      for label, text in rows.items() if text is not None)
 
 
+def row_of(test, failure, ran):
+    """A test's result in grade --json. Only a test that passed has no failure."""
+    return {"name": test.name, "points": 0 if failure else test.points, "of": test.points, "ran": ran,
+            "failure": failure and {**vars(failure), "rule": JSON_RULES.get(failure.rule, failure.rule)}}
+
+
+def can_run(grader, test):
+    return not grader.real_time or grader.can_run(test)
+
+
 def grade(options):
     lab, grader, tests = open_lab(options)
     tests = [named(tests, name) for name in dict.fromkeys(options.tests)] or tests
     say = (lambda text: None) if options.json else print
     say("Lab %d, %s" % (lab, LABS[lab].title))
     if grader.real_time:
-        say("Graded in real time, with fewer tests; the grade can vary. See \"Real time\" in %s."
-            % shown(HERE + "/README.md"))
+        say("Graded in real time%s. Some tests cannot run, and the grade can vary.\nSee \"Real time\" in %s."
+            % ("" if options.real_time else ", because the program starts a thread or does not announce lockstep",
+               shown(HERE + "/README.md")))
     rows, unbuilt = [], None
     try:
         sys.stderr.write(grader.build(tests))
@@ -179,18 +190,20 @@ def grade(options):
         for suffix in (".txt", ".html"):
             if os.path.exists(stale := os.path.join(grader.results, test.name + suffix)):
                 os.remove(stale)
-        failure = unbuilt or grader.run(test)
-        rows.append({"name": test.name, "points": 0 if failure else test.points, "of": test.points,
-                     "failure": failure and {**vars(failure), "rule": JSON_RULES.get(failure.rule, failure.rule)}})
+        runs = not unbuilt and can_run(grader, test)
+        failure = grader.run(test) if runs else unbuilt or Failure("not run", "this test needs virtual time")
+        rows.append(row_of(test, failure, runs))
         if not unbuilt:
-            say("%-4s  %2d/%-2d  %-27s %s" % ("FAIL" if failure else "ok", rows[-1]["points"], test.points,
-                                             test.name, test.about))
-            if failure:
+            say("%-4s  %2d/%-2d  %-27s %s" % ("skip" if not runs else "FAIL" if failure else "ok", rows[-1]["points"],
+                                             test.points, test.name, test.about))
+            if runs and failure:
                 say(explain(failure))
     points, most = (sum(row[key] for row in rows) for key in ("points", "of"))
+    ran = [row for row in rows if row["ran"]]
+    skipped = "; %d of %d tests did not run" % (len(rows) - len(ran), len(rows)) if ran != rows else ""
     print(json.dumps({"lab": lab, "points": points, "of": most, "real_time": grader.real_time, "tests": rows})
-          if options.json else "%d of %d points" % (points, most))
-    return int(points < most)
+          if options.json else "%d of %d points%s" % (points, most, skipped))
+    return int(not ran or any(row["failure"] for row in (ran if options.real_time else rows)))
 
 
 def play(options):
@@ -204,6 +217,9 @@ def play(options):
         test = named([test for test in tests if test.kind != "unit"], options.scenario)
     try:
         sys.stderr.write(grader.build([test]))
+        if not can_run(grader, test):
+            raise Refused(EXIT_USAGE, "%s needs virtual time; see \"Real time\" in %s"
+                          % (test.name, shown(HERE + "/README.md")))
         failure = grader.run(test, options.seed, record=True)
     except Failure as unbuilt:
         failure = unbuilt

@@ -35,7 +35,7 @@ class Probe(bench.Server):
 
 class Grader(piped.Grader):
     def __init__(self, directory: str, settings: dict[str, Any], patience: int, lab: int, real_time: bool) -> None:
-        """Builds and probes the program, because the tests depend on what it supports."""
+        """Builds and probes the program, because what it supports decides which tests can run."""
         super().__init__(directory, settings, patience)
         self.lab, self.real_time, self.warnings = lab, real_time, ""
         self.broken: Failure | None = None
@@ -45,17 +45,25 @@ class Grader(piped.Grader):
             self.real_time = real_time or not Probe(host, 1).ask()
         except Failure as failure:
             self.broken = failure
-        self.tests = [test for test in LABS[lab].tests if test.kind == "portable"] if self.real_time else TESTS[lab]
+        self.tests = TESTS[lab]
 
     def build(self, _: object) -> str:
         if self.broken:
             raise self.broken
         return self.warnings
 
+    def scenario_of(self, test: Any) -> Any:
+        """What plays this test in real time: itself, a scenario file of the same name, or None."""
+        namesakes = (one for one in LABS[self.lab].tests if (one.kind, one.name) == ("portable", test.path))
+        return test if test.kind == "portable" else next(namesakes, None)
+
+    def can_run(self, test: Any) -> bool:
+        return not self.real_time or self.scenario_of(test) is not None
+
     def run(self, test: Any, seed: int | None = None, record: bool = False) -> Failure | None:
         failure: Failure | None
         if self.real_time:
-            failure = super().run(test, seed, record)
+            failure = super().run(self.scenario_of(test)._replace(name=test.name), seed, record)
             return failure
         test = Test(*test)
         for played in test.seeds if seed is None else [seed]:
