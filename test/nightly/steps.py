@@ -14,7 +14,8 @@ RAFTSIM = "build/release/raftsim"
 # These measure speed.
 TIMING_TESTS = ("test_bench.", "test_cost.")
 # The group "labs" runs these.
-LAB_TESTS = ("test_lab.", "test_lab_archive.", "test_lab_grades.")
+LAB_TESTS = ("test_lab.", "test_lab_archive.", "test_lab_grades.", "test_lab_pre_vote.", "test_lab_service.",
+             "test_lab_skips.")
 # The group "overload" runs this alone, because it takes gigabytes of memory.
 BULK_LOAD_TEST = "test_bulk_load."
 # These run none of the variant's programs, and CI has run them.
@@ -23,7 +24,8 @@ TESTS_WITHOUT_PROGRAMS = ("test_alert_rules.", "test_lint_cycles.", "test_nightl
 TESTS_WITHOUT_DESIGN = (*TESTS_WITHOUT_PROGRAMS, "test_install.", "test_lab_grades.", "test_raftcheck.",
                         "test_raftsim.", "test_raftsim_limits.", "test_sim_live.", "test_stress.",
                         "test_stress_adapters.", "test_stress_checks.", "test_stress_targets.", "test_switch.",
-                        "test_sim_lessons.", "test_raftcheck_isolation.", "test_stress_transactions.")
+                        "test_sim_lessons.", "test_raftcheck_isolation.", "test_stress_transactions.",
+                        "test_lab_pre_vote.", "test_lab_service.", "test_lab_skips.")
 # A mixed cluster contains each of these, so only --release repeats its runs with them alone.
 DESIGNS_IN_MIXED = ("per-state", "dispatch", "step")
 # ThreadSanitizer cannot find a race in the simulator, which runs one fiber at a time.

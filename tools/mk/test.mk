@@ -107,7 +107,7 @@ labs: all ## test the course: solutions get full marks, and mutants lose points 
 	@$(MAKE) --no-print-directory lab-tests
 lab-tests: all
 	@ALL_LABS=yes test/run-process -j 1 --tier extended --tier nightly --tier separate $(PROCESS_OPTIONS) $(B) \
-	    test_lab test_lab_archive test_lab_grades
+	    test_lab test_lab_archive test_lab_grades test_lab_pre_vote test_lab_service test_lab_skips
 
 .PHONY: examples
 examples: all ## the clients of tools/examples in all languages, while servers are killed (tools/setup examples)

@@ -55,7 +55,8 @@ class Book(Case):
             self.assertEqual(len(texts), 1 + 10)
             self.assertIn("A refusal has made it a second leader", texts[1])
             self.assertIn("bool commit_advance(struct raft *raft", texts[4])
-            self.assertIn("Lab 4", texts[10])
+            for handout in ("Lab 4", "Lab 5", "pre-vote in both flows"):
+                self.assertIn(handout, texts[10])
             self.assertGreater(len(timelines), 7)
             for url in timelines:
                 self.visit(page, url)

@@ -116,7 +116,7 @@ class InC(Lab):
 
     def test_wrong_usage(self):
         self.new(1)
-        for status, words in ((73, ("new", 2, self.lab)), (64, ("new", 5, self.lab)), (64, ("hint", self.lab)),
+        for status, words in ((73, ("new", 2, self.lab)), (64, ("new", 6, self.lab)), (64, ("hint", self.lab)),
                               (64, ("new", 1, "--mistake", 9, self.lab / "x")), (66, ("grade", self.directory)),
                               (64, ("new", 1, "--command", "", self.lab / "x")), (66, ("play", self.lab, "no.scn")),
                               (64, ("grade", self.lab, "--nothing")), (64, ("grade", self.lab, "nothing"))):

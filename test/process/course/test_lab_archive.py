@@ -60,6 +60,7 @@ def test_the_archive_contains_no_solution(archive):
     for name in archive.namelist():
         assert not re.search(rb'def advance_commit|raft->voted_for =|class="source"', archive.read(name)), name
         assert not re.search(rb"void advance_commit_index|struct server \*", archive.read(name)), f"{name}: the primer"
+        assert not re.search(rb"last_append|answer_pre_vote", archive.read(name)), name
 
 
 def test_both_transports_give_the_same_run(home):
@@ -97,10 +98,22 @@ def test_wrong_usage_is_explained(home):
                             ("--design=step", "per-state and dispatch")):
         status, output = raftlab(home, "new", "1", option, "lab")
         assert status == 64 and message in output and not (home / "lab").exists()
+    assert "pre-vote exercise needs a checkout" in raftlab(home, "new", "pre-vote", "lab")[1]
     (home / "lab.json").write_text(json.dumps({"lab": 1, "command": "raft\0"}))
     assert "NUL character" in raftlab(home, "grade", ".")[1]
     (home / "grader").rename(home / "elsewhere")
     assert "unpack the whole archive" in raftlab(home, "--help")[1]
+
+
+@pytest.mark.parametrize("program", [["raftlab.py"], pytest.param(THREADED, marks=pytest.mark.nightly)])
+def test_the_commands_of_lab_5_give_its_solution_full_marks(home, program):
+    handout = (home / "lab5.md").read_text()
+    new, *commands = map(shlex.split, re.findall(r"^    python3 raftlab.py (.*)", handout, re.M))
+    assert raftlab(home, *new)[0] == 0
+    (home / "myservice/service.py").write_text(pathlib.Path(TOP, "test/lab/service.py").read_text())
+    results = [raftlab(home, *words, "--time-limit=60", program=program) for words in commands]
+    assert [output for status, output in results if status] == []
+    assert results[0][1].endswith("100 of 100 points\n")
 
 
 @pytest.mark.nightly

@@ -1,16 +1,14 @@
 """`raftlab new --primer`: the copy passes labs 1 to 3, and a student's changes decide its grade."""
-import json
 import os
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
-from cluster import BUILD, TOP
+import lab_tool
+from cluster import TOP
+from lab_tool import RELEASE_ONLY, edit, failures, raftlab
 
-pytestmark = [pytest.mark.extended,
-              pytest.mark.skipif(os.path.basename(BUILD) != "release", reason="raftlab uses the release build")]
+pytestmark = [pytest.mark.extended, RELEASE_ONLY]
 SYNC = "    storage_sync(&server->storage);\n"
 SEND = "        network_send(&server->outbox.first->message);\n"
 # The handout's table: lab, test, rule, and edits.
@@ -28,29 +26,13 @@ BREAKS = {
 }
 
 
-def raftlab(*words, **options):
-    done = subprocess.run([sys.executable, os.path.join(TOP, "tools/raftlab"), *map(str, words)], capture_output=True,
-                          text=True, timeout=600, **options)
-    assert "Traceback" not in done.stderr, done.stderr
-    return done
-
-
 def new(directory, edits=(), design="per-state"):
     assert raftlab("new", 1, "--primer", "--design", design, directory).returncode == 0
-    for name, old, replacement in edits:
-        text = (directory / name).read_text()
-        assert text.count(old) == 1, old
-        (directory / name).write_text(text.replace(old, replacement))
+    edit(directory, edits)
 
 
 def grade(directory, lab, *words):
-    done = raftlab("grade", directory, "--json", "--time-limit=60", "--lab", lab, *words)
-    assert done.stderr == ""  # no compiler warning
-    return json.loads(done.stdout)
-
-
-def failures(result):
-    return {test["name"]: test["failure"] for test in result["tests"] if test["failure"]}
+    return lab_tool.grade(directory, "--lab", lab, *words)
 
 
 @pytest.mark.parametrize("design, lab", [

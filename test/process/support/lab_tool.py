@@ -13,6 +13,11 @@ SOLUTIONS = Path(TOP, "test", "lab")
 RELEASE_ONLY = pytest.mark.skipif(os.path.basename(BUILD) != "release", reason="raftlab uses the release build")
 
 
+def in_ci(names, *chosen):
+    """Parameters, of which all but the chosen ones are left to the nightly tier."""
+    return [name if name in chosen else pytest.param(name, marks=pytest.mark.nightly) for name in names]
+
+
 def raftlab(*words, **options):
     done = subprocess.run([sys.executable, os.path.join(TOP, "tools/raftlab"), *map(str, words)], capture_output=True,
                           text=True, timeout=600, **options)

@@ -7,8 +7,9 @@ from pathlib import Path
 
 TOP = Path(__file__).resolve().parents[3]
 STUDENT_FILES = {"README.md": "tools/lab/python/README.md", "raftlab.py": "tools/lab/archive/raftlab.py",
-                 "LICENSE": "LICENSE"}
+                 "lab5.md": "tools/lab/service/README.md", "LICENSE": "LICENSE"}
 GRADER_FILES = ("tools/raftlab", "tools/lab/README.md", "tools/lab/python/**/*.py", "tools/lab/python/README.md",
+                "tools/lab/service/*.py", "tools/lab/service/README.md",
                 "tools/lab/scenarios/*.scn", "tools/mailraft/__init__.py", "tools/mailraft/lab/**/*.py",
                 *(f"tools/mailraft/harness/{name}.py"
                   for name in ("__init__", "edits", "inputs", "release", "scenario")),

@@ -17,10 +17,6 @@
 #include "tools/primer/rules.h"
 #include "tools/primer/system.h"
 
-#ifndef FLOW /* lab.json chooses it */
-#define FLOW per_state_flow
-#endif
-
 static struct server self;
 static enum state announced_state;
 static json_t *frame;      /* the input of the current step */
@@ -240,8 +236,9 @@ void __wrap_server_announce(const struct server *server, enum state state)
 
 static json_t *describe_state(void)
 {
-    static const char *const roles[] = {
-        [FOLLOWER] = "follower", [CANDIDATE] = "candidate", [LEADER] = "leader"};
+    const char *role = "follower"; /* also in any state that you add */
+    if (announced_state == CANDIDATE || announced_state == LEADER)
+        role = announced_state == LEADER ? "leader" : "candidate";
     const struct storage *storage = &self.storage;
     json_t *terms = json_array();
     for (uint64_t index = 1; index <= storage->last_index; index++)
@@ -250,8 +247,7 @@ static json_t *describe_state(void)
         storage->voted_for == NOBODY ? json_null() : json_integer(storage->voted_for - 1);
     return json_pack("{ss sI sb ss so sI so}", "type", "t", "term",
                      (json_int_t)storage->current_term, "leader", announced_state == LEADER, "role",
-                     roles[announced_state], "vote", vote, "commit", (json_int_t)self.commit_index,
-                     "log", terms);
+                     role, "vote", vote, "commit", (json_int_t)self.commit_index, "log", terms);
 }
 
 static void end_step(void)
@@ -312,14 +308,26 @@ void *allocated(void *pointer)
     return pointer;
 }
 
-int main(void)
+/* lab.json chooses the flow: for the compiler if the lab has one, or as an argument if it has both.
+ */
+static const struct flow *flow_named(const char *name)
+{
+#ifdef FLOW
+    (void)name;
+    return &FLOW;
+#else
+    return strcmp(name, "dispatch") == 0 ? &dispatch_flow : &per_state_flow;
+#endif
+}
+
+int main(int argc, char **argv)
 {
     read_frame();
     self.id = (uint32_t)number_in(frame, "me") + 1;
     self.count = (uint32_t)number_in(frame, "count");
     if (self.count > SERVERS_MAX)
         errx(1, "the cluster has more than %d servers; raise SERVERS_MAX in server.h", SERVERS_MAX);
-    self.flow = &FLOW;
+    self.flow = flow_named(argc > 1 ? argv[1] : "");
     srandom((unsigned)(is_in_virtual_time() ? number_in(frame, "seed") : getpid()));
     recover(&self.storage, json_object_get(frame, "state"));
     reset_election_timer(&self);

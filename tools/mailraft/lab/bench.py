@@ -31,47 +31,28 @@ class Link:
         self.loss = self.duplicate = self.reorder = 0
 
 
-class Server:
-    """Numbered from 1, as in scenarios; frames number servers from 0."""
-    fields = FIELDS
+class Program:
+    """A student's process and its frames. A subclass supplies `fields` and `take`."""
 
     def __init__(self, bench, number):
         self.bench, self.number, self.process = bench, number, None
-        # A D frame counts as synced once a later frame may depend on it. Until then a crash loses it,
-        # which exposes a server that replies first and saves afterwards.
-        self.synced = {"state": "", "snapshot": "", "frame": 0}
-        self.leads, self.term = False, 0
 
     def fail(self, rule, seen):
-        raise Failure(rule, "server %d (me = %d) %s" % (self.number, self.number - 1, seen))
+        raise Failure(rule, "server %d %s" % (self.number, seen))
 
-    def start(self):
+    def launch(self):
         self.channel = channel.Channel(self.bench.command, CPU_SECONDS, self.bench.directory)
         self.process = self.channel.process
-        self.unread, self.unsent, self.requests = bytearray(), bytearray(), {}
+        self.unread, self.unsent = bytearray(), bytearray()
         self.printed, self.unprinted = collections.deque(maxlen=8), b""
-        self.written, self.term, self.polled, self.polling = self.synced, 0, -1, False
-        self.restore(self.synced["snapshot"])
-        self.send("I", me=self.number - 1, count=len(self.bench.servers), state=self.synced["state"],
-                  snapshot=self.synced["snapshot"])
-        self.bench.note(self, "starts", name="InitState", role="follower")
 
     def stop(self):
         if self.process:
             self.channel.close()
-        self.process, self.leads = None, False
+        self.process = None
 
     def send(self, kind, **fields):
         self.unsent += json.dumps({"type": kind, **fields}).encode() + b"\n"
-
-    def poll(self):
-        waited = self.bench.now - self.polled
-        if self.polling and waited > self.bench.patience or len(self.unsent) > BUFFER_MAX:
-            self.fail("hang", "has not answered a G frame for %.0f s; does it flush its output?" % waited)
-        if not self.polling and waited > POLL_SECONDS:
-            self.polled, self.polling = self.bench.now, True
-            self.send("G", id=POLL_ID)
-        self.channel.write(self.unsent)
 
     def read(self):
         data, printed = self.channel.read()
@@ -94,10 +75,6 @@ class Server:
             for line in lines:
                 self.take(line)
 
-    def take(self, line):
-        self.bench.count(len(line))
-        self.handle(self.parse(line))
-
     def parse(self, line):
         try:
             frame = json.loads(line)
@@ -109,6 +86,47 @@ class Server:
         if wrong:
             self.fail("protocol", "sent a frame of type %s without a valid \"%s\"" % (frame["type"], wrong[0]))
         return frame
+
+
+class Server(Program):
+    """Numbered from 1, as in scenarios; frames number servers from 0."""
+    fields = FIELDS
+
+    def __init__(self, bench, number):
+        super().__init__(bench, number)
+        # A D frame counts as synced once a later frame may depend on it. Until then a crash loses it,
+        # which exposes a server that replies first and saves afterwards.
+        self.synced = {"state": "", "snapshot": "", "frame": 0}
+        self.leads, self.term = False, 0
+
+    def fail(self, rule, seen):
+        super().fail(rule, "(me = %d) %s" % (self.number - 1, seen))
+
+    def start(self):
+        self.launch()
+        self.requests = {}
+        self.written, self.term, self.polled, self.polling = self.synced, 0, -1, False
+        self.restore(self.synced["snapshot"])
+        self.send("I", me=self.number - 1, count=len(self.bench.servers), state=self.synced["state"],
+                  snapshot=self.synced["snapshot"])
+        self.bench.note(self, "starts", name="InitState", role="follower")
+
+    def stop(self):
+        super().stop()
+        self.leads = False
+
+    def poll(self):
+        waited = self.bench.now - self.polled
+        if self.polling and waited > self.bench.patience or len(self.unsent) > BUFFER_MAX:
+            self.fail("hang", "has not answered a G frame for %.0f s; does it flush its output?" % waited)
+        if not self.polling and waited > POLL_SECONDS:
+            self.polled, self.polling = self.bench.now, True
+            self.send("G", id=POLL_ID)
+        self.channel.write(self.unsent)
+
+    def take(self, line):
+        self.bench.count(len(line))
+        self.handle(self.parse(line))
 
     def handle(self, frame):
         if frame["type"] in "Da" and frame["snapshot"] not in self.bench.snapshots:

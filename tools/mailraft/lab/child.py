@@ -9,14 +9,15 @@ from mailraft.lab import host
 from mailraft.lab.course import PYTHON_ONLY, Failure, read
 
 MEMORY_MIB, FILE_MIB, BUILD_SECONDS = 1024, 64, 60
-PYTHON_COMMAND = "exec python3 -B raft.py"
+PYTHON = "exec python3 -B "
+PYTHON_COMMAND, SERVICE_COMMAND = PYTHON + "raft.py", PYTHON + "service.py"
 OUT_OF_TIME, FILE_TOO_LARGE = -getattr(signal, "SIGXCPU", 24), -getattr(signal, "SIGXFSZ", 25)  # as exit statuses
 
 
 def start(command, cpu_seconds, **options):
     """`command`: a list of words, or a string for the shell. Call host.end afterwards."""
-    if command == PYTHON_COMMAND and PYTHON_ONLY:  # there may be neither a shell nor a program named python3
-        command = [sys.executable, "-B", "raft.py"]
+    if command in (PYTHON_COMMAND, SERVICE_COMMAND) and PYTHON_ONLY:  # there may be neither a shell nor python3
+        command = [sys.executable, "-B", command.removeprefix(PYTHON)]
     # The same order of sets in every run, and the same encoding on every system.
     options.setdefault("env", {**os.environ, "PYTHONHASHSEED": "0", "PYTHONIOENCODING": "utf-8"})
     return host.start(command, cpu_seconds, MEMORY_MIB << 20, FILE_MIB << 20, shell=isinstance(command, str), **options)

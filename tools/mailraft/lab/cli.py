@@ -1,4 +1,4 @@
-"""raftlab - A Raft course in four labs: 1 elections, 2 the log, 3 persistence, 4 snapshots."""
+"""raftlab - A Raft course in five labs: 1 elections, 2 the log, 3 persistence, 4 snapshots, 5 a service on Raft."""
 import argparse
 import json
 import os
@@ -7,10 +7,12 @@ import signal
 import sys
 
 from mailraft.lab import host, linked, piped, primer, skeleton, verify
-from mailraft.lab.lockstep import grader as lockstep
+from mailraft.lab.lockstep import flows, grader as lockstep
+from mailraft.lab.service import grader as service
 from mailraft.harness import edits, inputs, release
-from mailraft.lab.course import (DESIGNS, EXIT_CANNOT_MAKE, EXIT_DATA, EXIT_IN_USE, EXIT_MISSING, EXIT_USAGE, HERE, JSON_RULES,
-                                 LABS, PYTHON_ONLY, ROOT, RULES, Failure, Refused, Test, read, write)
+from mailraft.lab.course import (DESIGNS, EXIT_CANNOT_MAKE, EXIT_DATA, EXIT_IN_USE, EXIT_MISSING, EXIT_USAGE, HEADINGS, HERE,
+                                 JSON_RULES, LABS, PRE_VOTE, PYTHON_ONLY, ROOT, RULES, SERVICE, Failure, Refused, Test, read,
+                                 write)
 
 EPILOG = """Example: raftlab new 1 lab1, then raftlab grade lab1.
 The course is described in %s. Exit status: 0 success, or full marks (with --real-time, in the tests that ran); 1 points were
@@ -52,13 +54,20 @@ def exercise_of(lab, design, number):
     return exercises[number - 1]
 
 
-def new(options):
-    lab, design, directory = options.lab, options.design or DESIGNS[0], options.directory
-    if os.path.exists(directory) and set(os.listdir(directory)) - {".DS_Store", "desktop.ini"}:
-        raise Refused(EXIT_CANNOT_MAKE, "%s is not empty; name a new directory" % shown(directory))
-    if options.command == "":
-        raise Refused(EXIT_USAGE, "--command is empty; give the shell command that runs one server")
-    if options.solved or options.mistake is not None or options.language == "go":
+def starter(options):
+    """Returns a new lab's files, its settings and its handout."""
+    lab, design = options.lab, options.design or DESIGNS[0]
+    from_server = options.solved or options.mistake is not None
+    if lab == SERVICE:
+        if from_server or options.design or options.primer or options.language == "go":
+            raise Refused(EXIT_USAGE, "lab 5 has one starter, in Python; for any other language, use --command")
+        return *service.starter(options.command), "service/README.md"
+    if lab == PRE_VOTE:
+        require_checkout("the pre-vote exercise")
+        if from_server or options.design or options.language or options.command:
+            raise Refused(EXIT_USAGE, "the pre-vote exercise has both flows of the primer, and takes no options")
+        return *primer.starter(None), "primer/pre-vote.md"
+    if from_server or options.language == "go":
         require_checkout("a lab in C or Go")
     language = "python" if PYTHON_ONLY and not options.command else options.language
     handout = "python/README.md" if language == "python" or PYTHON_ONLY else "lab%d.md" % lab
@@ -73,13 +82,23 @@ def new(options):
         else:
             files = (skeleton.shipped if options.solved else skeleton.with_holes)(lab, design)
         settings = {"design": design, "mistake": options.mistake}
+    return files, settings, handout
+
+
+def new(options):
+    lab, directory = options.lab, options.directory
+    if os.path.exists(directory) and set(os.listdir(directory)) - {".DS_Store", "desktop.ini"}:
+        raise Refused(EXIT_CANNOT_MAKE, "%s is not empty; name a new directory" % shown(directory))
+    if options.command == "":
+        raise Refused(EXIT_USAGE, "--command is empty; give the shell command that runs one server")
+    files, settings, handout = starter(options)
     extras = {"lab.json": json.dumps({"lab": lab, **settings}, indent=2) + "\n", ".gitignore": "results/\n",
               "README.md": read(HERE, handout)}
     if "design" in settings:  # lets an editor find the headers
         extras["compile_flags.txt"] = "\n".join(linked.COMPILE[1:]) + "\n"
     for path, text in {**files, **extras}.items():
         write(os.path.join(directory, path), text)
-    print("Lab %d, %s. The handout is %s." % (lab, LABS[lab].title, shown(directory + "/README.md")))
+    print("%s. The handout is %s." % (HEADINGS[lab], shown(directory + "/README.md")))
     if options.mistake:
         print("One of these files has a mistake:\n  " + "\n  ".join(sorted(files)))
     marks = [(line.split(skeleton.MARK)[1].partition(":")[0], path, number) for path, text in files.items()
@@ -88,9 +107,9 @@ def new(options):
         print("  %s%-3s  %s:%d" % (skeleton.MARK, label, shown(os.path.join(directory, path)), number))
     if "design" in settings:
         print("The headers are in %s/server." % ROOT)
-    elif options.primer:
+    elif lab in LABS and options.primer:
         print("The primer already passes labs 1 to 3. For lab 4, add snapshots.")
-    elif language != "python":
+    elif lab in LABS and (options.command or options.language == "go"):
         print("Before the handout, read \"In another language\" in %s." % shown(HERE + "/README.md"))
     python = [python_command()] if PYTHON_ONLY else []
     print("To grade it: " + host.command_line([*python, sys.argv[0], "grade", shown(directory)]))
@@ -100,9 +119,9 @@ def settings_of(directory):
     path = shown(os.path.join(directory, "lab.json"))
     try:
         settings = inputs.read_object(path, limit_mib=1)
-        if settings["lab"] not in LABS:
-            raise ValueError("lab must be 1 to 4")
-        if "command" in settings:
+        if settings["lab"] not in HEADINGS:
+            raise ValueError('lab must be 1 to 5, or "pre-vote"')
+        if "command" in settings or settings["lab"] not in LABS:
             if not isinstance(settings["command"], str) or not isinstance(settings.get("build", ""), str):
                 raise ValueError("command and build must be strings")
             if not settings["command"].strip() or b"\0" in os.fsencode(settings["command"] + settings.get("build", "")):
@@ -131,6 +150,11 @@ def open_lab(options):
     """Returns the lab's number, its grader and its tests. The directory stays locked until we exit."""
     settings = settings_of(options.directory)
     in_c = "command" not in settings
+    lab = options.lab or settings["lab"]
+    if (lab == SERVICE) != (settings["lab"] == SERVICE):
+        raise Refused(EXIT_USAGE, "lab 5 is a program of its own, and needs its own directory: raftlab new %d DIR" % lab)
+    if options.real_time and lab == SERVICE:
+        raise Refused(EXIT_USAGE, "--real-time is not for lab 5, which has no clock")
     if options.lab and in_c:
         raise Refused(EXIT_USAGE, "--lab is for other languages; in C each lab has its own directory")
     if options.real_time and in_c:
@@ -139,10 +163,13 @@ def open_lab(options):
         host.lock(options.directory, wait=False)
     except BlockingIOError as error:
         raise Refused(EXIT_IN_USE, "another raftlab is working in " + shown(options.directory)) from error
-    lab = options.lab or settings["lab"]
     if in_c:
         return lab, linked.Grader(options.directory, settings, options.time_limit), LABS[lab].tests
-    grader = lockstep.Grader(options.directory, settings, options.time_limit, lab, options.real_time)
+    if lab == SERVICE:
+        grader = service.Grader(options.directory, settings, options.time_limit)
+    else:
+        kind = flows if settings["lab"] == PRE_VOTE else lockstep
+        grader = kind.Grader(options.directory, settings, options.time_limit, lab, options.real_time)
     return lab, grader, grader.tests
 
 
@@ -175,7 +202,7 @@ def grade(options):
     lab, grader, tests = open_lab(options)
     tests = [named(tests, name) for name in dict.fromkeys(options.tests)] or tests
     say = (lambda text: None) if options.json else print
-    say("Lab %d, %s" % (lab, LABS[lab].title))
+    say(HEADINGS[lab])
     if grader.real_time:
         say("Graded in real time%s. Some tests cannot run, and the grade can vary.\nSee \"Real time\" in %s."
             % ("" if options.real_time else ", because the program starts a thread or does not announce lockstep",
@@ -207,8 +234,10 @@ def grade(options):
 
 
 def play(options):
-    _, grader, tests = open_lab(options)
-    if os.path.isfile(options.scenario):
+    lab, grader, tests = open_lab(options)
+    if lab == SERVICE:  # it has no scenario files
+        test = named(tests, options.scenario)
+    elif os.path.isfile(options.scenario):
         name = os.path.splitext(os.path.basename(options.scenario))[0]
         test = Test("portable", name, os.path.abspath(options.scenario), 0, "")
     elif options.scenario.endswith(".scn"):
@@ -224,8 +253,9 @@ def play(options):
     except Failure as unbuilt:
         failure = unbuilt
     base = shown(os.path.join(grader.results, test.name))
+    page = "" if lab == SERVICE else "\n      page   %s.html" % base
     print("FAIL  %s\n%s" % (test.path, explain(failure)) if failure
-          else "ok    %s\n      story  %s.txt\n      page   %s.html" % (test.path, base, base))
+          else "ok    %s\n      story  %s.txt%s" % (test.path, base, page))
     return int(failure is not None)
 
 
@@ -245,6 +275,10 @@ def positive(text):
     return int(text)
 
 
+def lab_name(text):
+    return int(text) if text.isdecimal() else text
+
+
 def parser():
     top = argparse.ArgumentParser(prog="raftlab", description=__doc__.partition(" - ")[2], epilog=EPILOG)
     release.add_version_option(top)
@@ -254,11 +288,13 @@ def parser():
         one = commands.add_parser(action.__name__, help=text, description=text)
         one.set_defaults(action=action)
         if action is new:
-            one.add_argument("lab", type=int, choices=LABS)
+            one.add_argument("lab", type=lab_name, choices=HEADINGS,
+                             help="a lab, or the exercise that adds pre-vote to both flows of the primer")
         if action is not verify.check:
             one.add_argument("directory", metavar="DIR", type=directory_of)
         if action in (grade, play):
-            one.add_argument("--lab", type=int, choices=LABS, help="other languages and the primer: use this lab's tests")
+            one.add_argument("--lab", type=int, choices=(*LABS, SERVICE),
+                             help="other languages and the primer: use this lab's tests")
             one.add_argument("--time-limit", type=positive, default=5, metavar="SECONDS",
                              help="C: CPU time for a run; other languages: time to answer a frame (default 5)")
             one.add_argument("--real-time", action="store_true",

@@ -147,6 +147,11 @@ LABS = {
     ]),
 }
 
+# LABS are the labs in which the student writes Raft. These two have their own starters and graders.
+SERVICE, PRE_VOTE = 5, "pre-vote"
+HEADINGS = {**{number: "Lab %d, %s" % (number, lab.title) for number, lab in LABS.items()},
+            SERVICE: "Lab 5, a service on Raft", PRE_VOTE: "Pre-vote, in both flows of the primer"}
+
 # The names are those of the simulator's judge (docs/simulator.md), and the grader's own.
 RULES = {
     "election safety": "at most one leader per term (Figure 3)",
@@ -175,7 +180,13 @@ RULES = {
     "committed entries stay": "a follower deletes entries only if they conflict with the leader's (§5.3, §7)",
     "compaction": "the log does not keep the entries that a snapshot covers (§7)",
     "determinism": "time and random numbers must come from the grader",
-    "protocol": "the frames are described in tools/lab/README.md",
+    "pre-vote": "a server starts a new term only after a majority has said that it would vote for it",
+    "leader replies": "a leader whose entries are committed gives its clients their results",
+    "exactly once": "an append is executed once, however often its client sends it (§8)",
+    "reply after commit": "an append succeeds only when its own entry is committed (§5.3)",
+    "fresh reads": "a get returns every append that succeeded before the get was sent (§8)",
+    "correct results": "all results fit one order of the operations, as on a single server (§8)",
+    "protocol": "see \"Frames\" in tools/lab/README.md, or in the handout of lab 5",
 }
 # Scripts match the "rule" of grade --json, so it keeps the names of earlier releases.
 JSON_RULES = {

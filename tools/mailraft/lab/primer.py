@@ -25,15 +25,19 @@ def require_tools() -> None:
                       "apt-get install gcc protobuf-compiler nanopb libnanopb-dev libjansson-dev")
 
 
-def starter(design: str) -> tuple[dict[str, str], dict[str, str]]:
-    """The files and the settings of a new lab. All files are in one folder, and keep the book's line numbers."""
-    if design not in FLOWS:
+def starter(design: str | None) -> tuple[dict[str, str], dict[str, str]]:
+    """The files and the settings of a new lab. All files are in one folder, and keep the book's line numbers.
+    Without a design it has both flows, and a copy of the sources to compare with."""
+    if design and design not in FLOWS:
         raise Refused(EXIT_USAGE, f"the primer has no {design} design; choose {' or '.join(FLOWS)}")
     require_tools()
-    sources = {name: read(ROOT, "tools", "primer", name) for name in (FLOWS[design] + ".c", *SHARED)}
+    flows = [name + ".c" for flow, name in FLOWS.items() if design in (flow, None)]
+    sources = {name: read(ROOT, "tools", "primer", name) for name in (*flows, *SHARED)}
     sources["shim.c"] = read(HERE, "primer", "shim.c")
     files = {name: text.replace('#include "tools/primer/', '#include "') for name, text in sources.items()}
     files["primer.options"] += "Command.value   max_length:6000 # replaces the limit above, for lab 4's long commands\n"
-    flags = (*FLAGS, f"-DFLOW={FLOWS[design]}_flow")
+    if design is None:
+        files.update({"original/" + name: text for name, text in files.items()})
+    flags = (*FLAGS, f"-DFLOW={FLOWS[design]}_flow") if design else FLAGS
     files["compile_flags.txt"] = "\n".join(flags) + "\n"  # for editors
     return files, {"build": BUILD.format(flags=" ".join(flags)), "command": "exec results/raft"}

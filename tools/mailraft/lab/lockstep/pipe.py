@@ -14,7 +14,7 @@ def starved_seconds(pid: int) -> float:
         return 0
 
 
-def read_until(server: bench.Server, done: Callable[[], bool], awaited: str) -> None:
+def read_until(server: bench.Program, done: Callable[[], bool], awaited: str) -> None:
     waited, starved = 0.0, None
     while not done():
         server.channel.write(server.unsent)

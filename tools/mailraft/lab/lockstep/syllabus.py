@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from mailraft.lab.course import LABS
-from mailraft.lab.lockstep import elections, persistence, replication, sizes, snapshots, timers
+from mailraft.lab.lockstep import elections, persistence, pre_vote, replication, sizes, snapshots, timers
 from mailraft.lab.lockstep.search import search
 from mailraft.lab.lockstep.stage import Stage
 
@@ -88,3 +88,16 @@ TESTS = {
         staged(timers.snapshot_timer, 3, 5, "a snapshot resets the election timer [Followers 2, §7]"),
         *SIZES, *SEARCHES],
 }
+
+# Each runs with both flows of the primer, for 100 points in all.
+PRE_VOTE_TESTS = [
+    staged(pre_vote.rejoin, 3, 14, "a rejoining server leaves the leader alone"),
+    staged(pre_vote.minority, 5, 5, "an election needs a majority of pre-votes"),
+    staged(pre_vote.stale_log, 3, 5, "pre-votes go to up-to-date logs"),
+    staged(pre_vote.late_grant, 3, 5, "the leader's request ends an attempt"),
+    staged(pre_vote.no_promise, 3, 5, "granting a pre-vote changes nothing"),
+    staged(pre_vote.lost_election, 3, 5, "every election needs its own pre-vote"),
+    staged(pre_vote.missed_term, 3, 5, "terms and votes still get through"),
+    staged(sizes.one_server, 1, 1, "one server is its own majority"),
+    staged(pre_vote.random_faults, 5, 5, "Raft is still safe"),
+]
