@@ -48,6 +48,8 @@ MISTAKES = {
     "newer-reply-resets-timer": Mistake(1, "kept-deadline", "election timer", 'self.observe_term(reply["term"])',
                                         'reply["term"] > self.term and self.reset_election_timer(); '
                                         'self.observe_term(reply["term"])'),
+    "newer-reply-resets-timer-with-pre-vote": Mistake(1, "kept-deadline", "election timer", NEW_TERM,
+                                                      "self.reset_election_timer(); " + NEW_TERM, PRE_VOTE),
     "obeys-old-leader": Mistake(1, "old-leader", "newer term wins", OLD_REQUEST,
                                 'if request["term"] < self.term and request["type"] == "vote":'),
     "ignores-term-of-reply": Mistake(1, "old-leader", "newer term wins", 'self.observe_term(reply["term"])', "pass"),
@@ -101,6 +103,9 @@ MISTAKES = {
                                                      NEW_TERM, "self.reset_election_timer(); " + NEW_TERM, PRE_VOTE),
     "stepping-down-resets-timer": Mistake(2, "refused-vote", "election timer", NEW_TERM,
                                           'self.role == "follower" or self.reset_election_timer(); ' + NEW_TERM),
+    "stepping-down-resets-timer-with-pre-vote": Mistake(
+        2, "refused-vote", "election timer", NEW_TERM,
+        'self.role == "follower" or self.reset_election_timer(); ' + NEW_TERM, PRE_VOTE),
     "failed-check-keeps-timer": Mistake(2, "refused-append", "election timer", LEADER_ALIVE,
                                         'if self.term_at(request["prev"]) == request["prev_term"]: ' + LEADER_ALIVE),
 

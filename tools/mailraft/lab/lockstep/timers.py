@@ -16,9 +16,8 @@ def kept_deadline(stage: Stage) -> None:
     """A candidate that learns of a newer term from a reply becomes a follower, but keeps its election deadline. If
     each state is a loop, the deadline must therefore outlive the loop: it cannot be a local variable."""
     stage.campaign(3, [1])
-    if not stage.uses_pre_vote:  # a pre-vote does not show when the timer starts
-        stage.say("server 3 campaigns again and again; every other time, server 2 refuses it in a newer term")
-        candidate_keeps_deadline(stage, reply_in_newer_term, "a reply of a newer term makes it a follower")
+    stage.say("server 3 campaigns again and again; every other time, server 2 refuses it in a newer term")
+    candidate_keeps_deadline(stage, [1], reply_in_newer_term, "a reply of a newer term makes it a follower")
 
 
 def reply_in_newer_term(stage: Stage) -> None:
@@ -44,9 +43,8 @@ def refused_vote(stage: Stage) -> None:
     else:
         fail(3, "election timer", f"did not time out in {TIMER_MS_MAX // 1000} s, in which it received only vote "
              "requests of newer terms that it had to refuse")
-    if not stage.uses_pre_vote:  # a pre-vote does not show when the timer starts
-        stage.say("server 3 campaigns again and again; every other time, it refuses server 2 in a newer term")
-        candidate_keeps_deadline(stage, request_in_newer_term, "it refuses a vote of a newer term")
+    stage.say("server 3 campaigns again and again; every other time, it refuses server 2 in a newer term")
+    candidate_keeps_deadline(stage, [4, 5], request_in_newer_term, "it refuses a vote of a newer term")
 
 
 def request_in_newer_term(stage: Stage) -> None:
@@ -56,14 +54,16 @@ def request_in_newer_term(stage: Stage) -> None:
     stage.deliver(stage.take(2, 3))
 
 
-def candidate_keeps_deadline(stage: Stage, interrupt: Callable[[Stage], None], event: str) -> None:
+def candidate_keeps_deadline(stage: Stage, voters: list[int], interrupt: Callable[[Stage], None], event: str) -> None:
     """Timeouts are random, so this compares elections that a refusal interrupts with undisturbed ones."""
-    wait_ms = sorted(election_ms(stage, interrupt) for _ in range(5))[2] - 2 * TICK_MS
+    if stage.uses_pre_vote and wins_by_repeating(stage, voters):
+        return  # its timeout cannot be seen: a repeated request looks like the next pre-vote
+    wait_ms = sorted(election_ms(stage, voters, interrupt) for _ in range(5))[2] - 2 * TICK_MS
     undisturbed: list[int] = []
     interrupted: list[int] = []
     for _ in range(ROUNDS_MAX):
         for sample, refusal_ms in ((undisturbed, 0), (interrupted, wait_ms)):
-            if (length_ms := election_ms(stage, interrupt, refusal_ms)) > wait_ms:
+            if (length_ms := election_ms(stage, voters, interrupt, refusal_ms)) > wait_ms:
                 sample.append(length_ms)
         if undisturbed and interrupted and min(interrupted) <= max(undisturbed):
             return
@@ -72,10 +72,23 @@ def candidate_keeps_deadline(stage: Stage, interrupt: Callable[[Stage], None], e
                  f"{min(interrupted)} ms or more if {event} after {wait_ms} ms")
 
 
-def election_ms(stage: Stage, interrupt: Callable[[Stage], None], refusal_ms: int = 0) -> int:
+def wins_by_repeating(stage: Stage, voters: list[int]) -> bool:
+    """Whether candidate 3 repeats its lost vote requests, within their term."""
+    stage.campaign(3, voters)
+    term = stage[3].term
+    stage.lose_messages()
+    stage.time_out(3)
+    stage.exchange(3, voters, lambda: stage[3].term > term)
+    return bool(stage[3].leads)
+
+
+def election_ms(stage: Stage, voters: list[int], interrupt: Callable[[Stage], None], refusal_ms: int = 0) -> int:
     """The time until server 3, which has just started an election, starts the next one."""
-    start_ms, term = stage[3].clock_ms, stage[3].term
-    if not stage.advance(3, refusal_ms, lambda: stage[3].term > term):
+    if stage.uses_pre_vote:  # its last timeout started no election
+        stage.campaign(3, voters)
+    start_ms, term, count = stage[3].clock_ms, stage[3].term, len(stage.held)
+    if not stage.advance(3, refusal_ms,
+                         lambda: len(stage.held) > count if stage.uses_pre_vote else stage[3].term > term):
         if refusal_ms:
             interrupt(stage)
         stage.time_out(3)
