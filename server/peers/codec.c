@@ -4,9 +4,6 @@
  * last field, are written and checked here by hand, so that the payload itself is never moved. */
 #include "server/peers/codec.h"
 
-#include <pb_decode.h>
-#include <pb_encode.h>
-
 #include "raft.pb.h"
 #include "server/peers/frame.h"
 #include "server/peers/message_fields.h"
@@ -270,15 +267,13 @@ void message_encode(const struct message *message, struct frame_head *head)
     ASSERT(message->kind > MESSAGE_NONE && message->kind < MESSAGE_KIND_END);
     mailraft_Message wire;
     message_to_wire(message, &wire);
-    pb_ostream_t stream = pb_ostream_from_buffer(head->bytes + FRAME_PREFIX_SIZE, FRAME_HEADER_MAX);
-    bool encoded = message_fields_encode(&stream, &wire);
-    ASSERT(encoded);
+    size_t fields_size = message_fields_encode(&wire, head->bytes + FRAME_PREFIX_SIZE);
     u64 payload_size = message_payload_size(message);
     ASSERT(payload_size <= UINT32_MAX);
-    u8 *mark = head->bytes + FRAME_PREFIX_SIZE + stream.bytes_written;
+    u8 *mark = head->bytes + FRAME_PREFIX_SIZE + fields_size;
     u32 mark_size = frame_payload_mark((u32)payload_size, mark);
-    frame_close(head, FRAME_MESSAGE, FRAME_VERSION, stream.bytes_written + mark_size,
-                message->spans, message->span_count, payload_size);
+    frame_close(head, FRAME_MESSAGE, FRAME_VERSION, fields_size + mark_size, message->spans,
+                message->span_count, payload_size);
 }
 
 /* ---- decoding messages ---- */
@@ -604,10 +599,9 @@ static enum error_code message_open(const u8 *frame, u32 size, struct message *m
     if (!frame_announces_payload(parts, &head_size))
         return error_set(error, ERROR_FORMAT, "message whose header does not match its payload");
     mailraft_Message wire;
-    pb_istream_t stream = pb_istream_from_buffer(parts->head, head_size);
-    if (!message_fields_decode(&stream, &wire))
-        return error_set(error, ERROR_FORMAT, "message that cannot be decoded: %s",
-                         PB_GET_ERROR(&stream));
+    const char *why = message_fields_decode(parts->head, head_size, &wire);
+    if (why != NULL)
+        return error_set(error, ERROR_FORMAT, "message that cannot be decoded: %s", why);
     return message_from_wire(&wire, parts, message, error);
 }
 

@@ -3,10 +3,9 @@
 #include "server/peers/message_fields.h"
 
 #include <pb_decode.h>
-#include <pb_encode.h>
 #include <string.h>
 
-#include "common/types.h"
+#include "common/bytes.h"
 
 /* Each type comes after those that it contains. */
 #define NESTED_TYPES(X)        \
@@ -33,9 +32,19 @@
 
 enum { VARINT_BITS = 7, VARINT_MORE = 1 << VARINT_BITS, VARINT_SIZE_MAX = 10, WIRE_BITS = 3 };
 
-/* ---- encoding ---- */
+/* A field begins with its key, which is its tag and its wire type. */
+#define WIRE_BOOL      PB_WT_VARINT
+#define WIRE_UENUM     PB_WT_VARINT
+#define WIRE_UINT32    PB_WT_VARINT
+#define WIRE_UINT64    PB_WT_VARINT
+#define WIRE_FIXED32   PB_WT_32BIT
+#define WIRE_FIXED64   PB_WT_64BIT
+#define WIRE_MESSAGE   PB_WT_STRING
+#define KEY(type, tag) ((tag) << WIRE_BITS | WIRE_##type)
 
-static u8 *store_varint(u8 *to, u64 value)
+/* ---- encoding: each function returns the end of what it has written ---- */
+
+static inline u8 *put_varint(u8 *to, u64 value)
 {
     for (; value >= VARINT_MORE; value >>= VARINT_BITS)
         *to++ = (u8)(value | VARINT_MORE);
@@ -43,22 +52,28 @@ static u8 *store_varint(u8 *to, u64 value)
     return to + 1;
 }
 
-static bool put_varint(pb_ostream_t *stream, u32 tag, u64 value)
+static inline u8 *put_fixed32(u8 *to, u32 value)
 {
-    u8 bytes[2 * VARINT_SIZE_MAX];
-    const u8 *end = store_varint(store_varint(bytes, tag << WIRE_BITS | PB_WT_VARINT), value);
-    return pb_write(stream, bytes, (size_t)(end - bytes));
+    store_u32(to, value);
+    return to + sizeof(value);
 }
 
-static bool put_fixed32(pb_ostream_t *stream, u32 tag, u32 value)
+static inline u8 *put_fixed64(u8 *to, u64 value)
 {
-    return pb_encode_tag(stream, PB_WT_32BIT, tag) && pb_encode_fixed32(stream, &value);
+    store_u64(to, value);
+    return to + sizeof(value);
 }
 
-static bool put_fixed64(pb_ostream_t *stream, u32 tag, u64 value)
+/* The fields of a nested message lie between `to + 1` and `end`. Puts their size before them. */
+static u8 *put_size(u8 *to, u8 *end)
 {
-    return pb_encode_tag(stream, PB_WT_64BIT, tag) && pb_encode_fixed64(stream, &value);
+    size_t size = (size_t)(end - to) - 1;
+    if (size >= VARINT_MORE)
+        memmove(to + 2, to + 1, size);
+    return put_varint(to, size) + size;
 }
+
+_Static_assert(mailraft_Message_size < VARINT_MORE * VARINT_MORE, "a size takes at most two bytes");
 
 #define PUT_BOOL    put_varint
 #define PUT_UENUM   put_varint
@@ -67,126 +82,154 @@ static bool put_fixed64(pb_ostream_t *stream, u32 tag, u64 value)
 #define PUT_FIXED32 put_fixed32
 #define PUT_FIXED64 put_fixed64
 
-#define PUT_SINGULAR(owner, type, name, tag) (!from->name || PUT_##type(stream, tag, from->name))
+#define PUT_SINGULAR(owner, type, name, tag) \
+    if (from->name)                          \
+        to = PUT_##type(put_varint(to, KEY(type, tag)), from->name);
 #define PUT_OPTIONAL(owner, type, name, tag) \
-    (!from->has_##name || FOR_FIELD_TYPE(put_, owner, name)(stream, tag, &from->name))
-#define PUT_ONEOF(owner, type, name, tag) \
-    (from->ONEOF_WHICH name != (tag) ||   \
-     FOR_FIELD_TYPE(put_, owner, ONEOF_MEMBER name)(stream, tag, &from->ONEOF_PATH name))
-#define PUT_FIELD(owner, allocation, label, type, name, tag) \
-    ok = ok && PUT_##label(owner, type, name, tag);
+    if (from->has_##name)                    \
+        to = FOR_FIELD_TYPE(put_, owner, name)(put_varint(to, KEY(type, tag)), &from->name);
+#define PUT_ONEOF(owner, type, name, tag)                                                   \
+    if (from->ONEOF_WHICH name == (tag))                                                    \
+        to = FOR_FIELD_TYPE(put_, owner, ONEOF_MEMBER name)(put_varint(to, KEY(type, tag)), \
+                                                            &from->ONEOF_PATH name);
+#define PUT_FIELD(owner, allocation, label, type, name, tag) PUT_##label(owner, type, name, tag)
 
-#define DEFINE_PUT_FIELDS(type)                                           \
-    static bool put_fields_##type(pb_ostream_t *stream, const type *from) \
-    {                                                                     \
-        bool ok = true;                                                   \
-        type##_FIELDLIST(PUT_FIELD, type);                                \
-        return ok;                                                        \
+#define DEFINE_PUT_FIELDS(type)                            \
+    static u8 *put_fields_##type(u8 *to, const type *from) \
+    {                                                      \
+        type##_FIELDLIST(PUT_FIELD, type);                 \
+        return to;                                         \
     }
 
-#define DEFINE_PUT(type)                                                                       \
-    DEFINE_PUT_FIELDS(type)                                                                    \
-    static bool put_##type(pb_ostream_t *stream, u32 tag, const type *from)                    \
-    {                                                                                          \
-        u8 bytes[type##_size];                                                                 \
-        pb_ostream_t nested = pb_ostream_from_buffer(bytes, sizeof(bytes));                    \
-        return put_fields_##type(&nested, from) && pb_encode_tag(stream, PB_WT_STRING, tag) && \
-               pb_encode_string(stream, bytes, nested.bytes_written);                          \
+#define DEFINE_PUT(type)                                      \
+    DEFINE_PUT_FIELDS(type)                                   \
+    static u8 *put_##type(u8 *to, const type *from)           \
+    {                                                         \
+        return put_size(to, put_fields_##type(to + 1, from)); \
     }
 
 NESTED_TYPES(DEFINE_PUT)
 DEFINE_PUT_FIELDS(mailraft_Message)
+DEFINE_PUT_FIELDS(mailraft_Publication)
 
-bool message_fields_encode(pb_ostream_t *stream, const mailraft_Message *message)
+size_t message_fields_encode(const mailraft_Message *message, u8 *to)
 {
-    return put_fields_mailraft_Message(stream, message);
+    return (size_t)(put_fields_mailraft_Message(to, message) - to);
 }
 
-/* ---- decoding ---- */
-
-/* Reads a varint of at most `size_max` bytes from the stream's buffer; nanopb would make an
- * indirect call for each byte. On false nothing is read, and nanopb decides whether it is valid. */
-static bool take_varint(pb_istream_t *stream, size_t size_max, u64 *to)
+size_t publication_fields_encode(const mailraft_Publication *publication, u8 *to)
 {
-    u8 *bytes = stream->state;
+    return (size_t)(put_fields_mailraft_Publication(to, publication) - to);
+}
+
+/* ---- decoding: each function returns the end of what it has read, or NULL if it gives up ---- */
+
+__attribute__((noinline)) static const u8 *get_varint_by_bytes(const u8 *at, const u8 *end, u64 *to)
+{
     u64 value = 0;
-    for (size_t at = 0; at < size_max && at < stream->bytes_left; at++) {
-        value |= (u64)(bytes[at] % VARINT_MORE) << (at * VARINT_BITS);
-        if (bytes[at] < VARINT_MORE) {
-            stream->state = bytes + at + 1;
-            stream->bytes_left -= at + 1;
+    for (u32 shift = 0; at != end; shift += VARINT_BITS) {
+        u64 byte = *at++;
+        if (shift == VARINT_BITS * (VARINT_SIZE_MAX - 1) && byte != 1)
+            return NULL;
+        value |= byte % VARINT_MORE << shift;
+        if (byte < VARINT_MORE) {
             *to = value;
-            return true;
+            return at;
         }
     }
-    return false;
+    return NULL;
 }
 
-static bool get_tag(pb_istream_t *stream, pb_wire_type_t *wire, u32 *tag)
+/* Dates and sizes take five or six bytes. Those are read as one word, whose gaps are then closed.
+ */
+static const u8 *get_varint_by_word(const u8 *at, const u8 *end, u64 *to)
+{
+    u64 word = (size_t)(end - at) >= sizeof(word) ? load_u64(at) : UINT64_MAX;
+    u64 last_marks = ~word & 0x8080808080808080;
+    if (last_marks == 0)
+        return get_varint_by_bytes(at, end, to);
+    word &= last_marks ^ (last_marks - 1);
+    word = (word & 0x007f007f007f007f) | (word & 0x7f007f007f007f00) >> 1;
+    word = (word & 0x00003fff00003fff) | (word & 0x3fff00003fff0000) >> 2;
+    *to = (word & 0x000000000fffffff) | (word & 0x0fffffff00000000) >> 4;
+    return at + __builtin_ctzll(last_marks) / 8 + 1;
+}
+
+static inline const u8 *get_u64(const u8 *at, const u8 *end, u64 *to)
+{
+    if (at == end || *at >= VARINT_MORE)
+        return get_varint_by_word(at, end, to);
+    *to = *at;
+    return at + 1;
+}
+
+/* A key has one or two bytes, and a value follows it. Anything else gives a key of no field. */
+static inline const u8 *get_key(const u8 *at, const u8 *end, u32 *key)
+{
+    if (end - at < 2) {
+        *key = 0;
+        return at;
+    }
+    if (at[0] < VARINT_MORE) {
+        *key = at[0];
+        return at + 1;
+    }
+    *key = (u32)(at[0] - VARINT_MORE) + ((u32)at[1] << VARINT_BITS);
+    return at + 2;
+}
+
+/* For sizes and flags, of which nanopb rejects some forms that are longer than needed. */
+static inline const u8 *get_short(const u8 *at, const u8 *end, u32 *to)
+{
+    if (at == end)
+        return NULL;
+    *to = at[0];
+    if (at[0] < VARINT_MORE)
+        return at + 1;
+    if (at + 1 == end || at[1] >= VARINT_MORE)
+        return NULL;
+    *to += (u32)(at[1] - 1) << VARINT_BITS;
+    return at + 2;
+}
+
+static inline const u8 *get_u32(const u8 *at, const u8 *end, u32 *to)
 {
     u64 value = 0;
-    bool end = false;
-    if (!take_varint(stream, 2, &value))
-        return pb_decode_tag(stream, wire, tag, &end);
-    *wire = (pb_wire_type_t)(value % (1 << WIRE_BITS));
-    *tag = (u32)(value >> WIRE_BITS);
-    return true;
-}
-
-static bool expect(pb_istream_t *stream, pb_wire_type_t wire, pb_wire_type_t expected)
-{
-    if (wire != expected)
-        PB_RETURN_ERROR(stream, "wrong wire type");
-    return true;
-}
-
-static bool get_bool(pb_istream_t *stream, pb_wire_type_t wire, bool *to)
-{
-    return expect(stream, wire, PB_WT_VARINT) && pb_decode_bool(stream, to);
-}
-
-static bool get_u64(pb_istream_t *stream, pb_wire_type_t wire, u64 *to)
-{
-    return expect(stream, wire, PB_WT_VARINT) &&
-           (take_varint(stream, VARINT_SIZE_MAX - 1, to) || pb_decode_varint(stream, to));
-}
-
-static bool get_u32(pb_istream_t *stream, pb_wire_type_t wire, u32 *to)
-{
-    u64 value;
-    if (!get_u64(stream, wire, &value))
-        return false;
-    if (value > UINT32_MAX)
-        PB_RETURN_ERROR(stream, "integer too large");
+    at = get_u64(at, end, &value);
     *to = (u32)value;
-    return true;
+    return value <= UINT32_MAX ? at : NULL;
 }
 
-static bool get_kind(pb_istream_t *stream, pb_wire_type_t wire, mailraft_Kind *to)
+static inline const u8 *get_bool(const u8 *at, const u8 *end, bool *to)
 {
-    u32 value;
-    if (!get_u32(stream, wire, &value))
-        return false;
+    u32 value = 0;
+    at = get_short(at, end, &value);
+    *to = value != 0;
+    return at;
+}
+
+static inline const u8 *get_kind(const u8 *at, const u8 *end, mailraft_Kind *to)
+{
+    u32 value = 0;
+    at = get_short(at, end, &value);
     *to = (mailraft_Kind)value;
-    return true;
+    return at;
 }
 
-static bool get_fixed32(pb_istream_t *stream, pb_wire_type_t wire, u32 *to)
+static inline const u8 *get_fixed32(const u8 *at, const u8 *end, u32 *to)
 {
-    return expect(stream, wire, PB_WT_32BIT) && pb_decode_fixed32(stream, to);
+    if ((size_t)(end - at) < sizeof(*to))
+        return NULL;
+    *to = load_u32(at);
+    return at + sizeof(*to);
 }
 
-static bool get_fixed64(pb_istream_t *stream, pb_wire_type_t wire, u64 *to)
+static inline const u8 *get_fixed64(const u8 *at, const u8 *end, u64 *to)
 {
-    return expect(stream, wire, PB_WT_64BIT) && pb_decode_fixed64(stream, to);
-}
-
-/* A repeated member of a oneof is merged; another member replaces it. */
-static void select_member(pb_size_t *which, pb_size_t tag, void *member, size_t size)
-{
-    if (*which != tag)
-        memset(member, 0, size);
-    *which = tag;
+    if ((size_t)(end - at) < sizeof(*to))
+        return NULL;
+    *to = load_u64(at);
+    return at + sizeof(*to);
 }
 
 #define GET_BOOL    get_bool
@@ -196,55 +239,68 @@ static void select_member(pb_size_t *which, pb_size_t tag, void *member, size_t 
 #define GET_FIXED32 get_fixed32
 #define GET_FIXED64 get_fixed64
 
-#define GET_SINGULAR(owner, type, name, tag) return GET_##type(stream, wire, &to->name)
+#define GET_SINGULAR(owner, type, name, tag) at = GET_##type(at, end, &to->name);
 #define GET_OPTIONAL(owner, type, name, tag) \
     to->has_##name = true;                   \
-    return FOR_FIELD_TYPE(get_, owner, name)(stream, wire, &to->name)
-#define GET_ONEOF(owner, type, name, tag)                                                         \
-    select_member(&to->ONEOF_WHICH name, tag, &to->ONEOF_PATH name, sizeof(to->ONEOF_PATH name)); \
-    return FOR_FIELD_TYPE(get_, owner, ONEOF_MEMBER name)(stream, wire, &to->ONEOF_PATH name)
-#define GET_FIELD(owner, allocation, label, type, name, tag) \
-    case tag:                                                \
-        GET_##label(owner, type, name, tag);
-
-/* NOLINTBEGIN(bugprone-macro-parentheses): `type` is a type name */
-#define DEFINE_GET_FIELDS(type)                                                                \
-    static bool get_field_##type(pb_istream_t *stream, u32 tag, pb_wire_type_t wire, type *to) \
-    {                                                                                          \
-        switch (tag) {                                                                         \
-            type##_FIELDLIST(GET_FIELD, type) case 0 : PB_RETURN_ERROR(stream, "zero tag");    \
-        default:                                                                               \
-            return pb_skip_field(stream, wire);                                                \
-        }                                                                                      \
-    }                                                                                          \
-    static bool get_fields_##type(pb_istream_t *stream, type *to)                              \
-    {                                                                                          \
-        while (stream->bytes_left > 0) {                                                       \
-            pb_wire_type_t wire;                                                               \
-            u32 tag;                                                                           \
-            if (!get_tag(stream, &wire, &tag) || !get_field_##type(stream, tag, wire, to))     \
-                return false;                                                                  \
-        }                                                                                      \
-        return true;                                                                           \
+    at = FOR_FIELD_TYPE(get_, owner, name)(at, end, &to->name);
+#define GET_ONEOF(owner, type, name, tag) \
+    if (to->ONEOF_WHICH name != 0)        \
+        return NULL;                      \
+    to->ONEOF_WHICH name = (tag);         \
+    at = FOR_FIELD_TYPE(get_, owner, ONEOF_MEMBER name)(at, end, &to->ONEOF_PATH name);
+#define GET_FIELD(owner, allocation, label, type, name, tag)                        \
+    if (key == KEY(type, tag)) {                                                    \
+        GET_##label(owner, type, name, tag) if (at == NULL || at == end) return at; \
+        at = get_key(at, end, &key);                                                \
     }
 
-#define DEFINE_GET(type)                                                                       \
-    DEFINE_GET_FIELDS(type)                                                                    \
-    static bool get_##type(pb_istream_t *stream, pb_wire_type_t wire, type *to)                \
-    {                                                                                          \
-        pb_istream_t nested;                                                                   \
-        if (!expect(stream, wire, PB_WT_STRING) || !pb_make_string_substream(stream, &nested)) \
-            return false;                                                                      \
-        bool ok = get_fields_##type(&nested, to);                                              \
-        return pb_close_string_substream(stream, &nested) && ok;                               \
+/* The fields must come in the order of their tags, as every encoder writes them. */
+/* NOLINTBEGIN(bugprone-macro-parentheses): `type` is a type name */
+#define DEFINE_GET_FIELDS(type)                                               \
+    static const u8 *get_fields_##type(const u8 *at, const u8 *end, type *to) \
+    {                                                                         \
+        if (at == end)                                                        \
+            return at;                                                        \
+        u32 key = 0;                                                          \
+        at = get_key(at, end, &key);                                          \
+        type##_FIELDLIST(GET_FIELD, type);                                    \
+        return NULL;                                                          \
+    }
+
+#define DEFINE_GET(type)                                               \
+    DEFINE_GET_FIELDS(type)                                            \
+    static const u8 *get_##type(const u8 *at, const u8 *end, type *to) \
+    {                                                                  \
+        u32 size = 0;                                                  \
+        at = get_short(at, end, &size);                                \
+        if (at == NULL || size > (size_t)(end - at))                   \
+            return NULL;                                               \
+        return get_fields_##type(at, at + size, to);                   \
     }
 /* NOLINTEND(bugprone-macro-parentheses) */
 
 NESTED_TYPES(DEFINE_GET)
 DEFINE_GET_FIELDS(mailraft_Message)
+DEFINE_GET_FIELDS(mailraft_Publication)
 
-bool message_fields_decode(pb_istream_t *stream, mailraft_Message *message)
+static const char *decode_by_nanopb(const u8 *data, size_t size, const pb_msgdesc_t *type, void *to)
 {
-    memset(message, 0, sizeof(*message));
-    return get_fields_mailraft_Message(stream, message);
+    pb_istream_t stream = pb_istream_from_buffer(data, size);
+    return pb_decode(&stream, type, to) ? NULL : PB_GET_ERROR(&stream);
+}
+
+const char *message_fields_decode(const u8 *data, size_t size, mailraft_Message *to)
+{
+    memset(to, 0, sizeof(*to));
+    if (get_fields_mailraft_Message(data, data + size, to) != NULL)
+        return NULL;
+    return decode_by_nanopb(data, size, mailraft_Message_fields, to);
+}
+
+const char *publication_fields_decode(const u8 *data, size_t size, mailraft_Publication *to)
+{
+    memset(to, 0, sizeof(*to));
+    if (get_fields_mailraft_Publication(data, data + size, to) != NULL)
+        return NULL;
+    return decode_by_nanopb(data, size, mailraft_Publication_fields, to);
 }

@@ -1,11 +1,9 @@
 /* publication.c - what clients publish, to bytes and back, and its way to the peers: see codec.h
  * and peers.h. */
-#include <pb_decode.h>
-#include <pb_encode.h>
-
 #include "common/clock.h"
 #include "raft.pb.h"
 #include "server/peers/frame.h"
+#include "server/peers/message_fields.h"
 #include "server/peers/peer.h"
 
 /* Publishers wait beyond this. Raft's messages share the queue, so it must stay short. */
@@ -25,11 +23,9 @@ void publication_encode(const struct publication *publication, struct frame_head
                                  .age_ns = publication->age_ns,
                                  .receipt = publication->receipt};
     u8 *to = head->bytes + FRAME_PREFIX_SIZE;
-    pb_ostream_t stream = pb_ostream_from_buffer(to, FRAME_HEADER_MAX);
-    bool encoded = pb_encode(&stream, mailraft_Publication_fields, &wire);
-    ASSERT(encoded);
-    u32 mark_size = frame_payload_mark(publication->bytes.size, to + stream.bytes_written);
-    frame_close(head, FRAME_PUBLICATION, FRAME_VERSION, stream.bytes_written + mark_size,
+    size_t fields_size = publication_fields_encode(&wire, to);
+    u32 mark_size = frame_payload_mark(publication->bytes.size, to + fields_size);
+    frame_close(head, FRAME_PUBLICATION, FRAME_VERSION, fields_size + mark_size,
                 &publication->bytes, 1, publication->bytes.size);
 }
 
@@ -44,11 +40,10 @@ enum error_code publication_decode(struct block *block, const u8 *frame, u32 siz
     if (!frame_announces_payload(&parts, &head_size))
         return error_set(error, ERROR_FORMAT,
                          "publication whose header does not match its payload");
-    mailraft_Publication wire = mailraft_Publication_init_zero;
-    pb_istream_t stream = pb_istream_from_buffer(parts.head, head_size);
-    if (!pb_decode(&stream, mailraft_Publication_fields, &wire))
-        return error_set(error, ERROR_FORMAT, "publication that cannot be decoded: %s",
-                         PB_GET_ERROR(&stream));
+    mailraft_Publication wire;
+    const char *why = publication_fields_decode(parts.head, head_size, &wire);
+    if (why != NULL)
+        return error_set(error, ERROR_FORMAT, "publication that cannot be decoded: %s", why);
     if (wire.channel_size > parts.payload_size)
         return error_set(error, ERROR_FORMAT, "publication with a channel longer than itself");
     if (wire.kind >= PUBLICATION_GAP)
@@ -82,27 +77,35 @@ struct publication peer_next_batch_locked(struct peer *peer)
                                 .age_ns = clock_monotonic_ns() - stream->last_ns};
 }
 
+/* Numbers a batch, and sends it. Returns false if the peer has no space. */
+static bool publish_to(struct peer *peer, struct publication *publication)
+{
+    if (publication->kind == PUBLICATION_BATCH) {
+        mutex_lock(&peer->lock);
+        const struct publication next = peer_next_batch_locked(peer);
+        mutex_unlock(&peer->lock);
+        publication->stream = next.stream;
+        publication->sequence = next.sequence;
+        publication->age_ns = next.age_ns;
+    }
+    struct frame_head head;
+    publication_encode(publication, &head);
+    return peer_publish(peer, &head, publication);
+}
+
+/* The peers that are asked for a receipt come first, because a client waits for them. */
 u32 peers_publish(void *context, const struct publication *publication)
 {
     struct peers *peers = context;
     u32 lost = 0;
     u32 count = atomic_load_explicit(&peers->count, memory_order_acquire);
-    for (u32 i = 0; i < count; i++) {
-        struct peer *peer = peers->peer[i];
-        struct publication numbered;
-        if (!publication_address(publication, peer->id, &numbered))
-            continue;
-        if (publication->kind == PUBLICATION_BATCH) {
-            mutex_lock(&peer->lock);
-            const struct publication next = peer_next_batch_locked(peer);
-            mutex_unlock(&peer->lock);
-            numbered.stream = next.stream;
-            numbered.sequence = next.sequence;
-            numbered.age_ns = next.age_ns;
+    for (u32 pass = 0; pass < 2; pass++) {
+        for (u32 i = 0; i < count; i++) {
+            struct publication copy;
+            if (publication_address(publication, peers->peer[i]->id, &copy) &&
+                (copy.receipt != 0) == (pass == 0))
+                lost += !publish_to(peers->peer[i], &copy);
         }
-        struct frame_head head;
-        publication_encode(&numbered, &head);
-        lost += !peer_publish(peer, &head, &numbered);
     }
     return lost;
 }

@@ -63,12 +63,12 @@ static bool check_decodes_alike(const struct encoded *input)
     mailraft_Message ours;
     mailraft_Message theirs = mailraft_Message_init_zero;
     memset(&ours, 0xff, sizeof(ours));
-    pb_istream_t stream = pb_istream_from_buffer(input->bytes, input->size);
-    pb_istream_t reference = stream;
+    pb_istream_t reference = pb_istream_from_buffer(input->bytes, input->size);
     bool valid = pb_decode(&reference, mailraft_Message_fields, &theirs);
-    ck_assert_int_eq(message_fields_decode(&stream, &ours), valid);
+    const char *why = message_fields_decode(input->bytes, input->size, &ours);
+    ck_assert_int_eq(why == NULL, valid);
     if (!valid) {
-        ck_assert_str_eq(PB_GET_ERROR(&stream), PB_GET_ERROR(&reference));
+        ck_assert_str_eq(why, PB_GET_ERROR(&reference));
         return false;
     }
     struct encoded got = {0};
@@ -88,14 +88,8 @@ START_TEST(message_fields_encode__same_bytes_as_pb_encode)
         struct encoded expected = {0};
         append_reference(&expected, &message);
         u8 bytes[mailraft_Message_size];
-        pb_ostream_t stream = pb_ostream_from_buffer(bytes, expected.size);
-        ck_assert(message_fields_encode(&stream, &message));
-        ck_assert_uint_eq(stream.bytes_written, expected.size);
+        ck_assert_uint_eq(message_fields_encode(&message, bytes), expected.size);
         ck_assert_mem_eq(bytes, expected.bytes, expected.size);
-        if (expected.size == 0)
-            continue;
-        stream = pb_ostream_from_buffer(bytes, rng_range(&rng, 0, expected.size - 1));
-        ck_assert(!message_fields_encode(&stream, &message));
     }
 }
 END_TEST
@@ -136,6 +130,45 @@ START_TEST(message_fields_decode__damaged_and_truncated_input)
     }
     ck_assert_int_gt(outcomes[false], MESSAGES);
     ck_assert_int_gt(outcomes[true], MESSAGES);
+}
+END_TEST
+
+/* Every length of a varint, with every last byte, as a key, a size and each type of value. */
+START_TEST(message_fields_decode__varints_at_their_limits)
+{
+    static const char *const starts[] = {"", "\x08", "\x10", "\x20", "\x3a", "\x3a\x0b\x08"};
+    for (size_t i = 0; i < ARRAY_LENGTH(starts); i++) {
+        for (u32 form = 0; form < 2 * 12 * 256; form++) {
+            struct encoded input = {.size = strlen(starts[i])};
+            size_t more = form / 256 % 12;
+            memcpy(input.bytes, starts[i], input.size);
+            memset(input.bytes + input.size, form < 12 * 256 ? 0x80 : 0xff, more);
+            input.size += more;
+            input.bytes[input.size++] = (u8)form;
+            (void)check_decodes_alike(&input);
+        }
+    }
+}
+END_TEST
+
+START_TEST(publication_fields__same_as_nanopb)
+{
+    struct rng rng;
+    rng_init(&rng, 4);
+    for (int i = 0; i < MESSAGES; i++) {
+        mailraft_Publication sent;
+        mailraft_Publication received;
+        memset(&sent, 0, sizeof(sent));
+        fill(&rng, mailraft_Publication_fields, &sent);
+        u8 expected[mailraft_Publication_size];
+        u8 bytes[mailraft_Publication_size];
+        pb_ostream_t stream = pb_ostream_from_buffer(expected, sizeof(expected));
+        ck_assert(pb_encode(&stream, mailraft_Publication_fields, &sent));
+        ck_assert_uint_eq(publication_fields_encode(&sent, bytes), stream.bytes_written);
+        ck_assert_mem_eq(bytes, expected, stream.bytes_written);
+        ck_assert_ptr_null(publication_fields_decode(bytes, stream.bytes_written, &received));
+        ck_assert_mem_eq(&received, &sent, sizeof(sent));
+    }
 }
 END_TEST
 
