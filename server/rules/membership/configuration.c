@@ -96,9 +96,14 @@ static int count_members(member_set set)
     return (int)(((set + (set >> 4)) & 0x0f0f0f0f) * 0x01010101 >> 24);
 }
 
+static int majority_of(int voters)
+{
+    return voters / 2 + 1;
+}
+
 static bool has_majority(member_set voters, member_set set)
 {
-    int needed = count_members(voters) / 2 + 1;
+    int needed = majority_of(count_members(voters));
     return count_members(voters & set) >= needed;
 }
 
@@ -111,21 +116,31 @@ bool quorum(const struct configuration *configuration, member_set set)
     return has_majority(configuration->voters, set);
 }
 
-/* The highest value that a quorum has reached is one of the values: try each, and keep the best.
- * At most SERVERS_MAX of them, so nothing cleverer pays. */
+/* The highest value that a majority of these voters has reached; 0 if there are none. */
+static u64 majority_value(member_set voters, const u64 *values)
+{
+    u64 descending[SERVERS_MAX];
+    int count = 0;
+    for (; voters != 0; voters &= voters - 1) {
+        u64 value = values[__builtin_ctz(voters)];
+        int at = count++;
+        for (; at > 0 && descending[at - 1] < value; at--)
+            descending[at] = descending[at - 1];
+        descending[at] = value;
+    }
+    return count > 0 ? descending[majority_of(count) - 1] : 0;
+}
+
 u64 quorum_value(const struct configuration *configuration, const u64 *values)
 {
-    u64 best = 0;
-    for (u32 p = 0; p < configuration->count; p++) {
-        if (values[p] <= best)
-            continue;
-        member_set reached = 0;
-        for (u32 other = 0; other < configuration->count; other++)
-            reached |= (member_set)(values[other] >= values[p]) << other;
-        if (quorum(configuration, reached))
-            best = values[p];
-    }
-    return best;
+    /* A leader asks this many times in each round, and most clusters are just three voters. */
+    if (configuration->voters == 0x7 && configuration->voters_old == 0)
+        return u64_max(u64_min(values[0], values[1]),
+                       u64_min(u64_max(values[0], values[1]), values[2]));
+    u64 value = majority_value(configuration->voters, values);
+    if (configuration->voters_old != 0)
+        value = u64_min(value, majority_value(configuration->voters_old, values));
+    return value;
 }
 
 /* ---- identities ---- */

@@ -136,6 +136,31 @@ START_TEST(quorum_value__is_the_best_that_a_quorum_has)
 }
 END_TEST
 
+/* For all voter sets of five members, old and new, and all values up to 3. */
+START_TEST(quorum_value__agrees_with_quorum)
+{
+    enum { MEMBERS = 5, SETS = 1 << MEMBERS, VALUES = 4 };
+    struct configuration members = voters_of(MEMBERS);
+    u32 differences = 0;
+    for (u32 choice = 0; choice < SETS * SETS * SETS * SETS; choice++) {
+        members.voters = choice % SETS;
+        members.voters_old = choice / SETS % SETS;
+        u64 values[MEMBERS];
+        for (u32 p = 0, rest = choice / SETS / SETS; p < MEMBERS; p++, rest /= VALUES)
+            values[p] = rest % VALUES;
+        u64 best = 0;
+        for (u64 value = 1; value < VALUES; value++) {
+            member_set reached = 0;
+            for (u32 p = 0; p < MEMBERS; p++)
+                reached |= (member_set)(values[p] >= value) << p;
+            best = quorum(&members, reached) ? value : best;
+        }
+        differences += quorum_value(&members, values) != best;
+    }
+    ck_assert_uint_eq(differences, 0);
+}
+END_TEST
+
 START_TEST(configuration_encode__is_read_back)
 {
     struct configuration configuration = {0}, got;
