@@ -7,7 +7,9 @@ enum input input_of(const struct raft *raft, const struct role *role, const stru
                     u64 now_ns)
 {
     if (mail_is_message(mail)) {
-        bool hears_leader = role_hears_leader(raft, role, now_ns);
+        /* It matters only for a vote, and costs a leader a pass over its peers. */
+        bool hears_leader =
+            mail->kind == MAIL_REQUEST_VOTE && role_hears_leader(raft, role, now_ns);
         enum term_verdict term = check_term(raft, &mail->as.message, hears_leader);
         if (term != TERM_CURRENT)
             return term == TERM_NEWER ? INPUT_NEWER_TERM : INPUT_STALE_TERM;

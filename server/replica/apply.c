@@ -85,7 +85,9 @@ static u32 row_of_entries(struct server *server, u64 first, u32 count_max,
         if (entry.type != ENTRY_COMMAND ||
             !sessions_admit(&raft->sessions, &entry, &admitted[count]))
             break;
-        row[count] = command_hinted(server->machine, entry.payload, entry.payload_size);
+        row[count] = (struct machine_command){.data = entry.payload, .size = entry.payload_size};
+        if (first < raft->commit_index) /* a lone command has no other to share its cache misses */
+            row[count] = command_hinted(server->machine, entry.payload, entry.payload_size);
         row[count].context =
             context_of_command(lineage_at(raft, entry.id.index), &entry, &admitted[count]);
         row[count].context.progress = &server->long_work.progress;
@@ -104,11 +106,12 @@ static u32 expect_reads(const struct server *server, const struct command *first
     u32 count = 0;
     if (ops->expect == NULL)
         return APPLY_ROW_MAX;
+    if (first == NULL || first->next == NULL)
+        return 1;
     for (; first != NULL && count < APPLY_ROW_MAX; first = first->next)
         row[count++] = command_hinted(server->machine, first->body.data, first->body.size);
-    if (count > 1)
-        ops->expect(server->machine, row, count);
-    return count > 0 ? count : 1;
+    ops->expect(server->machine, row, count);
+    return count;
 }
 
 /* ---- applying ---- */
@@ -355,11 +358,19 @@ static void note_usage(struct server *server)
                (unsigned long long)usage->memory_bytes, usage->memory_source);
 }
 
-static void note_due_date(struct server *server)
+static void note_times(struct server *server)
 {
+    struct raft *raft = &server->raft;
     const struct machine_ops *ops = server->machine->ops;
-    server->raft.keeps_dates = ops->due_date_ms != NULL;
-    server->raft.due_date_ms = ops->due_date_ms != NULL ? ops->due_date_ms(server->machine) : 0;
+    raft->due_ns = ops->due_ns != NULL ? ops->due_ns(server->machine) : 0;
+    raft->keeps_dates = ops->due_date_ms != NULL;
+    raft->due_date_ms = raft->keeps_dates ? ops->due_date_ms(server->machine) : 0;
+    raft->keeps_anchor = ops->anchor != NULL;
+    if (raft->keeps_anchor) {
+        const struct machine_anchor anchor = ops->anchor(server->machine);
+        raft->anchor_time_ns = anchor.time_ns;
+        raft->anchor_date_ms = anchor.date_ms;
+    }
 }
 
 static void note_version(struct server *server)
@@ -372,8 +383,6 @@ static void note_version(struct server *server)
 
 void server_note_applied(struct server *server)
 {
-    note_due_date(server); /* a sole voter can take commands before its first flush */
-    server->raft.keeps_anchor = server->machine->ops->anchor != NULL;
     server_snapshot_note_request(server);
     if (server->machine->ops->version != NULL)
         note_version(server);
@@ -381,6 +390,7 @@ void server_note_applied(struct server *server)
         note_usage(server);
     if (server->machine->ops->applied != NULL)
         server->machine->ops->applied(server->machine, server->raft.last_applied);
+    note_times(server);
 }
 
 /* A round takes in round_bytes_max of records, and applying them is several times as much work. A
@@ -462,14 +472,6 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
     else
         stored_state_sync(server);
     sample_digest(server);
-    const struct machine_ops *ops = server->machine->ops;
-    raft->due_ns = ops->due_ns != NULL ? ops->due_ns(server->machine) : 0;
-    note_due_date(server);
-    if (raft->keeps_anchor) {
-        const struct machine_anchor anchor = ops->anchor(server->machine);
-        raft->anchor_time_ns = anchor.time_ns;
-        raft->anchor_date_ms = anchor.date_ms;
-    }
     if (raft->last_applied != before)
         server_note_applied(server);
     server->apply_lags = raft->last_applied < raft->commit_index;
@@ -551,6 +553,10 @@ static void answer_as_leader(struct server *server, struct leader_pending *lead)
     if (divergence_is_quarantined(&server->raft.divergence))
         return; /* they go to the next leader */
     u64 confirmed = reads_confirmed_round(&server->raft, &lead->leadership);
+    if (ways_back_waiting(ways) == 0 && lead->reads.first->wait_round > confirmed) {
+        ways_back_begin(&server->ways_back); /* nothing can run, but the turn passes */
+        return;
+    }
     struct machine_context context =
         begin_reads_at(server, leadership_time_ns(&lead->leadership),
                        dates_majority_ms(&server->raft, &lead->leadership));

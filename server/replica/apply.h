@@ -62,7 +62,8 @@ void server_answer_reads(struct server *server, struct leader_pending *lead);
 /* Whether the machine's digest can be compared with those of other servers at last_applied. */
 bool server_has_digest(const struct server *server);
 
-/* Tells the machine through which entry everything has been applied. */
+/* Tells the machine through which entry everything has been applied, and copies what the rules need
+ * of its state. Call it after every change of that state. */
 void server_note_applied(struct server *server);
 
 #endif

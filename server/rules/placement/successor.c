@@ -187,7 +187,7 @@ const char *obstacle_word(enum obstacle obstacle)
 
 bool successor_outranks(const struct raft *raft, const struct progress *progress)
 {
-    return progress->leaves_at == 0 &&
+    return progress->leaves_at == 0 && progress->id != raft->self &&
            priority_of(raft, progress->id) > priority_of(raft, raft->self);
 }
 
