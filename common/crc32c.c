@@ -101,6 +101,7 @@ __attribute__((target("sse4.2,pclmul"))) static inline u64 sum_lanes(u64 crc, co
     size_t size = lanes->size;
     u64 second = 0;
     u64 third = 0;
+#pragma GCC unroll 8
     for (const u8 *end = at + size; at < end; at += 8) {
         crc = _mm_crc32_u64(crc, load_u64(at));
         second = _mm_crc32_u64(second, load_u64(at + size));
@@ -109,23 +110,37 @@ __attribute__((target("sse4.2,pclmul"))) static inline u64 sum_lanes(u64 crc, co
     return behind(crc, lanes->two) ^ behind(second, lanes->one) ^ third;
 }
 
-__attribute__((target("sse4.2,pclmul"))) static u32 by_instruction(u32 crc, const void *data,
-                                                                   size_t size)
+__attribute__((target("sse4.2"))) static inline u32 finish(u64 wide, const u8 *at, size_t size)
 {
-    const u8 *at = data;
-    u64 wide = (u32)~crc;
-    while (size >= 3 * short_lanes.size) {
-        const struct lanes *lanes = size >= 3 * long_lanes.size ? &long_lanes : &short_lanes;
-        wide = sum_lanes(wide, at, lanes);
-        at += 3 * lanes->size;
-        size -= 3 * lanes->size;
-    }
     for (; size >= 8; size -= 8, at += 8)
         wide = _mm_crc32_u64(wide, load_u64(at));
     u32 narrow = (u32)wide;
+    if (size >= 4) {
+        narrow = _mm_crc32_u32(narrow, load_u32(at));
+        size -= 4;
+        at += 4;
+    }
     for (; size > 0; size--, at++)
         narrow = _mm_crc32_u8(narrow, *at);
     return ~narrow;
+}
+
+/* Not inlined, so that the checksum of a short header need not save its registers. */
+__attribute__((target("sse4.2,pclmul"), noinline)) static u32 by_lanes(u64 wide, const u8 *at,
+                                                                       size_t size)
+{
+    for (; size >= 3 * long_lanes.size; size -= 3 * long_lanes.size, at += 3 * long_lanes.size)
+        wide = sum_lanes(wide, at, &long_lanes);
+    for (; size >= 3 * short_lanes.size; size -= 3 * short_lanes.size, at += 3 * short_lanes.size)
+        wide = sum_lanes(wide, at, &short_lanes);
+    return finish(wide, at, size);
+}
+
+__attribute__((target("sse4.2,pclmul"))) static u32 by_instruction(u32 crc, const void *data,
+                                                                   size_t size)
+{
+    u64 wide = (u32)~crc;
+    return size >= 3 * short_lanes.size ? by_lanes(wide, data, size) : finish(wide, data, size);
 }
 
 static bool instruction_exists(void)
