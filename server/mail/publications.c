@@ -66,11 +66,12 @@ void publications_deinit(struct publications *publications)
 }
 
 void publications_serve(struct publications *publications, void (*wake)(void *context),
-                        void *context)
+                        void *context, const _Atomic bool *has_subscribers)
 {
     mutex_lock(&publications->lock);
     publications->wake = wake;
     publications->context = context;
+    publications->has_subscribers = has_subscribers;
     mutex_unlock(&publications->lock);
     if (wake == NULL) {
         destroy_all(publications_take(publications));
@@ -116,6 +117,14 @@ static void append_locked(struct publications *publications, struct publication 
         publications->wake(publications->context);
 }
 
+/* Waking the port for nothing would take CPU from the servers that the publisher waits for. */
+static bool is_needless_locked(const struct publications *publications,
+                               const struct publication *publication)
+{
+    return publication->kind == PUBLICATION_BATCH && publication->receipt == 0 &&
+           publications->has_subscribers != NULL && !*publications->has_subscribers;
+}
+
 void publications_put(struct publications *publications, struct publication *publication)
 {
     mutex_lock(&publications->lock);
@@ -125,7 +134,7 @@ void publications_put(struct publications *publications, struct publication *pub
         publication_destroy(publication);
         publication = publication_create_gap(clock_monotonic_ns());
     }
-    if (publications->wake != NULL)
+    if (publications->wake != NULL && !is_needless_locked(publications, publication))
         append_locked(publications, publication);
     else
         publication_destroy(publication);

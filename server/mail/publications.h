@@ -70,6 +70,8 @@ struct publications {
     u64 dropped;                 /* messages, since the beginning */
     void (*wake)(void *context); /* calls the port; NULL: nobody takes any */
     void *context;
+    /* While the port keeps this false, a batch that asks for no receipt is dropped. May be NULL. */
+    const _Atomic bool *has_subscribers;
 };
 
 void publications_init(struct publications *publications, u64 bytes_max);
@@ -78,7 +80,7 @@ void publications_deinit(struct publications *publications);
 /* From now on `wake` is called when the first message comes; with NULL, which also drops what
  * waits, it never is again when this has returned. It must not block, or come back here. */
 void publications_serve(struct publications *publications, void (*wake)(void *context),
-                        void *context);
+                        void *context, const _Atomic bool *has_subscribers);
 
 /* Consumes the message. Blocks while the queue is full, so the port must not call it. */
 void publications_put(struct publications *publications, struct publication *publication);

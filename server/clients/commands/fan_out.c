@@ -6,7 +6,6 @@
 #include "server/clients/requests/login.h"
 
 enum { HEADER_SIZE = 17, CHECK_INTERVAL_MS = 100, DEADLINE_ELECTION_TIMEOUTS = 3 };
-enum message_type { TYPE_REQUEST = 128, TYPE_RESULT };
 
 struct fan_out_request {
     struct fan_out_request *next;
@@ -17,7 +16,7 @@ struct fan_out_request {
     server_id awaited[SERVERS_MAX];
 };
 
-static struct buffer begin_message(const struct clients *clients, enum message_type type,
+static struct buffer begin_message(const struct clients *clients, enum control_type type,
                                    server_id to, u64 number)
 {
     u8 header[HEADER_SIZE] = {(u8)type};
@@ -33,8 +32,8 @@ static struct buffer begin_message(const struct clients *clients, enum message_t
 /* Consumes the message. */
 static void send_message(struct clients *clients, struct buffer *message)
 {
-    pubsub_send_counts(&clients->feeds.pubsub,
-                       &(struct kv_argument){message->data, (u32)message->size});
+    pubsub_send_control(&clients->feeds.pubsub,
+                        &(struct kv_argument){message->data, (u32)message->size});
     buffer_deinit(message);
 }
 
@@ -102,7 +101,7 @@ static void probe_silent_peers(struct clients *clients)
         server_id peer = fan_out->silent[i];
         if (is_reachable(clients, peer)) {
             struct buffer probe =
-                begin_message(clients, TYPE_REQUEST, peer, ++fan_out->last_number);
+                begin_message(clients, CONTROL_FAN_OUT_REQUEST, peer, ++fan_out->last_number);
             send_message(clients, &probe);
         } else {
             (void)remove_id(fan_out->silent, &fan_out->silent_count, peer);
@@ -147,7 +146,7 @@ static struct command *reserve_slot(struct call *call)
 
 static void send_request(const struct call *call, server_id to, u64 number)
 {
-    struct buffer message = begin_message(call->clients, TYPE_REQUEST, to, number);
+    struct buffer message = begin_message(call->clients, CONTROL_FAN_OUT_REQUEST, to, number);
     for (u32 i = 0; i < call->count; i++) {
         u8 size[sizeof(u32)];
         store_u32(size, call->arguments[i].size);
@@ -282,7 +281,7 @@ static void take_request(struct clients *clients, server_id from, u64 number,
                          struct kv_argument body)
 {
     struct fan_out_result result = run_request(clients, body);
-    struct buffer message = begin_message(clients, TYPE_RESULT, from, number);
+    struct buffer message = begin_message(clients, CONTROL_FAN_OUT_RESULT, from, number);
     u8 count[sizeof(u64)];
     store_u64(count, result.count);
     buffer_append(&message, count, sizeof(count));
@@ -291,29 +290,23 @@ static void take_request(struct clients *clients, server_id from, u64 number,
     send_message(clients, &message);
 }
 
-static void take_message(void *context, const struct kv_argument *message)
+void fan_out_take(struct clients *clients, const struct kv_argument *message)
 {
-    struct clients *clients = context;
     const u8 *header = message->data;
-    if (message->size < HEADER_SIZE || header[0] < TYPE_REQUEST) {
-        clients->fan_out.take_counts(&clients->feeds.census, message);
+    if (message->size < HEADER_SIZE)
         return;
-    }
     server_id to = load_u32(header + 5);
     if (to != SERVER_NONE && to != clients->options.self)
         return;
     const struct kv_argument body = {header + HEADER_SIZE, message->size - HEADER_SIZE};
-    if (header[0] == TYPE_REQUEST)
+    if (header[0] == CONTROL_FAN_OUT_REQUEST)
         take_request(clients, load_u32(header + 1), load_u64(header + 9), body);
-    else if (header[0] == TYPE_RESULT)
+    else
         take_result(clients, load_u32(header + 1), load_u64(header + 9), body);
 }
 
 void fan_out_init(struct clients *clients, void (*run)(struct call *call))
 {
     /* A late result for a request from before a restart must match no new one. */
-    clients->fan_out = (struct fan_out){
-        .run = run, .take_counts = clients->feeds.pubsub.take_counts, .last_number = seed_draw()};
-    clients->feeds.pubsub.take_counts = take_message;
-    clients->feeds.pubsub.counts_context = clients;
+    clients->fan_out = (struct fan_out){.run = run, .last_number = seed_draw()};
 }

@@ -5,8 +5,8 @@
  * election timeouts. Later calls do not wait for such a peer until it replies to a probe, which is
  * a request without words. Requests are never resent, and need no leader.
  *
- * The messages share the path of subscriber counts (push/census.h), whose types are lower. A
- * message is, in little-endian: u8 type, u32 sender, u32 receiver or 0 for all, u64 request number.
+ * A control message (push/control.h) is, in little-endian: u8 type, u32 sender, u32 receiver or 0
+ * for all, u64 request number.
  * A request continues with u32 size and bytes for each word, and a result with u64 count and the
  * text.
  *
@@ -29,8 +29,10 @@ struct fan_out_result {
     struct buffer text;
 };
 
-/* `run` executes a peer's request, as a call without a connection. Call it after census_init. */
+/* `run` executes a peer's request, as a call without a connection. */
 void fan_out_init(struct clients *clients, void (*run)(struct call *call));
+/* Handles a peer's request or result. */
+void fan_out_take(struct clients *clients, const struct kv_argument *message);
 
 /* Completes a call whose local result is `own`, now or when the peers have replied. `only` is the
  * one server that the command concerns; SERVER_NONE: all. Consumes the text. */

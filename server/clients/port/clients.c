@@ -170,6 +170,7 @@ static void init_push(struct clients *clients)
     clients->feeds.pubsub = (struct pubsub){.push = &clients->feeds.push,
                                             .may_deliver = login_has_caught_up,
                                             .may_receive = login_may_receive,
+                                            .take_control = control_take,
                                             .clients = clients,
                                             .send = options->peers.publish,
                                             .is_congested = options->peers.is_congested,
@@ -182,8 +183,6 @@ static void init_push(struct clients *clients)
     subscribers_init(&clients->feeds.sentinel_pubsub.subscribers);
     census_init(&clients->feeds.census, &clients->feeds.pubsub, options->self, options->mode);
     fan_out_init(clients, client_run_for_peer);
-    peer_health_init(clients);
-    master_switch_init(clients);
     clients->feeds.keyspace =
         (struct keyspace){.history = options->history, .pubsub = &clients->feeds.pubsub};
     clients->feeds.keyspace.configured = options->keyspace_classes;
@@ -374,7 +373,8 @@ enum error_code clients_create(const struct clients_options *options, struct mai
         return code;
     }
     if (options->peers.publications != NULL)
-        publications_serve(options->peers.publications, note_publication, clients);
+        publications_serve(options->peers.publications, note_publication, clients,
+                           &clients->feeds.pubsub.has_subscribers);
     if (options->history != NULL)
         kv_history_serve(options->history, clients_wake, clients);
     if (options->logins.users != NULL)
@@ -439,7 +439,7 @@ void clients_destroy(struct clients *clients)
 {
     clients_stop(clients);
     if (clients->options.peers.publications != NULL)
-        publications_serve(clients->options.peers.publications, NULL, NULL);
+        publications_serve(clients->options.peers.publications, NULL, NULL, NULL);
     if (clients->options.history != NULL)
         kv_history_serve(clients->options.history, NULL, NULL);
     if (clients->options.logins.users != NULL)

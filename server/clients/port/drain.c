@@ -279,8 +279,10 @@ static bool may_begin(struct clients *clients, const struct drain_plan *plan)
 
 void drain_work(struct clients *clients)
 {
+    if (!clients->shared.drain_asked)
+        return;
     mutex_lock(&clients->shared.lock);
-    bool asked = clients->shared.drain_asked && !clients->shared.drained;
+    bool asked = !clients->shared.drained;
     struct drain_plan plan = clients->shared.drain_plan;
     mutex_unlock(&clients->shared.lock);
     if (!asked || clients->stopping || !(clients->drain.active || may_begin(clients, &plan)))

@@ -175,6 +175,11 @@ bool balancer_is_impatient(const struct clients *clients);
 /* Whether one is checking it that leaves the closing to this server. */
 bool balancer_is_patient(const struct clients *clients);
 
+/* ---- control.c ---- */
+
+/* Handles a peer's control message (push/control.h). */
+void control_take(struct clients *clients, const struct kv_argument *message);
+
 /* ---- held_input.c ---- */
 
 /* Resumes the commands and replies that have waited for a switch of the master. */

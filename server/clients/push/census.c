@@ -13,7 +13,6 @@
 /* An isolated server's counts must expire before its subscribers are shed and counted elsewhere. */
 enum { SILENT_TICKS_MAX = 3 };
 enum { HEADER_SIZE = 14, TOPIC_HEADER_SIZE = 9 };
-enum census_type { CENSUS_CHANGES, CENSUS_ALL, CENSUS_REQUEST };
 enum census_flag {
     CENSUS_CLUSTER_CLIENTS = 1,
     CENSUS_UNWANTED = 2 /* the counts serve only receipts; never set below FEATURE_DUE_KEYS */
@@ -36,7 +35,7 @@ static u64 digest_term(enum topic_kind kind, const struct kv_argument *name)
 
 /* ---- sending ---- */
 
-static void send_message(struct census *census, enum census_type type, server_id server,
+static void send_message(struct census *census, enum control_type type, server_id server,
                          struct buffer *message)
 {
     message->data[0] = (u8)type;
@@ -44,7 +43,7 @@ static void send_message(struct census *census, enum census_type type, server_id
                             (census->is_wanted ? 0 : CENSUS_UNWANTED));
     store_u32(message->data + 2, server);
     store_u64(message->data + 6, census->digest);
-    pubsub_send_counts(census->pubsub, &(struct kv_argument){message->data, (u32)message->size});
+    pubsub_send_control(census->pubsub, &(struct kv_argument){message->data, (u32)message->size});
     buffer_deinit(message);
     buffer_init(message);
 }
@@ -80,7 +79,7 @@ static void note_change(void *context, enum topic_kind kind, const struct kv_arg
 void census_send_changes(struct census *census)
 {
     if (census->message.size > 0)
-        send_message(census, CENSUS_CHANGES, census->self, &census->message);
+        send_message(census, CONTROL_CENSUS_CHANGES, census->self, &census->message);
 }
 
 struct visit {
@@ -104,7 +103,7 @@ static void send_all(struct census *census)
     for (enum topic_kind kind = 0; kind < TOPIC_KINDS; kind++)
         subscribers_each_channel(&census->pubsub->subscribers, kind, append_own_topic,
                                  &(struct visit){census, kind});
-    send_message(census, CENSUS_ALL, census->self, &census->message);
+    send_message(census, CONTROL_CENSUS_ALL, census->self, &census->message);
     census->is_sending = true;
     census->all_are_due = false;
 }
@@ -118,7 +117,7 @@ static void request_all(struct census *census, struct census_peer *peer)
     struct buffer request;
     buffer_init(&request);
     begin_message(&request);
-    send_message(census, CENSUS_REQUEST, peer->id, &request);
+    send_message(census, CONTROL_CENSUS_REQUEST, peer->id, &request);
 }
 
 void census_note_cluster_client(struct census *census)
@@ -226,29 +225,30 @@ static u32 take_slot(struct census *census, server_id id)
     u32 slot = find_slot(census, id);
     if (slot == SERVERS_MAX)
         slot = find_slot(census, SERVER_NONE);
-    if (slot < SERVERS_MAX)
-        census->peers[slot].id = id;
+    if (slot == SERVERS_MAX)
+        return slot;
+    census->peers[slot].id = id;
+    census->slot_end = slot < census->slot_end ? census->slot_end : slot + 1;
     return slot;
 }
 
-static void take_message(void *context, const struct kv_argument *message)
+void census_take(struct census *census, const struct kv_argument *message)
 {
-    struct census *census = context;
     const u8 *header = message->data;
-    if (message->size < HEADER_SIZE || header[0] > CENSUS_REQUEST)
+    if (message->size < HEADER_SIZE)
         return;
     server_id id = load_u32(header + 2);
     census->is_wanted |= (header[1] & CENSUS_UNWANTED) == 0;
     census->has_cluster_clients |= (header[1] & CENSUS_CLUSTER_CLIENTS) != 0;
-    census->all_are_due |= header[0] == CENSUS_REQUEST && id == census->self;
-    if (header[0] == CENSUS_REQUEST || id == SERVER_NONE)
+    census->all_are_due |= header[0] == CONTROL_CENSUS_REQUEST && id == census->self;
+    if (header[0] == CONTROL_CENSUS_REQUEST || id == SERVER_NONE)
         return;
     u32 slot = take_slot(census, id);
     if (slot == SERVERS_MAX)
         return;
     struct census_peer *peer = &census->peers[slot];
     peer->silent_ticks = 0;
-    if (header[0] == CENSUS_ALL)
+    if (header[0] == CONTROL_CENSUS_ALL)
         clear_counts(census, slot);
     take_topics(census, slot, header + HEADER_SIZE, message->size - HEADER_SIZE);
     peer->is_exact = peer->digest == load_u64(header + 6);
@@ -263,8 +263,6 @@ void census_init(struct census *census, struct pubsub *pubsub, server_id self, e
     *census = (struct census){
         .pubsub = pubsub, .self = self, .mode = mode, .is_wanted = mode == REDIS_MODE_STANDALONE};
     buffer_init(&census->message);
-    pubsub->take_counts = take_message;
-    pubsub->counts_context = census;
     pubsub->subscribers.changed = note_change;
     pubsub->subscribers.context = census;
 }
@@ -302,7 +300,7 @@ static bool needs_ticks(const struct census *census)
 {
     if (find_slot(census, SERVER_NONE) == SERVERS_MAX) /* former members may still have slots */
         return true;
-    for (u32 slot = 0; census->digest == 0 && slot < SERVERS_MAX; slot++)
+    for (u32 slot = 0; census->digest == 0 && slot < census->slot_end; slot++)
         if (census->peers[slot].id != SERVER_NONE &&
             (!is_known_empty(&census->peers[slot]) || census->peers[slot].requested))
             return true;

@@ -11,7 +11,7 @@
  * message, including a periodic empty one, carries a digest of all the sender's counts. A receiver
  * whose copy has another digest requests all of them. The copy of a silent server is dropped.
  *
- * A message is, in little-endian: u8 type, u8 enum census_flag, u32 server ID, u64
+ * A message is, in little-endian: u8 enum control_type, u8 enum census_flag, u32 server ID, u64
  * digest, and for each topic u8 enum topic_kind, u32 count, u32 size, name. A request names the
  * server that is to send.
  *
@@ -44,6 +44,7 @@ struct census {
     u64 digest;               /* of this server's counts, while it is sending */
     struct buffer message;    /* the changes not yet sent; empty or with a header */
     u64 next_tick_ns;         /* 0: there is nothing to announce or to expire */
+    u32 slot_end;             /* no slot from this on has been used */
     struct census_peer peers[SERVERS_MAX];
     struct topic_table topics[TOPIC_KINDS]; /* of other servers */
 };
@@ -59,6 +60,7 @@ void census_init(struct census *census, struct pubsub *pubsub, server_id self,
                  enum redis_mode mode);
 void census_deinit(struct census *census);
 
+void census_take(struct census *census, const struct kv_argument *message);
 void census_note_cluster_client(struct census *census);
 /* Replies are to count the subscribers of all servers, unless there are cluster clients. */
 void census_want(struct census *census);

@@ -225,7 +225,7 @@ u32 pubsub_publish(struct pubsub *pubsub, const struct pubsub_message *message)
 }
 
 /* An older server ignores the mark, and finds no subscriber: no pattern matches a shard channel. */
-void pubsub_send_counts(struct pubsub *pubsub, const struct kv_argument *message)
+void pubsub_send_control(struct pubsub *pubsub, const struct kv_argument *message)
 {
     static const char channel[] = "__mailraft__:counts";
     if (pubsub->send == NULL)
@@ -309,8 +309,8 @@ static bool receive_list(struct pubsub *pubsub, struct publication *first,
             deliver_batch(pubsub, publication);
         else if (publication->kind == PUBLICATION_RECEIPT)
             take_receipt(pubsub, publication);
-        else if (publication->counts && pubsub->take_counts != NULL)
-            pubsub->take_counts(pubsub->counts_context, &message);
+        else if (publication->counts)
+            pubsub->take_control(pubsub->clients, &message);
         else if (message.size == 0 && kv_word_is(&channel, signal_channel))
             signalled = true;
         else

@@ -5,6 +5,7 @@
 #ifndef MAILRAFT_CLIENTS_PUBSUB_H
 #define MAILRAFT_CLIENTS_PUBSUB_H
 
+#include "server/clients/push/control.h"
 #include "server/clients/push/push.h"
 #include "server/clients/push/receipts.h"
 #include "server/clients/push/subscribers.h"
@@ -17,15 +18,14 @@ struct pubsub {
     bool (*may_deliver)(struct clients *clients);
     /* The same for the peers' messages, whose subscribers are then disconnected. */
     bool (*may_receive)(struct clients *clients);
+    /* Receives the peers' control messages. */
+    void (*take_control)(struct clients *clients, const struct kv_argument *message);
     struct clients *clients; /* their argument */
     /* As `publish` and `publications` in struct clients_options. */
     u32 (*send)(void *context, const struct publication *publication);
     bool (*is_congested)(void *context);
     void *send_context;
     struct publications *incoming;
-    /* Receives the publications that hold subscriber counts. May be NULL. */
-    void (*take_counts)(void *context, const struct kv_argument *message);
-    void *counts_context;
     _Atomic bool has_incoming;    /* set by the thread that adds one */
     u64 lost;                     /* messages for which a peer had no space, or a pattern no time */
     _Atomic bool has_subscribers; /* set before a subscription is confirmed, and cleared lazily */
@@ -66,8 +66,8 @@ u32 pubsub_count(const struct pubsub *pubsub, const struct kv_argument *channel,
 void pubsub_send_to_peers(struct pubsub *pubsub, const struct kv_argument *channel,
                           const struct kv_argument *message, bool sharded);
 
-/* Sends a message to the peers' take_counts. */
-void pubsub_send_counts(struct pubsub *pubsub, const struct kv_argument *message);
+/* Sends a message to the peers' take_control. */
+void pubsub_send_control(struct pubsub *pubsub, const struct kv_argument *message);
 
 /* Queues a message for pubsub_receive. Thread: the server's. Blocks as publications_put does. */
 void pubsub_queue(struct pubsub *pubsub, const struct kv_argument *channel,

@@ -103,8 +103,13 @@ void push_trim(struct push *push)
     if (push->message.capacity > PUSH_CAPACITY_KEPT)
         buffer_deinit(&push->message);
     release_if_unused(&push->recent);
-    for (u32 i = 0; i < PUSH_LARGE_KEPT; i++)
+    bool any = false;
+    for (u32 i = 0; i < u64_min(push->large_next, PUSH_LARGE_KEPT); i++) {
         release_if_unused(&push->large[i]);
+        any |= push->large[i] != NULL;
+    }
+    if (!any)
+        push->large_next = 0;
 }
 
 void push_deinit(struct push *push)

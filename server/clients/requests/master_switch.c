@@ -13,28 +13,15 @@
 /* A server that has just started does not know the old master, which may still owe replies. */
 #define START_NS (500 * NS_PER_MS)
 
-/* The control message is this type and the sender's ID. fan_out.c and the census use lower types.
- */
-enum { TYPE_RELEASE = 192, RELEASE_SIZE = 5 };
+enum { RELEASE_SIZE = 5 }; /* CONTROL_RELEASE and the sender's ID */
 enum { POLL_MS = 10 };
 
-static void take_message(void *context, const struct kv_argument *message)
+void master_switch_take(struct clients *clients, const struct kv_argument *message)
 {
-    struct clients *clients = context;
-    struct master_switch *state = &clients->master_switch;
-    if (message->size != RELEASE_SIZE || message->data[0] != TYPE_RELEASE) {
-        state->take_other(clients, message);
+    if (message->size != RELEASE_SIZE)
         return;
-    }
-    state->released_by = load_u32(message->data + 1);
-    state->released_ns = clients->now_ns;
-}
-
-void master_switch_init(struct clients *clients)
-{
-    ASSERT(clients->feeds.pubsub.counts_context == clients);
-    clients->master_switch.take_other = clients->feeds.pubsub.take_counts;
-    clients->feeds.pubsub.take_counts = take_message;
+    clients->master_switch.released_by = load_u32(message->data + 1);
+    clients->master_switch.released_ns = clients->now_ns;
 }
 
 /* ---- the old master ---- */
@@ -66,9 +53,9 @@ static enum master_switch_state finish(struct clients *clients)
         state->busy_ns = clients->now_ns;
     if (clients->now_ns < u64_min(state->busy_ns + MARGIN_NS, state->began_ns + FINISH_NS))
         return MASTER_SWITCH_PENDING;
-    u8 release[RELEASE_SIZE] = {TYPE_RELEASE};
+    u8 release[RELEASE_SIZE] = {CONTROL_RELEASE};
     store_u32(release + 1, clients->options.self);
-    pubsub_send_counts(&clients->feeds.pubsub, &(struct kv_argument){release, sizeof(release)});
+    pubsub_send_control(&clients->feeds.pubsub, &(struct kv_argument){release, sizeof(release)});
     return MASTER_SWITCH_RELEASED;
 }
 

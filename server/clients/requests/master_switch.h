@@ -27,8 +27,8 @@ enum master_switch_state {
     MASTER_SWITCH_FORCED    /* it is announced without a release */
 };
 
-/* Receives the peers' releases from now on. Call it after fan_out_init. */
-void master_switch_init(struct clients *clients);
+/* Handles a peer's release. */
+void master_switch_take(struct clients *clients, const struct kv_argument *message);
 /* Call it in each round while another server than sentinel.master leads. */
 enum master_switch_state master_switch_advance(struct clients *clients);
 /* The switch has been announced, or is no longer due. */

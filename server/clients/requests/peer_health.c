@@ -8,7 +8,7 @@
 #define RECHECK_NS  (100 * NS_PER_MS) /* while this server is not ready */
 #define MEMORY_NS   (4 * INTERVAL_NS)
 
-enum { TYPE_HEALTH = 140, MESSAGE_SIZE = 6 };
+enum { MESSAGE_SIZE = 6 };
 
 static void note_health(struct clients *clients, server_id id, bool is_ready)
 {
@@ -20,26 +20,16 @@ static void note_health(struct clients *clients, server_id id, bool is_ready)
     *slot = (struct unready_server){id, is_ready ? 0 : clients->now_ns + MEMORY_NS};
 }
 
-static void take_message(void *context, const struct kv_argument *message)
+void peer_health_take(struct clients *clients, const struct kv_argument *message)
 {
-    struct clients *clients = context;
-    if (message->size == MESSAGE_SIZE && message->data[0] == TYPE_HEALTH)
+    if (message->size == MESSAGE_SIZE && load_u32(message->data + 1) != SERVER_NONE)
         note_health(clients, load_u32(message->data + 1), message->data[5] != 0);
-    else
-        clients->peer_health.take_other(clients, message);
-}
-
-void peer_health_init(struct clients *clients)
-{
-    ASSERT(clients->feeds.pubsub.counts_context == clients);
-    clients->peer_health.take_other = clients->feeds.pubsub.take_counts;
-    clients->feeds.pubsub.take_counts = take_message;
 }
 
 bool peer_health_is_bad(const struct clients *clients, server_id id)
 {
     const struct unready_server *servers = clients->peer_health.unready;
-    for (u32 i = 0; i < SERVERS_MAX; i++)
+    for (u32 i = 0; i < SERVERS_MAX && servers[i].id != SERVER_NONE; i++)
         if (servers[i].id == id && clients->now_ns < servers[i].until_ns)
             return true;
     return false;
@@ -76,8 +66,8 @@ void peer_health_work(struct clients *clients)
     if (health.ready && !peer_health_is_bad(clients, options->self))
         return;
     note_health(clients, options->self, health.ready);
-    u8 message[MESSAGE_SIZE] = {TYPE_HEALTH};
+    u8 message[MESSAGE_SIZE] = {CONTROL_HEALTH};
     store_u32(message + 1, options->self);
     message[5] = health.ready;
-    pubsub_send_counts(&clients->feeds.pubsub, &(struct kv_argument){message, sizeof(message)});
+    pubsub_send_control(&clients->feeds.pubsub, &(struct kv_argument){message, sizeof(message)});
 }

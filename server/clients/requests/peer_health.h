@@ -1,7 +1,7 @@
 /* peer_health.h - which servers fail their health check, so that Sentinel does not offer them.
  *
- * Only a server itself knows its health. One that is not ready tells its peers on the path of
- * subscriber counts (push/census.h), repeatedly, since such a message can be lost, and once more
+ * Only a server itself knows its health. One that is not ready tells its peers in a control
+ * message (push/control.h), repeatedly, since such a message can be lost, and once more
  * when it has recovered. The message is u8 type, u32 server ID and u8 whether it is ready. A peer
  * forgets it after two seconds.
  *
@@ -13,8 +13,8 @@
 
 #include "server/clients/requests/state.h"
 
-/* Call it after fan_out_init. */
-void peer_health_init(struct clients *clients);
+/* Handles a peer's report. */
+void peer_health_take(struct clients *clients, const struct kv_argument *message);
 /* Whether that server, which may be this one, has recently failed its health check. */
 bool peer_health_is_bad(const struct clients *clients, server_id id);
 

@@ -62,7 +62,7 @@ struct clients_shared {
     struct connection *port_first;  /* connections that need the port's thread */
     struct configuration newest;    /* its writer, the server thread, reads it without the lock */
     bool members_changed;           /* since the port last copied `newest` */
-    bool drain_asked;
+    _Atomic bool drain_asked;       /* each round reads it without the lock */
     struct drain_plan drain_plan;
     bool drained; /* all connections have closed */
     bool stop_asked;
@@ -128,10 +128,9 @@ struct clients_lines {
 struct peer_health {
     struct unready_server {
         server_id id;
-        u64 until_ns; /* when its report is forgotten */
-    } unready[SERVERS_MAX];
-    u64 checked_ns; /* of this server's health */
-    void (*take_other)(void *context, const struct kv_argument *message);
+        u64 until_ns;       /* when its report is forgotten */
+    } unready[SERVERS_MAX]; /* the used ones come first */
+    u64 checked_ns;         /* of this server's health */
 };
 
 struct sentinel {
@@ -161,7 +160,6 @@ struct master_switch {
     u64 released_ns;
     u64 first_ns;      /* when this server first knew a master; 0: it knows none */
     bool has_deferred; /* the reply to a query */
-    void (*take_other)(void *context, const struct kv_argument *message);
 };
 
 /* See thaw.h. The server thread reads both. */
@@ -198,7 +196,6 @@ struct fan_out {
     u64 next_probe_ns;
     void (*run)(struct call *call);
     struct fan_out_result *peer_result; /* where `run` leaves its result */
-    void (*take_counts)(void *census, const struct kv_argument *message);
     struct report_limit lines;
 };
 

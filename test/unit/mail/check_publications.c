@@ -42,7 +42,7 @@ START_TEST(publications__wait_in_order_and_within_their_bound)
     publications_init(&publications, 3 * (sizeof(struct publication) + 2));
     publications_put(&publications,
                      publication_of("a", "0")); /* nobody is there, nobody misses it */
-    publications_serve(&publications, count_call, &calls);
+    publications_serve(&publications, count_call, &calls, NULL);
     ck_assert_ptr_null(publications_take(&publications));
     publications_put(&publications, publication_of("a", "1"));
     publications_put(&publications, publication_of("b", "2"));
@@ -61,7 +61,7 @@ START_TEST(publications__wait_in_order_and_within_their_bound)
     check_publication(third, "c", "3");
     publications_put(&publications, publication_of("e", "5"));
     ck_assert_int_eq(calls, 2);
-    publications_serve(&publications, NULL, NULL);
+    publications_serve(&publications, NULL, NULL, NULL);
     ck_assert_ptr_null(publications_take(&publications));
     publications_deinit(&publications);
 }
@@ -72,7 +72,7 @@ START_TEST(publications__control_messages_pass_a_full_queue)
     struct publications publications;
     int calls = 0;
     publications_init(&publications, 1);
-    publications_serve(&publications, count_call, &calls);
+    publications_serve(&publications, count_call, &calls, NULL);
     publications_put(&publications, publication_of("a", "1"));
     struct publication *control = publication_of("", "counts");
     control->counts = true;
@@ -81,6 +81,33 @@ START_TEST(publications__control_messages_pass_a_full_queue)
     ck_assert_uint_eq(publications_dropped(&publications), 0);
     check_publication(publications_take_control(&publications), "", "counts");
     check_publication(publications_take(&publications), "a", "1");
+    publications_deinit(&publications);
+}
+END_TEST
+
+static void put_batch(struct publications *publications, const char *text, u64 receipt)
+{
+    struct publication *batch = publication_of("", text);
+    batch->kind = PUBLICATION_BATCH;
+    batch->receipt = receipt;
+    publications_put(publications, batch);
+}
+
+START_TEST(publications__a_port_without_subscribers_is_woken_only_for_a_receipt)
+{
+    struct publications publications;
+    int calls = 0;
+    _Atomic bool has_subscribers = false;
+    publications_init(&publications, MIB);
+    publications_serve(&publications, count_call, &calls, &has_subscribers);
+    put_batch(&publications, "needless", 0);
+    ck_assert_int_eq(calls, 0);
+    put_batch(&publications, "asks", 7);
+    check_publication(publications_take(&publications), "", "asks");
+    has_subscribers = true;
+    put_batch(&publications, "wanted", 0);
+    check_publication(publications_take(&publications), "", "wanted");
+    ck_assert_int_eq(calls, 2);
     publications_deinit(&publications);
 }
 END_TEST
@@ -161,7 +188,7 @@ START_TEST(peers_publish__arrives_among_the_messages)
     _Atomic bool called = false;
     struct house *house = house_create(2);
     publications_init(&publications, MIB);
-    publications_serve(&publications, note_call, &called);
+    publications_serve(&publications, note_call, &called, NULL);
     house->options.publications = &publications;
     node_start(house, 0);
     node_start(house, 1);
@@ -178,7 +205,7 @@ START_TEST(peers_publish__arrives_among_the_messages)
     }
     memory_free(large);
     house_destroy(house);
-    publications_serve(&publications, NULL, NULL);
+    publications_serve(&publications, NULL, NULL, NULL);
     publications_deinit(&publications);
 }
 END_TEST
