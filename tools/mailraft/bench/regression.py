@@ -19,6 +19,11 @@ TRANSACTIONS = [Load("MULTI with two SETs, 64", 64, options=("--multi",)),
 BACKLOG = [everyday.custom(f"4 workers drain a backlog with {words.split()[0]}, 1 ms between servers", 4, 1,
                            everyday.command(words, reply))
            for words, reply in (("BRPOP backlog 1", "*2\r\n"), ("BLMOVE backlog running RIGHT LEFT 1", "$100\r\n"))]
+# These have their own limit, because the other build may be one whose PUBLISH waits for no receipts.
+PUBLISHERS = [everyday.remote(everyday.custom(f"PUBLISH, {clients} x {depth}, to a subscriber", clients, depth,
+                                              everyday.PUBLISH + everyday.subscribers(1)))
+              for clients, depth in ((50, 1), (1, 1000))]
+LIMITS = {load.name: 0.8 for load in PUBLISHERS}
 BACKLOG_RATE_MAX = 4000  # jobs per second: each takes a worker at least one round trip
 
 
@@ -52,6 +57,7 @@ GROUPS = [Group([*turns.HEADLINE, *TRANSACTIONS, applications.PAIRS, application
           Group([applications.SLOW_TASKS], fill_keys, networks.Place("slow disks", 0, disks.SYNC_MS * 1000)),
           Group([load for load in everyday.TARGETS if load.name not in {one.name for one in turns.HEADLINE}],
                 fill_everyday),
+          Group(PUBLISHERS, fill_everyday),
           Group(list(scripts.TARGETS), fill_scripts),
           Group(BACKLOG, fill_backlog, replicated.ZONES)]
 
@@ -73,10 +79,14 @@ def paired(rows: Runs, load: Load) -> dict[str, Any]:
             **{key: [this[key] / max(other[key], 1e-9) for this, other in pairs] for key in ("rate", "cpu")}}
 
 
+def is_below(row: dict[str, Any], limit: float) -> bool:
+    return bool(median(row["rate"]) < LIMITS.get(row["load"], limit))
+
+
 def time_pairs(bench: Any, run: Any, both: Sequence[Any], loads: Sequence[Load], limit: float) -> list[dict[str, Any]]:
     """Each load's ratios. A load whose median is below `limit` is measured again, and all of its pairs count."""
     rows = run.time_all(both, loads, bench.options.rounds, bench.note)
-    measure_again(bench, run, both, [load for load in loads if median(paired(rows, load)["rate"]) < limit], rows)
+    measure_again(bench, run, both, [load for load in loads if is_below(paired(rows, load), limit)], rows)
     return [paired(rows, load) for load in loads]
 
 
@@ -96,7 +106,7 @@ def is_explained(name: str, changelog: str) -> bool:
 
 
 def unexplained(rows: list[dict[str, Any]], changelog: str) -> list[str]:
-    return [row["load"] for row in rows if median(row["rate"]) < LIMIT and not is_explained(row["load"], changelog)]
+    return [row["load"] for row in rows if is_below(row, LIMIT) and not is_explained(row["load"], changelog)]
 
 
 def require_versus(options: Any) -> None:
@@ -110,8 +120,8 @@ def measure(bench: Any) -> list[dict[str, Any]]:
     applications.require_ioredis()
     rows = [row for group in GROUPS for row in compare(bench, group)]
     for load in unexplained(rows, Path(options.changelog).read_text("utf-8")) if options.changelog else ():
-        bench.note(f'"{load}" is below {LIMIT} of the other build; fix it, or quote this name and give the reason in '
-                   f"the newest section of {options.changelog}")
+        bench.note(f'"{load}" is below {LIMITS.get(load, LIMIT)} of the other build; fix it, or quote this name and '
+                   f"give the reason in the newest section of {options.changelog}")
         bench.failed = True
     return rows
 
@@ -119,4 +129,5 @@ def measure(bench: Any) -> list[dict[str, Any]]:
 def show(rows: list[dict[str, Any]], limit: float = LIMIT) -> None:
     turns.table(["Relative to the other build", "ops/s", "CPU per operation", "pairs", f"target {limit}", "errors"],
                 [[row["load"], spread(row["rate"]), spread(row["cpu"]), str(len(row["rate"])),
-                  "met" if median(row["rate"]) >= limit else "**missed**", str(row["errors"])] for row in rows])
+                  ("**missed**" if is_below(row, limit) else "met") +
+                  (f" ({LIMITS[row['load']]})" if row["load"] in LIMITS else ""), str(row["errors"])] for row in rows])
