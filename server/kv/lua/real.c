@@ -4,6 +4,8 @@
 #include <float.h>
 #include <math.h>
 
+#include "server/kv/lua/real_fast.h"
+
 #if LDBL_MANT_DIG == 113
 typedef long double quad;
 #else
@@ -64,6 +66,9 @@ static quad square_root(quad x)
 
 double real_sqrt(double x)
 {
+    double result = 0;
+    if (real_fast_pow(x, 0.5, &result))
+        return result;
     if (!(x >= 0))
         return NAN;
     return x == 0 || isinf(x) ? x : (double)square_root(x);
@@ -125,24 +130,39 @@ double real_pow(double x, double y)
     bool is_whole = real_floor(y) == y;
     if (isnan(x) || isnan(y) || (x < 0 && isfinite(x) && !is_whole))
         return NAN;
-    if (real_is_small_integer(y))
-        return (double)integer_power(x, (int)y);
-    double result = (double)exponential(y * logarithm(magnitude(x)));
+    if (y == 2) /* the product is exact in quadruple precision, so this rounds alike */
+        return x * x;
+    double result = 0;
+    bool has_few_factors = is_whole && y > 0 && y < 8;
+    if (has_few_factors || !real_fast_pow(magnitude(x), y, &result)) {
+        if (real_is_small_integer(y))
+            return (double)integer_power(x, (int)y);
+        result = (double)exponential(y * logarithm(magnitude(x)));
+    }
     return is_whole && real_floor(y / 2) != y / 2 ? copysign(result, x) : result;
 }
 
 double real_exp(double x)
 {
+    double result = 0;
+    if (real_fast_exp(x, &result))
+        return result;
     return isnan(x) ? NAN : (double)exponential(x);
 }
 
 double real_log(double x)
 {
+    double result = 0;
+    if (x == 1 || real_fast_log(x, &result))
+        return result;
     return x >= 0 ? (double)logarithm(x) : NAN;
 }
 
 double real_log10(double x)
 {
+    double result = 0;
+    if (x == 1 || real_fast_log10(x, &result))
+        return result;
     return x >= 0 ? (double)(logarithm(x) / LN_10) : NAN;
 }
 

@@ -2,7 +2,8 @@
  *
  * The last bit of libm's results depends on its version and on the CPU's features. These functions
  * use only basic IEEE 754 operations in quadruple precision, and round once at the end. Sine,
- * cosine and tangent lose accuracy for arguments above 2^53. */
+ * cosine and tangent lose accuracy for arguments above 2^53. real_fast.h has shortcuts to the same
+ * results. */
 #ifndef MAILRAFT_KV_LUA_REAL_H
 #define MAILRAFT_KV_LUA_REAL_H
 
@@ -10,7 +11,7 @@
 
 enum { REAL_SERIES_STEPS = 600 }; /* what a script pays for a function that sums a series */
 
-/* Whether real_pow needs only a few multiplications for this exponent. */
+/* Whether real_pow needs at most a few multiplications for this exponent. */
 static inline bool real_is_small_integer(double x)
 {
     return x >= -1100 && x <= 1100 && x == (int)x;
