@@ -12,15 +12,31 @@
  *
  * A new library must keep any mutable state in one of these places.
  *
- * A script's code is copied only after another script has run, and without the compiler's garbage,
- * which is about three quarters of a large script. Nothing reads those bytes, because only the
- * collector follows the list of objects. */
+ * A script's code is copied only after another script has run. An image omits the compiler's
+ * garbage, which is about three quarters of a large script. Nothing reads those bytes, because only
+ * the collector follows the list of objects. */
 #ifndef MAILRAFT_KV_LUA_HEAP_IMAGE_H
 #define MAILRAFT_KV_LUA_HEAP_IMAGE_H
 
 #include "server/kv/lua/sandbox.h"
 
-/* These enclose the creation of the Lua state and its libraries. The first drops all images. */
+enum { HEAP_VECTORS = 4 };
+
+/* The heap after a script was compiled. It may be moved while it is not resident. Its data follows:
+ * the libraries' mutable blocks, the moved vectors, the links of the libraries' strings, and each
+ * live line after its offset. */
+struct heap_image {
+    u32 size; /* with the data */
+    u32 heap_size;
+    u32 line_count;
+    int buckets;                                /* of its string table */
+    struct sandbox_range vectors[HEAP_VECTORS]; /* empty unless it has left the libraries */
+};
+
+/* More than the size of an image of such a heap, with a header of the caller's. */
+#define HEAP_IMAGE_SIZE_MAX(heap_size) ((heap_size) + (heap_size) / 16 + SANDBOX_LIBRARY_BYTES)
+
+/* These enclose the creation of the Lua state and its libraries, which invalidates all images. */
 void heap_image_begin_libraries(void);
 void heap_image_end_libraries(void);
 
@@ -30,8 +46,11 @@ void heap_image_note_mutable(const void *block, size_t size);
 /* Resets the heap to the libraries alone. */
 void heap_image_restore_libraries(void);
 
-/* Saves the heap, with a script on top of the stack that has been compiled and not yet run. */
-void heap_image_save(struct sandbox_image *image);
-void heap_image_restore(const struct sandbox_image *image);
+/* These save the heap, with a script on top of the stack that has been compiled and not yet run.
+ * The first returns the size that the second needs. The limit is SANDBOX_IMAGE_HEAP_MAX. */
+size_t heap_image_measure(void);
+void heap_image_save(struct heap_image *image);
+
+void heap_image_restore(const struct heap_image *image);
 
 #endif

@@ -4,9 +4,9 @@
 #include <ctype.h>
 
 #include "common/value.h"
-#include "server/kv/lua/heap_image.h"
 #include "server/kv/lua/libraries.h"
 #include "server/kv/lua/meter.h"
+#include "server/kv/lua/script_cache.h"
 
 enum { HANDLER_INDEX = 1 };
 
@@ -62,6 +62,7 @@ static void create_state(u32 level)
     struct script_budget unlimited = {.steps = UINT64_MAX, .heap_bytes = SANDBOX_LIBRARY_BYTES};
     sandbox.budget = &unlimited;
     sandbox.level = level;
+    script_cache_clear();
     heap_image_begin_libraries();
     lua_State *lua = lua_newstate(allocate_state, NULL);
     lua_setallocf(lua, allocate, NULL);
@@ -119,88 +120,40 @@ static bool compile(const struct kv_argument *source, struct buffer *reply)
 
 /* ---- compiled scripts ----
  *
- * Which images exist differs between servers, so using one costs exactly what compiling did. The
- * exception is a rerun: scripts form 16 groups, and an entry pays less for the script that it has
- * loaded last in its group. That script's image must therefore stay until the entry ends. */
+ * The cache differs between servers, so a cached script costs exactly what compiling did, unless it
+ * is a rerun (script_cache.h). */
 
-enum { GROUP_COUNT = 16, NO_IMAGE = SANDBOX_SCRIPT_IMAGES };
-
-_Static_assert(GROUP_COUNT <= (int)SANDBOX_SCRIPT_IMAGES, "each group can keep an image");
-
-static u32 find_image(u32 group, const struct kv_argument *source)
+static u64 steps_of_rerun(const struct cached_script *script)
 {
-    for (u32 at = 0; at < SANDBOX_SCRIPT_IMAGES; at++) {
-        const struct sandbox_image *image = &sandbox.memory->images[at];
-        const struct kv_argument cached = {image->data + image->heap_size, image->source_size};
-        if (image->heap_size != 0 && image->group == group && kv_argument_equals(&cached, source))
-            return at;
-    }
-    return NO_IMAGE;
-}
-
-static bool is_rerun(u32 at)
-{
-    const struct sandbox_image *images = sandbox.memory->images;
-    if (images[at].heap_size == 0 || (sandbox.budget->compiled >> images[at].group & 1U) == 0)
-        return false;
-    for (u32 newer = 0; newer < at; newer++)
-        if (images[newer].group == images[at].group)
-            return false;
-    return true;
-}
-
-/* The least recently used image that a new script of this group may replace. */
-static u32 choose_victim(u32 group)
-{
-    u32 at = SANDBOX_SCRIPT_IMAGES - 1;
-    while (is_rerun(at) && sandbox.memory->images[at].group != group)
-        at--;
-    return at;
-}
-
-static struct sandbox_image *move_to_front(u32 at)
-{
-    struct sandbox_image *images = sandbox.memory->images;
-    const struct sandbox_image image = images[at];
-    memmove(images + 1, images, at * sizeof(*images));
-    images[0] = image;
-    return images;
+    u64 compared = kv_level_at(sandbox.level)->charges_reruns ? script->source_size : 0;
+    return script->image.heap_size / 256 + compared / 128;
 }
 
 /* Returns false if the script must be compiled, which may then exceed a limit. */
-static bool reuse_image(u32 at)
+static bool load_cached(const struct script_call *call)
 {
-    const struct sandbox_image *image = &sandbox.memory->images[at];
-    u64 compared = kv_level_at(sandbox.level)->charges_reruns ? image->source_size : 0;
-    u64 steps = is_rerun(at) ? image->heap_size / 256 + compared / 128 : image->steps;
-    if (image->heap_size > sandbox.budget->heap_bytes || steps > sandbox.budget->steps)
+    struct cached_script *rerun = script_cache_find_rerun(call);
+    struct cached_script *script = rerun != NULL ? rerun : script_cache_find(call);
+    if (script == NULL)
+        return false;
+    u64 steps = rerun != NULL ? steps_of_rerun(script) : script->steps;
+    if (script->image.heap_size > call->budget->heap_bytes || steps > call->budget->steps)
         return false;
     sandbox_charge(steps);
-    heap_image_restore(move_to_front(at));
+    heap_image_restore(&script->image);
+    script_cache_note_use(call, script);
     return true;
 }
 
 /* Leaves the compiled script on the stack. */
 static bool load(const struct script_call *call, struct buffer *reply)
 {
-    struct script_budget *budget = call->budget;
-    u32 group = (u32)(isdigit((u8)call->sha[0]) ? call->sha[0] - '0' : call->sha[0] - 'a' + 10);
-    ASSERT(group < GROUP_COUNT);
-    u32 at = find_image(group, &call->source);
-    if (at == NO_IMAGE || !reuse_image(at)) {
-        u64 steps_before = budget->steps;
-        if (!compile(&call->source, reply))
-            return false;
-        if (sandbox.used + call->source.size > SANDBOX_IMAGE_BYTES)
-            return true;
-        struct sandbox_image *image = move_to_front(at != NO_IMAGE ? at : choose_victim(group));
-        image->steps = steps_before - budget->steps;
-        image->source_size = call->source.size;
-        image->group = group;
-        heap_image_save(image);
-        memcpy(image->data + image->heap_size, call->source.data, call->source.size);
-    }
-    budget->compiled |= 1U << group;
+    if (load_cached(call))
+        return true;
+    u64 steps_before = call->budget->steps;
+    if (!compile(&call->source, reply))
+        return false;
+    script_cache_add(call, steps_before - call->budget->steps);
     return true;
 }
 

@@ -12,10 +12,7 @@ _Static_assert(sizeof(void *) == 8, "scripts count memory in the sizes of a 64-b
 
 #define HEAP_ALIGNMENT ((uintptr_t)1 << 32U)
 
-enum { HEAP_KEPT = 1024 * 1024 };
-
-_Static_assert(SANDBOX_IMAGE_BYTES <= (int)HEAP_KEPT,
-               "restoring an image does not extend the heap");
+enum { HEAP_CHUNK = 1024 * 1024, HEAP_KEPT = 4 * HEAP_CHUNK };
 
 _Thread_local struct sandbox sandbox;
 
@@ -50,11 +47,11 @@ static void make_writable(void *start, size_t size)
 
 static size_t whole_chunks(size_t size)
 {
-    return (size + HEAP_KEPT - 1) / HEAP_KEPT * HEAP_KEPT;
+    return (size + HEAP_CHUNK - 1) / HEAP_CHUNK * HEAP_CHUNK;
 }
 
 /* Only writable pages count against RLIMIT_DATA, so the heap gets them as it grows. */
-static void extend_heap(size_t size)
+void sandbox_extend(size_t size)
 {
     sandbox.writable = whole_chunks(size);
     make_writable(sandbox.memory->heap, sandbox.writable);
@@ -104,7 +101,7 @@ void sandbox_map(size_t heap_bytes)
         (void)munmap(memory->heap, memory->reserved);
     memory->heap = map_aligned(size);
     memory->reserved = size;
-    extend_heap(HEAP_KEPT);
+    sandbox_extend(HEAP_KEPT);
     sandbox.lua = NULL;
 }
 
@@ -115,6 +112,7 @@ void sandbox_trim(void)
     (void)madvise(sandbox.memory->heap + HEAP_KEPT, sandbox.writable - HEAP_KEPT, MADV_DONTNEED);
     (void)mprotect(sandbox.memory->heap + HEAP_KEPT, sandbox.writable - HEAP_KEPT, PROT_NONE);
     sandbox.writable = HEAP_KEPT;
+    sandbox.memory->resident = NULL; /* a part of it may be gone */
 }
 
 void sandbox_abort(enum script_limit limit)
@@ -142,7 +140,7 @@ static inline __attribute__((always_inline)) void *resize(void *block, size_t ol
     sandbox_charge(2 + (offset + sandbox_aligned(size) - sandbox.used) / 16);
     sandbox.used = offset + sandbox_aligned(size);
     if (sandbox.used > sandbox.writable)
-        extend_heap(sandbox.used);
+        sandbox_extend(sandbox.used);
     if (block != NULL && !is_last)
         memcpy(heap + offset, block, old_size);
     memset(heap + offset + old_size, 0, sandbox_aligned(size) - old_size);

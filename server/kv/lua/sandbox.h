@@ -21,23 +21,18 @@
 
 enum {
     SANDBOX_LIBRARY_BYTES = 64 * 1024, /* the start of the heap, which holds the libraries */
-    SANDBOX_IMAGE_BYTES = 768 * 1024,
-    SANDBOX_SCRIPT_IMAGES = 16,
+    SANDBOX_LIBRARY_STRINGS_MAX = 512,
+    SANDBOX_IMAGE_HEAP_MAX = 64 * 1024 * 1024,
+    SANDBOX_CACHE_BYTES = 16 * 1024 * 1024,
+    SANDBOX_BUCKETS = 1024,
+    SANDBOX_GROUPS = 16,
     SANDBOX_LINE_BYTES = 64,
     SANDBOX_MUTABLE_MAX = 64,
     SANDBOX_BLOCK_ALIGNMENT = 8
 };
 
-/* The heap after a script was compiled. */
-struct sandbox_image {
-    u8 *data;         /* SANDBOX_IMAGE_BYTES: the heap, then the source */
-    u64 *live;        /* a bit for each line of the heap with code, a string or a stack */
-    u64 steps;        /* that compiling took */
-    size_t heap_size; /* 0: unused */
-    u32 source_size;
-    u32 group;   /* the first digit of the script's SHA-1 */
-    int buckets; /* of its string table */
-};
+struct cached_script;
+struct heap_image;
 
 /* Bytes of the heap. */
 struct sandbox_range {
@@ -47,21 +42,30 @@ struct sandbox_range {
 
 struct sandbox_memory {
     /* These come first, so that they start on a page like the heap. */
-    u8 image_data[SANDBOX_SCRIPT_IMAGES][SANDBOX_IMAGE_BYTES];
+    u8 arena[SANDBOX_CACHE_BYTES];       /* of script_cache.c */
     u8 libraries[SANDBOX_LIBRARY_BYTES]; /* the heap before any script */
-    u64 image_live[SANDBOX_SCRIPT_IMAGES][SANDBOX_IMAGE_BYTES / SANDBOX_LINE_BYTES / 64];
 
     u8 *heap;
-    size_t reserved;                                    /* bytes of address space at `heap` */
-    struct sandbox_image images[SANDBOX_SCRIPT_IMAGES]; /* the most recently used comes first */
-    locale_t locale;                                    /* "C" */
+    size_t reserved; /* bytes of address space at `heap` */
+    locale_t locale; /* "C" */
+
+    /* For script_cache.c. */
+    struct {
+        size_t used; /* bytes of the arena */
+        struct cached_script *buckets[SANDBOX_BUCKETS];
+        struct cached_script *latest[SANDBOX_GROUPS]; /* the small one that was loaded last */
+    } cache;
 
     /* For heap_image.c. */
     size_t library_size; /* bytes that the libraries use, of SANDBOX_LIBRARY_BYTES */
     int library_buckets; /* of the string table before any script */
     u32 mutable_count;
     struct sandbox_range mutables[SANDBOX_MUTABLE_MAX]; /* within the libraries */
-    const u8 *resident; /* the data of the image that the heap began as; NULL: none */
+    u32 string_count;
+    u32 strings[SANDBOX_LIBRARY_STRINGS_MAX]; /* the offsets of the libraries' strings */
+    const struct heap_image *resident;        /* that the heap began as; NULL: none */
+    /* While an image is saved: a bit for each line of the heap with code or a string. */
+    u64 live[SANDBOX_IMAGE_HEAP_MAX / SANDBOX_LINE_BYTES / 64];
 };
 
 struct vm_value;
@@ -90,6 +94,8 @@ extern _Thread_local struct sandbox sandbox;
 /* Maps this thread's memory, with address space for a heap of this limit. If that moves the heap,
  * sandbox.lua becomes NULL. Exits like memory_alloc if there is no memory. */
 void sandbox_map(size_t heap_bytes);
+/* Makes so many bytes of the heap writable. */
+void sandbox_extend(size_t size);
 /* Returns the pages of a large heap to the system. */
 void sandbox_trim(void);
 

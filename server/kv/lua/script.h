@@ -34,7 +34,7 @@ struct script_budget {
     u64 steps;       /* left */
     u64 reply_bytes; /* left */
     u64 heap_bytes;  /* that each script may allocate */
-    u32 compiled;    /* bit set of the groups (run.c) in which this entry has loaded a script */
+    u32 compiled;    /* a bit for each group (script_cache.h) with a script to rerun */
     enum script_limit exceeded;
     struct machine_progress *progress; /* may be NULL */
 };

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "common/rng.h"
-#include "server/kv/lua/sandbox.h"
+#include "server/kv/lua/script_cache.h"
 #include "test/fuzz/script_driver.h"
 #include "test/unit/support/unit.h"
 
@@ -84,12 +84,17 @@ static bool run_source(char group, struct script_budget *budget, bool compile_on
     return script_run(&call, &reply);
 }
 
+static void write_functions(u32 count)
+{
+    for (u32 i = 0; i < count; i++)
+        buffer_append_format(&source, "local function f%u(a) return a.b%u .. 'c%u' end ", i, i, i);
+}
+
 /* Compiling the paddings grows nothing, the string table, the stack, and all of the heap. */
 static void write_padding(u32 padding)
 {
     static const u32 functions[PADDINGS] = {0, 60, 0, 150};
-    for (u32 i = 0; i < functions[padding]; i++)
-        buffer_append_format(&source, "local function f%u(a) return a.b%u .. 'c%u' end ", i, i, i);
+    write_functions(functions[padding]);
     for (u32 i = 0; padding == 2 && i < 2 * 30; i++)
         buffer_append_string(&source, i < 30 ? "local function g() " : "end ");
 }
@@ -108,6 +113,18 @@ static void write_script(u32 number)
     for (u32 i = 0; i < 200; i++)
         buffer_append_format(&source, "\\%u", (u32)rng_range(&rng, 0, 255));
     buffer_append_string(&source, "' " SCRIPT_DRIVER);
+}
+
+/* Each block adds about 200 KiB to the heap. */
+static void write_large_script(u32 blocks, const char *body, u32 variant)
+{
+    buffer_clear(&source);
+    for (u32 i = 0; i < blocks; i++) {
+        buffer_append_string(&source, "do ");
+        write_functions(150);
+        buffer_append_string(&source, "end ");
+    }
+    buffer_append_format(&source, "%s --%u", body, variant);
 }
 
 static void end(void)
@@ -166,6 +183,71 @@ START_TEST(script_run__results_and_charges_are_those_of_the_released_cache)
 }
 END_TEST
 
+/* Scripts on both sides of SCRIPT_RERUN_BYTES, and more of them than the cache holds. */
+START_TEST(script_run__large_scripts_are_charged_as_by_the_released_cache)
+{
+    struct rng rng;
+    u64 trace = 0;
+    rng_init(&rng, 1);
+    for (u32 entry = 0; entry < 6; entry++) {
+        struct script_budget budget = {
+            .steps = 1024 * MIB, .reply_bytes = MIB, .heap_bytes = 8 * MIB};
+        for (u32 i = 0; i < 100; i++) {
+            u32 number = (u32)rng_range(&rng, 0, rng_range(&rng, 0, 1) == 0 ? 7 : 200);
+            write_large_script(number % 7, bodies[number % 3], number);
+            trace = mix(trace, run_source((char)('0' + number % 5), &budget, false));
+            trace = mix(mix(trace, budget.steps), reply.size);
+        }
+    }
+    ck_assert_uint_eq(trace, 7297668253274209144U); /* of 0.6.0 */
+    end();
+}
+END_TEST
+
+/* Of the current source, in an entry of its own. */
+static u64 trace_run(void)
+{
+    struct script_budget budget = {.steps = 3000000, .reply_bytes = MIB, .heap_bytes = 8 * MIB};
+    u64 trace = run_source('0', &budget, false);
+    trace = mix(mix(mix(trace, sandbox.used), budget.steps), budget.exceeded);
+    for (size_t i = 0; budget.exceeded == 0 && i < reply.size; i++)
+        trace = mix(trace, reply.data[i]);
+    return trace;
+}
+
+enum { LARGE = 8, MIXED = FIXED + DRIVEN + LARGE };
+
+/* The largest heaps shrink after each run. */
+static void write_mixed_script(u32 number)
+{
+    if (number < LARGE)
+        write_large_script(number % 2 == 0 ? 5 : 24, bodies[number / 2], 0);
+    else
+        write_script(number - LARGE);
+}
+
+START_TEST(script_run__a_cached_script_runs_as_on_a_fresh_heap)
+{
+    u64 fresh[MIXED];
+    for (u32 number = 0; number < MIXED; number++) {
+        sandbox.lua = NULL;
+        write_mixed_script(number);
+        fresh[number] = trace_run();
+    }
+    struct rng rng;
+    rng_init(&rng, 1);
+    for (u32 i = 0, number = 0; i < 5 * MIXED; i++) {
+        if (rng_range(&rng, 0, 2) != 0)
+            number = (u32)rng_range(&rng, 0, MIXED - 1);
+        poisons = rng_range(&rng, 0, 3) == 0;
+        write_mixed_script(number);
+        ck_assert_msg(trace_run() == fresh[number], "run %u, of script %u, differs", i, number);
+    }
+    poisons = false;
+    end();
+}
+END_TEST
+
 /* ---- the heap ---- */
 
 static void run_script(u32 number)
@@ -175,42 +257,54 @@ static void run_script(u32 number)
     (void)run_source('0', &budget, false);
 }
 
-/* After another script, the compiler's garbage differs, so only the libraries are compared. */
-static void check_reset_to(u32 number, u32 previous)
+/* Compiles the script into an empty cache, and copies the heap. */
+static bool compile_afresh(u32 number, struct buffer *heap)
 {
-    const struct sandbox_memory *memory = sandbox.memory;
     struct script_budget budget = new_budget();
+    sandbox.lua = NULL;
     write_script(number);
+    buffer_clear(heap);
     if (!run_source('0', &budget, true))
-        return;
-    const struct sandbox_image *image = &memory->images[0];
-    ck_assert_uint_eq(sandbox.used, image->heap_size);
-    size_t end = number == previous ? image->heap_size : SANDBOX_LIBRARY_BYTES;
+        return false;
+    buffer_append(heap, sandbox.memory->heap, sandbox.used);
+    return true;
+}
+
+/* After another script, the compiler's garbage differs, so only the libraries are compared. */
+static void check_reset_to(u32 number, const struct buffer *fresh, u32 previous)
+{
+    struct script_budget budget = new_budget();
+    run_script(previous);
+    write_script(number);
+    ck_assert(run_source('0', &budget, true));
+    ck_assert_uint_eq(sandbox.used, fresh->size);
+    size_t end = number == previous ? fresh->size : SANDBOX_LIBRARY_BYTES;
     size_t at = 0;
-    while (at < end && memory->heap[at] == image->data[at])
+    while (at < end && sandbox.memory->heap[at] == fresh->data[at])
         at++;
     ck_assert_msg(at == end, "script %u after %u: byte %zu differs", number, previous, at);
 }
 
 START_TEST(heap_image_restore__undoes_a_run_of_the_same_script)
 {
-    for (u32 number = 0; number < FIXED + 10 * DRIVEN; number++) {
-        run_script(number);
-        check_reset_to(number, number);
-    }
+    struct buffer fresh = {0};
+    for (u32 number = 0; number < FIXED + 10 * DRIVEN; number++)
+        if (compile_afresh(number, &fresh))
+            check_reset_to(number, &fresh, number);
+    buffer_deinit(&fresh);
     end();
 }
 END_TEST
 
 START_TEST(heap_image_restore__undoes_a_run_of_another_script)
 {
-    for (u32 number = 0; number < FIXED + DRIVEN; number++) {
-        for (u32 next = 0; next < PADDINGS && next < number; next++) {
-            run_script(next);
-            run_script(number);
-            check_reset_to(next, number);
-        }
+    struct buffer fresh = {0};
+    for (u32 number = 0; number < PADDINGS; number++) {
+        ck_assert(compile_afresh(number, &fresh));
+        for (u32 previous = number + 1; previous < FIXED + DRIVEN; previous++)
+            check_reset_to(number, &fresh, previous);
     }
+    buffer_deinit(&fresh);
     end();
 }
 END_TEST
@@ -231,9 +325,9 @@ START_TEST(heap_image_restore__skips_the_libraries_resident_code_and_garbage)
     ck_assert_uint_lt(bytes_restored_for(SHORT), library_size / 3);
     ck_assert_uint_lt(bytes_restored_for(SHORT), library_size / 3);
     run_script(LONG);
-    ck_assert_uint_gt(sandbox.memory->images[0].heap_size, 4 * library_size);
+    size_t image_size = sandbox.memory->resident->heap_size;
+    ck_assert_uint_gt(image_size, 4 * library_size);
     ck_assert_uint_lt(bytes_restored_for(LONG), library_size / 2);
-    size_t image_size = sandbox.memory->images[0].heap_size;
     run_script(SHORT);
     ck_assert_uint_lt(bytes_restored_for(LONG), image_size / 2);
     end();
@@ -242,12 +336,50 @@ END_TEST
 
 /* ---- the cache ---- */
 
-START_TEST(load__keeps_many_scripts_of_one_group)
+/* Of the current source. */
+static bool is_cached(char group)
 {
-    for (u32 number = 0; number < 2 * SANDBOX_SCRIPT_IMAGES; number++)
-        run_script(FIXED + number / 2);
-    for (u32 at = 0; at < SANDBOX_SCRIPT_IMAGES; at++)
-        ck_assert_uint_ne(sandbox.memory->images[at].heap_size, 0);
+    char sha[SCRIPT_SHA_SIZE];
+    const struct script_call call = {.source = {source.data, (u32)source.size}, .sha = sha};
+    memset(sha, group, sizeof(sha));
+    return script_cache_find(&call) != NULL;
+}
+
+static void load_large(u32 blocks, u32 variant, char group)
+{
+    struct script_budget budget = {.steps = 1024 * MIB, .heap_bytes = 64 * MIB};
+    write_large_script(blocks, "return 1", variant);
+    ck_assert(run_source(group, &budget, true));
+}
+
+START_TEST(load__keeps_many_scripts_and_large_ones)
+{
+    enum { COUNT = 100 };
+    sandbox.lua = NULL;
+    for (u32 i = 0; i < COUNT; i++)
+        load_large(i == 0 ? 30 : 1, i, '0');
+    for (u32 i = 0; i < COUNT; i++) {
+        write_large_script(i == 0 ? 30 : 1, "return 1", i);
+        ck_assert_msg(is_cached('0'), "script %u is missing", i);
+    }
+    end();
+}
+END_TEST
+
+START_TEST(load__evicts_the_scripts_that_are_not_used_again)
+{
+    sandbox.lua = NULL;
+    load_large(1, 0, '0');
+    for (u32 i = 1; i < 4000; i++) {
+        load_large(0, i, '1');
+        write_large_script(1, "return 1", 0);
+        if (i % 200 != 0)
+            continue;
+        ck_assert_msg(is_cached('0'), "it is missing after %u others", i);
+        load_large(1, 0, '0');
+    }
+    write_large_script(0, "return 1", 1);
+    ck_assert(!is_cached('1'));
     end();
 }
 END_TEST
@@ -263,13 +395,14 @@ static u64 steps_for(u32 number, char group, struct script_budget *budget)
 /* Otherwise the entry's cost would depend on what this server had cached before. */
 START_TEST(load__keeps_the_script_that_an_entry_may_rerun)
 {
-    struct script_budget budget = new_budget();
-    budget.steps *= 10;
+    struct script_budget budget = {.steps = 1024 * MIB, .heap_bytes = MIB};
     u64 first = steps_for(0, 'a', &budget);
     u64 rerun = steps_for(0, 'a', &budget);
     ck_assert_uint_lt(rerun, first);
-    for (u32 i = 0; i < 2 * SANDBOX_SCRIPT_IMAGES; i++)
-        (void)steps_for(1 + i, 'b', &budget);
+    for (u32 i = 0; i < 4000; i++) { /* fills the cache twice */
+        write_large_script(0, "return 1", i);
+        ck_assert(run_source('b', &budget, true));
+    }
     ck_assert_uint_eq(steps_for(0, 'a', &budget), rerun);
     (void)steps_for(1, 'a', &budget);
     ck_assert_uint_eq(steps_for(0, 'a', &budget), first);
