@@ -12,6 +12,7 @@
 enum {
     UNREAD_MAX = 64 * 1024, /* bytes of unread output that block a watch */
     SLICE_WATCHES = 32,     /* served in one round */
+    SCAN_STEPS = 64 * 1024, /* changes and lookups in one round */
     REST_FACTOR = 3,        /* other clients then get this multiple of the time */
     BLOCKED_LOOK_MS = 20,
     PACE_MS = 1 /* polling interval while changes keep coming */
@@ -26,8 +27,9 @@ struct watch {
     struct watch *next; /* in its list */
     struct watch *previous;
     enum watch_list list;
+    struct subscriber subscriber; /* in the scan's index, while it is idle */
     struct kv_mark mark;
-    u64 revision;       /* changes through this one were sent or are not wanted */
+    u64 revision;       /* changes through this one were sent or are not wanted; see revision_of */
     u64 behind_ns;      /* since when it has not been idle */
     bool state_wanted;  /* another chunk of the state must be requested */
     bool state_asked;   /* that request is in flight */
@@ -44,8 +46,17 @@ static const char stale_error[] = "CLUSTERDOWN this server is not receiving chan
 
 /* ---- lists ---- */
 
+static u64 revision_of(const struct watches *watches, const struct watch *watch)
+{
+    return watch->list == WATCH_IDLE ? u64_max(watch->revision, watches->scan.through)
+                                     : watch->revision;
+}
+
 static void leave_list(struct watches *watches, struct watch *watch)
 {
+    watch->revision = revision_of(watches, watch);
+    if (watch->list == WATCH_IDLE)
+        prefix_index_remove(&watches->scan.prefixes, &watch->subscriber, watch->database);
     if (watch->previous != NULL)
         watch->previous->next = watch->next;
     else
@@ -58,6 +69,9 @@ static void leave_list(struct watches *watches, struct watch *watch)
 
 static void join_list(struct watches *watches, struct watch *watch, enum watch_list list)
 {
+    if (list == WATCH_IDLE)
+        prefix_index_add(&watches->scan.prefixes, &watch->subscriber, watch->database,
+                         &(struct kv_argument){watch->prefix, watch->prefix_size});
     watch->list = list;
     watch->next = NULL;
     watch->previous = watches->last[list];
@@ -387,7 +401,7 @@ static void send_progress(struct watches *watches, struct watch *watch, u64 now_
     if (!can_resume(watch) || connection_unread(watch->connection) >= UNREAD_MAX)
         return;
     struct reply reply = begin_telling(watches, 1, "progress");
-    reply_integer(&reply, (i64)watch->revision);
+    reply_integer(&reply, (i64)revision_of(watches, watch));
     push_send(watches->push, watch->connection);
 }
 
@@ -421,12 +435,88 @@ static int timers_timeout_ms(const struct watches *watches, struct watch_clock c
     return poller_timeout_ms(due_ns, clock.now_ns);
 }
 
+/* ---- idle watches ---- */
+
+/* The watch has read to the history's end. */
+static void rest(struct watches *watches, struct watch *watch)
+{
+    struct watch_scan *scan = &watches->scan;
+    if (watches->first[WATCH_IDLE] == NULL) {
+        scan->mark = watch->mark;
+        scan->through = 0;
+    }
+    /* The scan is ahead only if the history has begun again, and it has yet to notice. */
+    bool joins = can_resume(watch) && watch->revision >= scan->through;
+    move_to(watches, watch, joins ? WATCH_IDLE : WATCH_WAITING);
+    watch->connection->holdings.watch =
+        (u32)(sizeof(*watch) + watch->prefix_size + watch->subscriber.memory);
+}
+
+static void wake(struct watches *watches, struct watch *watch, u64 now_ns)
+{
+    watch->behind_ns = now_ns;
+    move_to(watches, watch, WATCH_READY);
+}
+
+static void wake_all(struct watches *watches, enum watch_list from, u64 now_ns)
+{
+    while (watches->first[from] != NULL)
+        wake(watches, watches->first[from], now_ns);
+}
+
+/* Wakes the watches that want the change at the scan's mark. Returns the steps that it took. */
+static u64 wake_for(struct watches *watches, const struct kv_change *change, struct buffer *found,
+                    u64 now_ns)
+{
+    u64 lookups = 0;
+    buffer_clear(found);
+    if (change->kind == KV_CHANGE_CLEARED) {
+        for (struct watch *idle = watches->first[WATCH_IDLE]; idle != NULL; idle = idle->next)
+            buffer_append(found, (const void *)&(struct subscriber *){&idle->subscriber},
+                          sizeof(struct subscriber *));
+    } else {
+        lookups = prefix_index_find(&watches->scan.prefixes, change->database, &change->key, found);
+    }
+    struct subscriber *const *subscribers = (const void *)found->data;
+    size_t count = found->size / sizeof(struct subscriber *);
+    for (size_t i = 0; i < count; i++) {
+        struct watch *watch = CONTAINER_OF(subscribers[i], struct watch, subscriber);
+        if (change->revision > watch->revision && is_wanted(watch, change)) {
+            watch->mark = watches->scan.mark;
+            wake(watches, watch, now_ns);
+        }
+    }
+    return 1 + lookups + count;
+}
+
+static void scan_slice(struct watches *watches, u64 now_ns)
+{
+    struct watch_scan *scan = &watches->scan;
+    struct buffer found = {0};
+    struct kv_reader reader;
+    struct kv_change change;
+    u64 steps = 0;
+    bool has_place = kv_reader_begin(&reader, watches->history, scan->mark);
+    while (has_place && steps < SCAN_STEPS && kv_reader_next(&reader, &change)) {
+        scan->through = change.revision - 1;
+        steps += wake_for(watches, &change, &found, now_ns);
+        scan->mark = reader.mark;
+    }
+    scan->has_more = steps >= SCAN_STEPS;
+    if (reader.gone) /* each watch finds out whether it has missed anything */
+        wake_all(watches, WATCH_IDLE, now_ns);
+    else if (!scan->has_more)
+        scan->through = reader.through;
+    kv_reader_end(&reader);
+    buffer_deinit(&found);
+}
+
 /* ---- the port's rounds ---- */
 
 static void serve(struct watches *watches, struct watch *watch)
 {
     if (watch->state_asked) {
-        move_to(watches, watch, WATCH_IDLE);
+        move_to(watches, watch, WATCH_WAITING);
         return;
     }
     enum told told = tell(watches, watch);
@@ -437,7 +527,10 @@ static void serve(struct watches *watches, struct watch *watch)
     bool blocked = !has_room(watches, watch);
     if (told == TOLD_ALL)
         go_on(watches, watch);
-    move_to(watches, watch, blocked ? WATCH_BLOCKED : told == TOLD_ALL ? WATCH_IDLE : WATCH_READY);
+    if (blocked || told != TOLD_ALL)
+        move_to(watches, watch, blocked ? WATCH_BLOCKED : WATCH_READY);
+    else
+        rest(watches, watch);
 }
 
 void watch_note_room(struct watches *watches, struct connection *connection)
@@ -449,12 +542,14 @@ void watch_note_room(struct watches *watches, struct connection *connection)
 static void look_around(struct watches *watches, struct watch_clock clock)
 {
     u64 through = kv_history_through(watches->history);
-    if (through != watches->through) {
-        watches->through = through;
-        for (struct watch *idle = watches->first[WATCH_IDLE]; idle != NULL; idle = idle->next)
-            idle->behind_ns = clock.now_ns;
-        all_are_ready(watches, WATCH_IDLE);
-    }
+    bool has_news = through != watches->through;
+    watches->through = through;
+    if (has_news)
+        wake_all(watches, WATCH_WAITING, clock.now_ns);
+    if (watches->first[WATCH_IDLE] == NULL)
+        watches->scan.has_more = false;
+    else if (has_news || watches->scan.has_more)
+        scan_slice(watches, clock.now_ns);
     if (watches->first[WATCH_BLOCKED] != NULL && clock.now_ns >= watches->look_ns) {
         watches->look_ns = clock.now_ns + BLOCKED_LOOK_MS * NS_PER_MS;
         all_are_ready(watches, WATCH_BLOCKED);
@@ -489,7 +584,7 @@ u64 watch_read_through(const struct watches *watches, u64 now_ns)
     for (u32 list = 0; list < WATCH_LISTS; list++)
         for (const struct watch *watch = watches->first[list]; watch != NULL; watch = watch->next)
             if (list != WATCH_BLOCKED || now_ns - watch->behind_ns < CATCH_UP_NS)
-                through = u64_min(through, watch->revision);
+                through = u64_min(through, revision_of(watches, watch));
     return through;
 }
 
@@ -503,7 +598,7 @@ int watch_timeout_ms(const struct watches *watches, struct watch_clock clock)
 {
     if (watches->count == 0)
         return -1;
-    if (watches->first[WATCH_READY] != NULL)
+    if (watches->first[WATCH_READY] != NULL || watches->scan.has_more)
         return 0;
     if (!watches->awaits)
         return PACE_MS;

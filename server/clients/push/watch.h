@@ -4,6 +4,9 @@
  * data. Writers therefore never wait for watches, and a busy port gives them only a share of its
  * time. A watch whose position is compacted is cancelled with the oldest available revision.
  *
+ * Watches that are up to date share one position. One scan of the history looks each change up by
+ * its key, and wakes only those that want it.
+ *
  * A message is a push, or an array for RESP2, that begins with "raft.watch" and a word:
  *   state    then key, value and revision of each key: one chunk of the initial state.
  *            The value of a collection is [type].
@@ -22,14 +25,24 @@
 #ifndef MAILRAFT_CLIENTS_WATCH_H
 #define MAILRAFT_CLIENTS_WATCH_H
 
+#include "server/clients/push/prefix_index.h"
 #include "server/clients/push/push.h"
 #include "server/kv/kv_history.h"
 
 enum watch_list {
     WATCH_READY,   /* may have changes to receive */
-    WATCH_IDLE,    /* is up to date */
+    WATCH_WAITING, /* for a chunk of the initial state, or for its revision */
+    WATCH_IDLE,    /* is up to date, and advances with the scan */
     WATCH_BLOCKED, /* has too much unread output */
     WATCH_LISTS
+};
+
+/* The search for changes that idle watches want. */
+struct watch_scan {
+    struct prefix_index prefixes; /* of the idle watches */
+    struct kv_mark mark;
+    u64 through;   /* no idle watch wants a change after its own revision and through this one */
+    bool has_more; /* it has stopped before the history's end */
 };
 
 struct watches {
@@ -42,6 +55,7 @@ struct watches {
     u64 compacted;           /* watches that were cancelled for falling behind the history */
     struct watch *first[WATCH_LISTS];
     struct watch *last[WATCH_LISTS];
+    struct watch_scan scan;
     u32 count;
     u64 through;           /* the history's end at the last check */
     bool awaits;           /* this round has requested a wake-up from the history */
