@@ -548,6 +548,18 @@ static bool kv_tidy(struct machine *machine)
     return kv_garbage_free(kv_of(machine), GARBAGE_EACH_TIDY);
 }
 
+static void read_command(struct kv *kv, const u8 *data, size_t size, struct buffer *answer)
+{
+    enum kv_command command;
+    u32 count;
+    if (!kv_decode(kv, data, size, &command, &count))
+        value_error(answer, "ERR the request is not a valid command");
+    else if (kv_command_info(command)->writes)
+        value_error(answer, "ERR a write command was submitted as a read");
+    else if (begin_budget(kv, command, count, answer))
+        kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
+}
+
 static void kv_read(struct machine *machine, const struct machine_context *context, const u8 *data,
                     size_t size, struct buffer *answer)
 {
@@ -557,19 +569,11 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
         value_integer(answer, kv_users_version(kv->users));
         return;
     }
-    enum kv_command command;
-    u32 count;
-    if (!kv_decode(kv, data, size, &command, &count)) {
-        value_error(answer, "ERR the request is not a valid command");
-        return;
-    }
-    if (kv_command_info(command)->writes) {
-        value_error(answer, "ERR a write command was submitted as a read");
-        return;
-    }
     size_t start = answer != NULL ? answer->size : 0;
-    if (begin_budget(kv, command, count, answer))
-        kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
+    if (kv_transaction_is(data, size))
+        kv_read_transaction(kv, data, size, answer);
+    else
+        read_command(kv, data, size, answer);
     kv_reads_report(&kv->reads, context->id.index, start, answer);
     free_scratch(kv);
 }

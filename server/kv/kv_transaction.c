@@ -4,6 +4,7 @@
 #include "server/kv/kv_field_schedule.h"
 #include "server/kv/kv_key_counts.h"
 #include "server/kv/kv_lives.h"
+#include "server/kv/types/kv_group_arguments.h"
 #include "server/kv/types/kv_string.h"
 
 enum {
@@ -572,6 +573,26 @@ static void execute_atomically(struct kv *kv, struct transaction *transaction,
         kv_reply_aborted(kv, "transaction", start, answer);
 }
 
+static void execute_unless_changed(struct kv *kv, struct transaction *transaction,
+                                   struct buffer *answer)
+{
+    /* An older server rejects the whole transaction if it cannot decode one part. */
+    if (!kv_knows(kv, transaction->level, answer))
+        return;
+    const char *error = kv_quota_error(&kv->quota);
+    if (error != NULL && is_refused_by_quota(kv, transaction->data, transaction->size)) {
+        value_error(answer, "%s", error);
+        return;
+    }
+    enum kv_watch_verdict verdict = judge_keys(kv, transaction);
+    if (verdict == KV_WATCH_CHANGED)
+        value_null_array(answer);
+    else if (verdict == KV_WATCH_UNKNOWN)
+        value_error(answer, KV_WATCH_UNSURE);
+    else
+        execute_atomically(kv, transaction, answer);
+}
+
 void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct buffer *answer)
 {
     struct transaction transaction;
@@ -580,19 +601,25 @@ void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct b
         value_error(answer, "ERR the committed entry is not a valid transaction");
         return;
     }
-    /* An older server rejects the whole transaction if it cannot decode one part. */
-    if (!kv_knows(kv, transaction.level, answer))
-        return;
-    const char *error = kv_quota_error(&kv->quota);
-    if (error != NULL && is_refused_by_quota(kv, data, size)) {
-        value_error(answer, "%s", error);
+    execute_unless_changed(kv, &transaction, answer);
+}
+
+/* ---- transactions that only read ---- */
+
+bool kv_transaction_may_read(const struct kv_command_info *info,
+                             const struct kv_argument *arguments, u32 count)
+{
+    return !kv_command_is_logged(info, arguments, count) && (info->flags & KV_SCRIPTING) == 0 &&
+           info->command != KV_RAFT_TIME;
+}
+
+void kv_read_transaction(struct kv *kv, const u8 *data, size_t size, struct buffer *answer)
+{
+    struct transaction transaction;
+    if (!begin(&transaction, data, size) || transaction.writes || transaction.script != NULL) {
+        value_error(answer, "ERR the request is not a valid read-only transaction");
         return;
     }
-    enum kv_watch_verdict verdict = judge_keys(kv, &transaction);
-    if (verdict == KV_WATCH_CHANGED)
-        value_null_array(answer);
-    else if (verdict == KV_WATCH_UNKNOWN)
-        value_error(answer, KV_WATCH_UNSURE);
-    else
-        execute_atomically(kv, &transaction, answer);
+    transaction.needs_journal = false;
+    execute_unless_changed(kv, &transaction, answer);
 }

@@ -1,7 +1,7 @@
 /* kv_transaction.h - several commands as one: what WATCH, MULTI and EXEC make.
  *
- * A transaction is one write, so it is one log entry, and its commands are executed one behind the
- * other with nothing between them. As in Redis, one that fails (INCR of a word) has an error for an
+ * A transaction is one log entry, or one read if it only reads. Its commands are executed in order,
+ * with nothing between them. As in Redis, one that fails (INCR of a word) has an error for an
  * answer, and the others are executed. The answer is a list of theirs.
  *
  * Watched keys. KV_WATCH is a read that answers, as bytes, what each key was and when: whether it
@@ -49,6 +49,16 @@ static inline bool kv_transaction_takes(enum kv_command command)
 {
     return (kv_command_info(command)->flags & KV_NO_MULTI) == 0;
 }
+
+/* Whether a transaction of only such commands may be submitted as a read. Scripts and TIME take
+ * their clock from an entry. */
+bool kv_transaction_may_read(const struct kv_command_info *info,
+                             const struct kv_argument *arguments, u32 count);
+
+struct kv;
+
+/* As kv_execute_transaction, for a read. Refuses a transaction with a write or a script. */
+void kv_read_transaction(struct kv *kv, const u8 *data, size_t size, struct buffer *answer);
 
 /* Appends a command to those of a transaction; the arguments are borrowed. `user`: as for
  * kv_command_encode_of. Thread: any. */

@@ -3,6 +3,7 @@
 
 #include "common/clock.h"
 #include "server/clients/connection/transaction.h"
+#include "server/clients/requests/checks.h"
 #include "server/clients/requests/login.h"
 
 /* A further attempt fails only if the record of removals overflows again while it is in flight. */
@@ -14,14 +15,40 @@ static void take_barrier(struct completion *completion);
 static const struct continuation after_exec = {.resume = take_result, .relays = true};
 static const struct continuation after_barrier = {.resume = take_barrier, .relays = true};
 
-static struct submission encode(struct clients *clients, const struct buffer *watched,
-                                struct buffer *commands)
+bool exec_may_submit(struct clients *clients, struct connection *connection)
+{
+    struct transaction *transaction = connection->transaction;
+    bool refuses = dispatch_refuses(clients, connection, NULL);
+    if (transaction != NULL)
+        transaction->path = EXEC_WRITE;
+    if (transaction == NULL || transaction->needs_entry || refuses ||
+        clients->configuration.feature < FEATURE_DUE_KEYS)
+        return checks_may_take(clients, connection, TAKE_WRITE) &&
+               (refuses || checks_has_turn(clients, connection, LANE_LOG, REPLY_DATA));
+    /* The transaction carries the result of its WATCH, which a write waits for anyway. */
+    if (connection->input.has_watch && !checks_may_take(clients, connection, TAKE_ALONE))
+        return false;
+    bool is_logged = false;
+    if (!checks_may_read_transaction(clients, connection, &is_logged))
+        return false;
+    transaction->path = is_logged ? EXEC_LOGGED_READ : EXEC_READ;
+    return true;
+}
+
+static struct submission encode(struct clients *clients, enum exec_path path,
+                                const struct buffer *watched, struct buffer *commands)
 {
     kv_transaction_set_clock(commands, clock_wall_ns() / NS_PER_US);
+    u32 size = (u32)kv_transaction_size(watched, commands);
     u8 *to = NULL;
-    struct span body = submit_write_body(clients, (u32)kv_transaction_size(watched, commands), &to);
+    struct span body = path == EXEC_READ ? submit_read_body(clients, size, &to)
+                                         : submit_write_body(clients, size, &to);
     kv_transaction_encode(&clients->options.limits, watched, commands, to);
-    return (struct submission){.class = COMMAND_WRITE, .body = body, .reply_kind = REPLY_DATA};
+    clients->counters.logged_reads += path == EXEC_LOGGED_READ;
+    return (struct submission){.class = path == EXEC_READ ? COMMAND_READ : COMMAND_WRITE,
+                               .body = body,
+                               .reply_kind = REPLY_DATA,
+                               .logged_read = path == EXEC_LOGGED_READ};
 }
 
 void exec_submit(struct call *call, struct buffer *watched)
@@ -32,7 +59,8 @@ void exec_submit(struct call *call, struct buffer *watched)
         kv_watched_has_missing(watched)
             ? watched_keys_find(&call->clients->feeds.watched_keys, connection->id)
             : NULL;
-    struct submission submission = encode(call->clients, watched, &transaction->commands);
+    struct submission submission =
+        encode(call->clients, transaction->path, watched, &transaction->commands);
     if (watcher != NULL || transaction->database != connection->database ||
         connection->login.saved != NULL) {
         suspension_begin(connection);
@@ -44,6 +72,7 @@ void exec_submit(struct call *call, struct buffer *watched)
         return;
     watcher->attempts = 1;
     watcher->is_muted = connection_is_muted(connection);
+    watcher->only_reads = transaction->path != EXEC_WRITE;
     watcher->watched = *watched;
     watcher->commands = transaction->commands;
     *watched = transaction->commands = (struct buffer){0};
@@ -106,8 +135,9 @@ static void take_barrier(struct completion *completion)
         /* The keys that it reads were registered for the first attempt's slot. */
         if (completion->connection->tracked != NULL)
             tracking_note_unknown_keys(completion->connection);
-        submit_step(completion, watcher, encode(clients, &watcher->watched, &watcher->commands),
-                    &after_exec);
+        enum exec_path path = watcher->only_reads ? EXEC_READ : EXEC_WRITE;
+        submit_step(completion, watcher,
+                    encode(clients, path, &watcher->watched, &watcher->commands), &after_exec);
         return;
     }
     if (verdict == KV_WATCH_CHANGED)

@@ -105,6 +105,7 @@ static bool queue_machine(struct clients *clients, const struct connection *conn
                      kv_sort_as_read(info, arguments, count), arguments, count, &prepared);
     if ((info->flags & (KV_PUBLISHES | KV_SCRIPTING)) != 0 && transaction->counted_ns == 0)
         transaction->counted_ns = clients->now_ns;
+    transaction->needs_entry |= !kv_transaction_may_read(prepared.timed.info, arguments, count);
     transaction->has_budget |= prepared.origin.script.steps != 0;
     kv_transaction_add_from(&transaction->commands, limits, &prepared.origin,
                             prepared.timed.info->command, prepared.timed.arguments,
@@ -191,6 +192,7 @@ static void unwatch(const struct call *call)
 {
     struct watched watched = replies_take_watched(&call->connection->replies);
     buffer_deinit(&watched.keys);
+    call->connection->input.has_watch = false;
     struct watched_keys *table = &call->clients->feeds.watched_keys;
     struct key_watcher *watcher = watched_keys_find(table, call->connection->id);
     if (watcher != NULL && watcher->attempts == 0)

@@ -45,6 +45,7 @@ struct input {
     bool is_reset : 1;          /* the socket has failed, and has left the poller */
     bool has_effect : 1;        /* the latest pipeline has submitted a write or a message */
     bool has_message : 1;       /* it has published one that does not go through the log */
+    bool has_watch : 1;         /* a WATCH was submitted for the next transaction */
     bool had_effect : 1;      /* an earlier pipeline had one, and the client has not paused since */
     bool takes_turns : 1;     /* the client has sent more after it had all its replies */
     bool follows_silence : 1; /* the latest bytes may have been retransmitted */

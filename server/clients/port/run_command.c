@@ -2,6 +2,7 @@
  */
 #include "common/clock.h"
 #include "server/clients/commands/argument_limit.h"
+#include "server/clients/commands/exec_submission.h"
 #include "server/clients/connection/transaction.h"
 #include "server/clients/port/admission.h"
 #include "server/clients/requests/blocked.h"
@@ -90,9 +91,11 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
         blocking_begin(clients, connection, info, arguments, count, &form);
         return DISPATCH_DONE;
     }
-    if (info->command == KV_WATCH)
+    if (info->command == KV_WATCH) {
+        connection->input.has_watch = true;
         watched_keys_add(&clients->feeds.watched_keys, connection->id, connection->database,
                          arguments, count);
+    }
     struct prepared prepared;
     dispatch_prepare(clients, connection, connection->database, executed, arguments, count,
                      &prepared);
@@ -123,17 +126,16 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
 {
     bool is_logged = clients->options.publish_path == PUBLISH_LOG &&
                      (command->run == command_run_publish || command->run == command_run_spublish);
-    if (!checks_may_take(clients, connection,
-                         is_logged ? TAKE_WRITE : take_of(command, arguments, count)))
+    enum connection_take take = is_logged ? TAKE_WRITE : take_of(command, arguments, count);
+    if (command->run == command_run_exec ? !exec_may_submit(clients, connection)
+                                         : !checks_may_take(clients, connection, take))
         return DISPATCH_WAIT;
     if (is_logged && !dispatch_refuses(clients, connection, NULL) &&
         !checks_has_turn(clients, connection, LANE_LOG, REPLY_SHORT))
         return DISPATCH_WAIT;
     /* Administrative commands bypass flow control. */
-    bool is_exec = command->run == command_run_exec;
-    if ((is_exec || command->run == command_run_memory) &&
-        !dispatch_refuses(clients, connection, NULL) &&
-        !checks_has_turn(clients, connection, is_exec ? LANE_LOG : LANE_READS, REPLY_DATA))
+    if (command->run == command_run_memory && !dispatch_refuses(clients, connection, NULL) &&
+        !checks_has_turn(clients, connection, LANE_READS, REPLY_DATA))
         return DISPATCH_WAIT;
     connection->last_command = command->name;
     if (command->access.keys == PORT_KEYS_CHANNEL) {

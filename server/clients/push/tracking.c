@@ -3,6 +3,7 @@
 
 #include "common/memory.h"
 #include "server/kv/acl/kv_users.h"
+#include "server/kv/kv_transaction.h"
 #include "server/kv/types/kv_sort_arguments.h"
 
 static struct tracked_client *client_of(struct tracker *tracker)
@@ -227,7 +228,8 @@ void tracking_submit(struct connection *connection, struct command *command)
     /* A stale server may not apply the write soon, and its clients have nothing cached. */
     if (command->class == COMMAND_WRITE && !command->logged_read && !table->is_stale)
         command->by_own_log = true;
-    if (connection->transaction != NULL && command->class != COMMAND_WRITE)
+    if (connection->transaction != NULL && command->class != COMMAND_WRITE &&
+        !kv_transaction_is(command->body.data, command->body.size))
         return; /* the keys are for EXEC */
     for (size_t at = 0; at < client->keys.size;) {
         const u8 *entry = client->keys.data + at;

@@ -22,6 +22,7 @@ struct key_watcher {
     struct buffer commands;
     u32 attempts; /* 0: none is in flight */
     bool is_muted;
+    bool only_reads;
 };
 
 /* All zeros but `history` is the initial state. */

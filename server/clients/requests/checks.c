@@ -95,6 +95,14 @@ bool checks_has_turn(struct clients *clients, struct connection *connection, enu
     return false;
 }
 
+bool checks_may_read_transaction(struct clients *clients, struct connection *connection,
+                                 bool *is_logged)
+{
+    *is_logged = false;
+    return may_take_read(clients, connection, UINT32_MAX, is_logged) &&
+           checks_has_turn(clients, connection, *is_logged ? LANE_LOG : LANE_READS, REPLY_DATA);
+}
+
 /* The connection's own writes may still be in flight. */
 static u32 string_bytes_max(const struct clients *clients, const struct connection *connection)
 {

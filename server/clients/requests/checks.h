@@ -18,5 +18,8 @@ bool checks_has_turn(struct clients *clients, struct connection *connection, enu
  * turn only to begin. */
 bool checks_may_submit(struct clients *clients, struct connection *connection, bool blocks,
                        struct submission *submission);
+/* Both, for a transaction that only reads. Stores whether it becomes a logged read. */
+bool checks_may_read_transaction(struct clients *clients, struct connection *connection,
+                                 bool *is_logged);
 
 #endif

@@ -116,10 +116,15 @@ struct span submit_write_body(struct clients *clients, u32 size, u8 **to)
     return (struct span){record.block, *to, size};
 }
 
+struct span submit_read_body(struct clients *clients, u32 size, u8 **to)
+{
+    return chunk_take(&clients->batch.reads, size, READS_SIZE, to);
+}
+
 struct span submit_probe_body(struct clients *clients)
 {
     u8 *to = NULL;
-    struct span body = chunk_take(&clients->batch.reads, 1, READS_SIZE, &to);
+    struct span body = submit_read_body(clients, 1, &to);
     *to = KV_USERS_PROBE;
     return body;
 }
@@ -132,7 +137,7 @@ struct span dispatch_encode(struct clients *clients, const struct prepared *prep
     struct span body =
         prepared->logged_read || kv_command_is_logged(timed->info, timed->arguments, timed->count)
             ? submit_write_body(clients, size, &to)
-            : chunk_take(&clients->batch.reads, size, READS_SIZE, &to);
+            : submit_read_body(clients, size, &to);
     kv_origin_encode(&clients->options.limits, &prepared->origin, timed->info->command,
                      timed->arguments, timed->count, to);
     return body;
@@ -262,7 +267,7 @@ static struct command *revive_read(struct clients *clients, struct connection *c
     struct span body = {0};
     if (slot->size > 0) {
         u8 *to = NULL;
-        body = chunk_take(&clients->batch.reads, (u32)slot->size, READS_SIZE, &to);
+        body = submit_read_body(clients, (u32)slot->size, &to);
         memcpy(to, slot->bytes, slot->size);
     }
     struct command *read = command_add(&clients->batch.block, COMMAND_READ, body, &clients->sink);

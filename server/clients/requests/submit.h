@@ -26,6 +26,8 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
 struct span dispatch_encode(struct clients *clients, const struct prepared *prepared);
 /* The body of a write, to be filled in at `*to`. Room for a record header precedes it. */
 struct span submit_write_body(struct clients *clients, u32 size, u8 **to);
+/* The same for an unlogged read, without that room. */
+struct span submit_read_body(struct clients *clients, u32 size, u8 **to);
 /* The body of a read that returns the version of the leader's user table. */
 struct span submit_probe_body(struct clients *clients);
 

@@ -96,12 +96,51 @@ class Transactions(Case):
                                  [["+OK", "+OK"], "1"] if executes else [None, None], changes)
 
     def test_a_repeated_transaction_leaves_no_stale_cache(self):
-        cache, other = Cache(self, self.cluster_.followers()[0]), Wire(self, self.leader)
-        cache("WATCH job")
-        other(*CHURN)
-        cache.pipeline("MULTI", "GET price", "EXEC")
-        other("SET price 2")
-        self.assertIn(None, cache.sync())
+        for more in [], ["SET done 1"]:
+            cache, other = Cache(self, self.cluster_.followers()[0]), Wire(self, self.leader)
+            cache("WATCH job")
+            other(*CHURN)
+            self.assertIsInstance(cache.pipeline("MULTI", "GET price", *more, "EXEC")[-1], list)
+            other("SET price 2")
+            self.assertIn(None, cache.sync())
+
+    def entries_of(self, wire, *commands):
+        """How many of 20 such transactions go through the log, and the last one's reply."""
+        before = self.leader.info()["raft_last_index"]
+        replies = wire.pipeline(*("MULTI", *commands, "EXEC") * 20)
+        return (self.leader.info()["raft_last_index"] - before) // 20 * 20, replies[-1]
+
+    def test_one_that_only_reads_makes_no_entry(self):
+        Wire(self, self.leader).pipeline("SET k v", "RPUSH l 2 1", "SELECT 1", "SET k w")
+        for server in self.leader, self.cluster_.followers()[0]:
+            wire = Wire(self, server)
+            self.assertEqual(self.entries_of(wire, "GET k", "LLEN k", "SORT l", "PING"),
+                             (0, ["v", wire("LLEN k"), ["1", "2"], "+PONG"]))
+            self.assertEqual(self.entries_of(wire), (0, []))
+            self.assertEqual(self.entries_of(wire, "SELECT 1", "GET k"), (0, ["+OK", "w"]))
+            self.assertEqual(wire("GET k"), "w")
+            for command in "TIME", "PUBLISH c m", ("EVAL_RO", "return 1", 0), "DEL none":
+                self.assertEqual(self.entries_of(wire, "GET k", command)[0], 20, command)
+
+    def test_one_that_only_reads_keeps_its_place_in_a_pipeline(self):
+        for server in self.leader, self.cluster_.followers()[0]:
+            key, read = server.number, ("MULTI", ("GET", server.number), "EXEC")
+            replies = Wire(self, server).pipeline(*(("INCR", key), *read, *read) * 200)
+            self.assertEqual([replies[3::7], replies[6::7]], [[[str(n)] for n in range(1, 201)]] * 2)
+
+    def test_one_that_only_reads_is_watched_and_tracked(self):
+        other = Wire(self, self.leader)
+        for server in self.leader, self.cluster_.followers()[0]:
+            cache, read = Cache(self, server), ("MULTI", "GET k", "EXEC")
+            other("SET k 1")
+            self.assertEqual(cache.pipeline("WATCH k", *read)[-1], ["1"])
+            other("SET k 2")
+            self.assertEqual(cache.sync(), [["k"]])
+            self.assertEqual(cache.pipeline("WATCH k", "SET k 3", *read)[-1], "_")
+            cache.pipeline("SET k 4 PX 100", "WATCH k")
+            existed = other("EXISTS k")
+            wait_until("the key has expired", lambda: other("EXISTS k") == 0)
+            self.assertIn(cache.pipeline(*read)[-1], ["_"] if existed else ["_", ["_"]])
 
     def test_keys_is_atomic_in_a_large_database(self):
         wire = Wire(self, self.cluster_.followers()[0])

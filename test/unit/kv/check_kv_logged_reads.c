@@ -1,4 +1,5 @@
 /* check_kv_logged_reads.c - a store that executes a logged read equals one that skips it. */
+#include "server/kv/kv_transaction.h"
 #include "test/unit/support/kv_snapshot_unit.h"
 
 static struct machine *executing;
@@ -118,6 +119,38 @@ START_TEST(apply__no_read_changes_the_replicated_state)
     }
     executing->ops->destroy(executing);
     skipping->ops->destroy(skipping);
+}
+END_TEST
+
+/* Reads a transaction of GET and this command. Returns the first byte of the reply. */
+static u8 read_transaction_with(enum kv_command command, u32 count)
+{
+    static const struct kv_limits ample = {KIB, MIB, MIB};
+    static const struct kv_origin origin = {.extended = true, .script = {KIB, MIB, MIB, MIB}};
+    static const struct kv_argument words[] = {{(const u8 *)"return 1", 8}, {(const u8 *)"0", 1}};
+    const struct buffer watched = {0};
+    struct buffer commands = {0};
+    struct buffer reply = {0};
+    u8 body[512];
+    kv_transaction_add(&commands, &ample, KV_GET, words, 1);
+    kv_transaction_add_from(&commands, &ample, &origin, command, words, count);
+    kv_transaction_encode(&ample, &watched, &commands, body);
+    executing->ops->read(executing, &context, body, kv_transaction_size(&watched, &commands),
+                         &reply);
+    u8 first = reply.data[0];
+    buffer_deinit(&commands);
+    buffer_deinit(&reply);
+    return first;
+}
+
+START_TEST(read__refuses_a_transaction_that_could_write)
+{
+    executing = kv_create();
+    ck_assert_int_eq(read_transaction_with(KV_SUNION, 2), '*');
+    ck_assert_int_eq(read_transaction_with(KV_SET, 2), '-');
+    ck_assert_int_eq(read_transaction_with(KV_EVAL_RO, 2), '-');
+    ck_assert_uint_eq(kv_key_count(executing), 0);
+    executing->ops->destroy(executing);
 }
 END_TEST
 

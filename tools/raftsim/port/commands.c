@@ -130,6 +130,16 @@ struct request *send_exec(struct request *multi)
     return exec;
 }
 
+struct request *send_reading_transaction(struct actor *actor, u8 key, u32 count)
+{
+    struct request *multi = send_multi(actor);
+    for (u32 i = 0; i < count; i++)
+        (void)send_get(actor, (u8)((key + i) % SMALL_REGISTERS));
+    struct request *exec = send_exec(multi);
+    exec->kind = REQUEST_READ_EXEC;
+    return exec;
+}
+
 static u8 small_key(struct actor *actor)
 {
     return (u8)draw(actor, 0, SMALL_REGISTERS - 1);
@@ -148,6 +158,11 @@ static void send_transaction(struct actor *actor)
         u32 number = actor->client.socket.number;
         (void)request_send(actor, REQUEST_OK, 0, "WATCH w%u", number);
         guard = request_send(actor, REQUEST_TOUCH, 0, "SET w%u $", number);
+    }
+    if (draw(actor, 0, 2) == 0) {
+        u8 key = small_key(actor);
+        send_reading_transaction(actor, key, (u32)draw(actor, 1, 4))->guard = guard;
+        return;
     }
     struct request *multi = send_multi(actor);
     (void)send_set(actor, small_key(actor), small_size(actor));
@@ -216,7 +231,7 @@ void send_mixed(struct actor *actor)
         (void)send_publish(actor, TOPIC_SMALL, small_size(actor));
     else if (dice < 77)
         (void)send_event(actor);
-    else if (dice < 82)
+    else if (dice < 84)
         send_transaction(actor);
     else
         send_rare(actor);

@@ -31,6 +31,8 @@ void send_select(struct actor *actor, u8 database);
  * those must carry its token. */
 struct request *send_multi(struct actor *actor);
 struct request *send_exec(struct request *multi);
+/* A transaction that reads so many small registers, from `key` on. */
+struct request *send_reading_transaction(struct actor *actor, u8 key, u32 count);
 
 /* One small command of any kind, or a few that belong together. */
 void send_mixed(struct actor *actor);

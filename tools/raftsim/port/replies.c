@@ -23,7 +23,7 @@ static bool is_caused_by_state(const struct request *request, const struct resp_
     const struct cluster *cluster = workload->ports->cluster;
     u64 since_ns =
         request->created_ns - u64_min(request->created_ns, actor_patience_ns(request->actor));
-    if (resp_begins(error, "EXECABORT") && request->kind == REQUEST_EXEC) {
+    if (resp_begins(error, "EXECABORT") && request->first != NULL) {
         if (request->guard != NULL && request->actor->has_had_error) /* its WATCH may have failed */
             return true;
         for (const struct request *each = request->first; each != request; each = each->next) {
@@ -221,6 +221,28 @@ static bool take_read(struct request *request, const struct resp_value *value)
     return true;
 }
 
+/* The first pass moves the connection's position to the newest value. So the second fails unless
+ * all values were current at one index. */
+static bool take_reading_transaction(struct request *exec, struct resp_cursor reply)
+{
+    struct resp_value head = resp_next(&reply);
+    bool must_abort = exec->guard != NULL && exec->guard->index != 0;
+    if (must_abort || head.is_null)
+        return must_abort && head.is_null;
+    bool fits = head.type == '*';
+    for (u32 pass = 0; pass < 2; pass++) {
+        struct resp_cursor values = reply;
+        for (struct request *get = exec->first; fits && get != exec; get = get->next) {
+            const struct resp_value value = resp_next(&values);
+            get->may_be_local = false;
+            get->floor = exec->floor;
+            fits = take_read(get, &value);
+        }
+        fits = fits && values.at == values.end;
+    }
+    return fits;
+}
+
 static bool take_timeout(struct request *request)
 {
     const struct actor *actor = request->actor;
@@ -286,6 +308,8 @@ static bool take_success(struct request *request, struct resp_cursor reply)
         return value.type == ':' || is_ok(&value);
     case REQUEST_GET:
         return take_read(request, &value);
+    case REQUEST_READ_EXEC:
+        return take_reading_transaction(request, reply);
     case REQUEST_POP:
         return value.is_null ? take_timeout(request) : take_write(request, &reply);
     case REQUEST_SET:

@@ -178,7 +178,10 @@ static void read_locally(struct actor *actor)
     for (u64 count = kind <= 4 ? 3 : 1; count > 0; count--) {
         if (kind <= 3 || !actor->is_readonly)
             send_read_mode(actor, !actor->is_readonly);
-        (void)send_get(actor, 0);
+        if (kind >= 13)
+            (void)send_reading_transaction(actor, 0, 1);
+        else
+            (void)send_get(actor, 0);
     }
 }
 
@@ -354,7 +357,10 @@ static void fill_cache(struct actor *actor)
             continue;
         if (actor->opts_in)
             (void)send_ok(actor, "CLIENT CACHING yes");
-        (void)send_get(actor, key);
+        if (kind == 2)
+            (void)send_reading_transaction(actor, key, 1);
+        else
+            (void)send_get(actor, key);
     }
 }
 

@@ -111,7 +111,7 @@ static void check_cut(const struct actor *actor)
         first = first->next;
     if (first == NULL || first->kind == REQUEST_POP)
         return;
-    if (first->end <= actor->drained_input || first->exec != NULL || first->kind == REQUEST_EXEC)
+    if (first->end <= actor->drained_input || first->exec != NULL || first->first != NULL)
         actor_fail(actor, first, "port: a drain cuts where no input waits",
                    "the connection was cut inside a pipeline or a transaction");
 }

@@ -49,6 +49,7 @@ enum request_kind {
     REQUEST_SUBSCRIBE,
     REQUEST_UNSUBSCRIBE,
     REQUEST_EXEC,
+    REQUEST_READ_EXEC, /* of a transaction that has only GETs */
     REQUEST_KILL,
     REQUEST_CREATE_USER,
     REQUEST_REVOKE_USER
