@@ -253,6 +253,10 @@ static struct model_answer eval(struct model *model, const struct model_call *ca
         return model_number(100 * MODEL_NEWS_SUBSCRIBERS + 10);
     if (is_script(call, MODEL_SCRIPT_DUE_KEYS) || is_script(call, MODEL_SCRIPT_DUE_FIELDS))
         return eval_backlog(model, call, is_script(call, MODEL_SCRIPT_DUE_FIELDS));
+    if (is_script(call, MODEL_SCRIPT_STRINGS))
+        return model_number((i64)model_argument(call, 2));
+    if (is_script(call, MODEL_SCRIPT_CONSTANTS))
+        return model_number((i64)u64_min(model_argument(call, 2), MODEL_CONSTANTS));
     if (is_script(call, MODEL_SCRIPT_PACK))
         return eval_pack(model, call);
     if (is_script(call, MODEL_SCRIPT_USAGE))
@@ -359,7 +363,8 @@ struct model_answer model_read(struct model *model, const struct machine_context
                                const u8 *command, size_t size)
 {
     model->now = *context;
-    return execute(model, command, size);
+    return kv_transaction_is(command, size) ? model_apply(model, command, size)
+                                            : execute(model, command, size);
 }
 
 /* ---- servers' replies ---- */

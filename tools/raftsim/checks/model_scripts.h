@@ -16,10 +16,25 @@ enum model_script {
     MODEL_SCRIPT_PERMISSIONS, /* the only one that runs as the client's user */
     MODEL_SCRIPT_PUBLISH,     /* the only one whose entry carries subscriber counts */
     MODEL_SCRIPT_DUE_KEYS,    /* use these two first in a transaction, and */
-    MODEL_SCRIPT_DUE_FIELDS   /* before a command that the quota can refuse */
+    MODEL_SCRIPT_DUE_FIELDS,  /* before a command that the quota can refuse */
+    MODEL_SCRIPT_STRINGS,     /* grows Lua's string table while it runs */
+    MODEL_SCRIPT_CONSTANTS    /* grows it while it is compiled too */
 };
 
 enum { MODEL_SCRIPT_STEPS = 10000, MODEL_NEWS_SUBSCRIBERS = 3 };
+
+/* clang-format off */
+/* The octal numbers from '000' to '577', as the elements of a Lua table. */
+#define MODEL_WORDS_8(p) "'" p "0','" p "1','" p "2','" p "3','" p "4','" p "5','" p "6','" p "7',"
+#define MODEL_WORDS_64(p) \
+    MODEL_WORDS_8(p "0") MODEL_WORDS_8(p "1") MODEL_WORDS_8(p "2") MODEL_WORDS_8(p "3") \
+    MODEL_WORDS_8(p "4") MODEL_WORDS_8(p "5") MODEL_WORDS_8(p "6") MODEL_WORDS_8(p "7")
+#define MODEL_WORDS \
+    MODEL_WORDS_64("0") MODEL_WORDS_64("1") MODEL_WORDS_64("2") \
+    MODEL_WORDS_64("3") MODEL_WORDS_64("4") MODEL_WORDS_64("5")
+/* clang-format on */
+
+enum { MODEL_CONSTANTS = 384 };
 
 static inline struct kv_argument model_script_source(enum model_script script)
 {
@@ -50,6 +65,15 @@ static inline struct kv_argument model_script_source(enum model_script script)
             "for i = 1, ARGV[1] do redis.call('set', 'a' .. i, 1, ARGV[2], ARGV[3]) end",
         [MODEL_SCRIPT_DUE_FIELDS] = "for i = 1, ARGV[1] do redis.call('hsetex', 'a-' .. i % 4, "
                                     "ARGV[2], ARGV[3], 'fields', 1, 'a' .. i, 1) end",
+        /* A name that is built at run time finds a key only if the string table is intact. */
+        [MODEL_SCRIPT_STRINGS] =
+            "local set, n = {}, 0 for i = 1, ARGV[1] do set['s' .. i] = i end "
+            "for i = 1, ARGV[1] do n = n + (set['s' .. i] == i and 1 or 0) end "
+            "for k, v in pairs(string) do n = n + (string[k:upper():lower()] == v and 0 or 1) end "
+            "return n",
+        [MODEL_SCRIPT_CONSTANTS] =
+            "local set, n = {}, 0 for _, word in ipairs{" MODEL_WORDS "} do set[word] = 1 end "
+            "for i = 0, ARGV[1] - 1 do n = n + (set[('%03o'):format(i)] or 0) end return n",
         [MODEL_SCRIPT_PUBLISH] =
             "return 100 * redis.call('publish', 'news', 'x') + "
             "10 * redis.call('publish', 'unlisted', 'x') + redis.call('spublish', 'news', 'x')"};

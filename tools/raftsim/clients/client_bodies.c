@@ -69,7 +69,8 @@ static void prepare_script(struct command_line *line, enum model_script script)
     if (script == MODEL_SCRIPT_PUBLISH)
         add_audience(line);
     if (script == MODEL_SCRIPT_SCAN || script == MODEL_SCRIPT_DUE_KEYS ||
-        script == MODEL_SCRIPT_DUE_FIELDS)
+        script == MODEL_SCRIPT_DUE_FIELDS || script == MODEL_SCRIPT_STRINGS ||
+        script == MODEL_SCRIPT_CONSTANTS)
         line->origin.script = (struct kv_script_limits){KIB, MIB, KV_STEPS_LEAST, 16 * MIB};
 }
 
@@ -133,7 +134,7 @@ static struct span line_body(const struct kv_limits *limits, const struct client
     if (request->code == KV_NONE) {
         struct buffer commands;
         buffer_init(&commands);
-        for (const char *at = request->key + strlen("exec"); *at != '\0';) {
+        for (const char *at = request->key + strcspn(request->key, " "); *at != '\0';) {
             at = parse_line(at + 1, request->value, wall_ns, &line);
             set_budget(budget_seed(call), &line.origin);
             kv_transaction_add_from(&commands, limits, &line.origin, line.code, line.arguments,
@@ -240,7 +241,9 @@ static struct span fixed_body(const struct kv_limits *limits, const struct asked
 void client_classify(struct asked *request)
 {
     bool reads = request->op == CLIENT_GET || request->op == CLIENT_SCAN;
-    if (request->op == CLIENT_COMMAND && strncmp(request->key, "exec ", 5) != 0) {
+    if (request->op == CLIENT_COMMAND && strncmp(request->key, "view ", 5) == 0) {
+        reads = true;
+    } else if (request->op == CLIENT_COMMAND && strncmp(request->key, "exec ", 5) != 0) {
         const struct kv_command_info *info =
             kv_command_find((const u8 *)request->key, strcspn(request->key, " "));
         ASSERT(info != NULL);

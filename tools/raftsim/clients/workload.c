@@ -13,7 +13,8 @@
 enum { CLIENTS = 3, KEYS = 4, MEMBERS = 12, PIPELINE = 8, PADDING_MAX = 1500, SEQUENCE_MAX = 500 };
 enum { BITMAP_BYTES_MAX = 6000 };
 
-/* Commands are separated by ';'. Capital letters are placeholders:
+/* Commands are separated by ';'. "exec" is a transaction, and "view" one that is sent as a read.
+ * Capital letters are placeholders:
  *   K, L  two keys     V  a unique value      T  a TTL or size    R  the last revision read
  *   S     the session  O  another's session   U  a user
  *   N     the next sequence number            P  a recent one, to retry or acknowledge
@@ -42,6 +43,10 @@ static const char *const scripts[] = {
     "eval @0 1 K V;eval @1 1 L;mget K L",
     "watch K L;eval @2 2 K L;pttl L;exec raft.get K,raft.get L",
     "set K V pxat D;pttl K;get K",
+    "exec set K V,incr counter;view get K,get counter;view get counter,mget K L",
+    "set K V px T;watch K L;view raft.get K,pttl K,exists L;view get K",
+    "watch K;del K;view get K,get L",
+    "eval @12 0 T;eval @13 0 T;eval @13 0 T;eval @12 0 T",
     /* The keys job and twin6751 are in the same group of server/kv/kv_removals.h. */
     "watch job;set twin6751 V;del twin6751;exec set job V,del job",
     "watch job;set job V;eval @1 1 job;exec incr counter",
@@ -52,6 +57,7 @@ static const char *const scripts[] = {
 static const char *const collection_scripts[] = {
     "rpush log V;rpush log V;lrange log 0 -1",
     "raft.do S N rpush log V;raft.do S P rpush log V;llen log",
+    "rpush log V;view llen log,lrange log 0 -1,smembers set;view hgetall hash,llen jobs",
     "watch log;llen log;exec rpush log V,lrange log 0 -1",
     "lpush jobs V;lpush jobs V;rpoplpush jobs busy;lrange jobs 0 -1",
     "raft.do S N rpoplpush jobs busy;raft.do S P rpoplpush jobs busy;rpop busy",
