@@ -1,4 +1,5 @@
 """To be told: what clients publish is heard at every server, and who watches misses no change."""
+import random
 import signal
 import threading
 import time
@@ -8,6 +9,7 @@ import redis
 
 from beside_redis import BesideRedis, pack, read_value
 from cluster import CALM, PATIENCE, Case, wait_until
+from wire import Wire
 
 pytestmark = pytest.mark.extended
 
@@ -269,6 +271,33 @@ class Watched(Case):
                         del state[change[1]]
             self.assertEqual(len([key for key in state if key.startswith("k0:")]), 30000)
             self.assertEqual({k: v for k, v in state.items() if not k.startswith("k0:")}, wanted)
+
+    def test_idle_watches_get_just_their_changes(self):
+        one, rng = self.cluster(1, CALM).start()[1], random.Random(1)
+        writer, start = Wire(self, one), one.info()["raft_last_applied"]
+        names = ["".join(rng.choices("abc", k=rng.randint(0, 5))) for _ in range(60)]
+        watches = [(Wire(self, one), number % 2, prefix, []) for number, prefix in enumerate(names)]
+        for wire, database, prefix, _ in watches:
+            wire.pipeline(("SELECT", database), ("RAFT.WATCH", prefix, "FROM", start))
+        for number in range(300):
+            database, keys = rng.randint(0, 1), [rng.choice(names) + "x" + str(n) for n in range(rng.randint(1, 3))]
+            writer.pipeline(("SELECT", database), ("MSET", *(word for key in keys for word in (key, number))))
+            for _, own, prefix, expected in watches:
+                if own == database and (wanted := [key for key in keys if key.startswith(prefix)]):
+                    expected.append([["set", key, str(number)] for key in wanted])
+        writer("FLUSHALL")
+        for wire, _, prefix, expected in watches:
+            self.assertEqual([wire.read()[3] for _ in range(len(expected) + 1)], [*expected, [["flushall"]]], prefix)
+
+    def test_an_idle_watch_outlasts_the_history_and_a_large_entry(self):
+        one = self.cluster(1, CALM + "watch-history-bytes 1MiB\n").start()[1]
+        watcher, writer = Watcher(one, "quiet"), Wire(self, one)
+        watcher.state()
+        for _ in range(200):
+            writer("SET", "busy", "x" * 20000)
+        writer("EVAL", "for i = 1, 50000 do redis.call('set', 'other', i) end redis.call('set', 'quiet', 1)", 0)
+        self.assertEqual(watcher.changes(), [["set", "quiet", "1"]])
+        watcher.close()
 
     def test_who_is_too_slow_is_told_and_nobody_waits(self):
         one = self.cluster(1, CALM + "watch-history-bytes 1MiB\n").start()[1]
