@@ -6,7 +6,7 @@
 
 #include "load.h"
 
-enum { COMMANDS_MAX = 4, HEAD_SIZE = 96 };
+enum { COMMANDS_MAX = 32, HEAD_SIZE = 96 };
 static const char KEY_MARK[DIGITS + 1] = "__rand_int__";
 
 struct request {
