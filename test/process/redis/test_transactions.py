@@ -135,7 +135,7 @@ class Transactions(Case):
             other("SET k 1")
             self.assertEqual(cache.pipeline("WATCH k", *read)[-1], ["1"])
             other("SET k 2")
-            self.assertEqual(cache.sync(), [["k"]])
+            self.assertEqual((cache.sync(), cache.pipeline(*read)[-1]), ([["k"]], ["2"]))
             self.assertEqual(cache.pipeline("WATCH k", "SET k 3", *read)[-1], "_")
             cache.pipeline("SET k 4 PX 100", "WATCH k")
             existed = other("EXISTS k")
