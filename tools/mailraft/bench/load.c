@@ -18,7 +18,7 @@
  *   --wait-first  WAIT 1 precedes each WAITAOF. Otherwise a lone client awaits the SETs' replies
  *                 first, because its pipelined WAITAOF would stall.
  *   --series      also reports the rate and p99 of each whole second
- *   --command WORDS   an operation is this command, or up to four; __rand_int__ is the key's number
+ *   --command WORDS   an operation is this command, or up to 32; __rand_int__ is the key's number
  *   --receive WORDS   receivers repeat this blocking command, or send this SUBSCRIBE once. They
  * must get every job or message; a lone client without a pipeline waits for each.
  *   --expect TEXT     replies to the preceding --command or --receive begin with this text
