@@ -53,8 +53,6 @@ void clients_count(const struct clients *clients, u32 *connections, u32 *connect
 const char *clients_listening(const struct clients *clients);
 /* The bytes that are charged to clients-memory-bytes. Thread: any. */
 u64 clients_memory(const struct clients *clients);
-/* Whether the replicated ACL rejects requirepass. Thread: any. */
-bool clients_password_differs(const struct clients *clients);
 
 /* From now on SLOWLOG has these bounds. Thread: any. */
 void clients_bound_slow_log(struct clients *clients, const struct slow_log_bounds *bounds);

@@ -92,11 +92,6 @@ u64 clients_memory(const struct clients *clients)
     return clients->account.memory;
 }
 
-bool clients_password_differs(const struct clients *clients)
-{
-    return clients->users.password_differs;
-}
-
 void clients_bound_slow_log(struct clients *clients, const struct slow_log_bounds *bounds)
 {
     slow_log_bound(&clients->slow_log, bounds);

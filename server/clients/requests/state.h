@@ -102,15 +102,13 @@ struct drain_state {
 
 /* login.c, revocation.c and users.c */
 struct users_state {
-    _Atomic bool is_protected;     /* clients_protect */
-    bool were_current;             /* at some time since the start (login.h) */
-    u64 outdated_until;            /* known to be outdated while access.changes is lower */
-    _Atomic bool password_differs; /* requirepass is not the password in the log */
-    u32 differing;                 /* `user` lines that the log contradicts */
-    u64 seed_ns;                   /* when requirepass may next be submitted */
-    u64 checked_ns;                /* the table had all changes that completed before then */
-    u64 asked_ns;                  /* when the latest background check was submitted; 0: never */
-    struct command_sink sink;      /* of those checks */
+    _Atomic bool is_protected; /* clients_protect */
+    bool were_current;         /* at some time since the start (login.h) */
+    u64 outdated_until;        /* known to be outdated while access.changes is lower */
+    u64 seed_ns;               /* when requirepass may next be submitted */
+    u64 checked_ns;            /* the table had all changes that completed before then */
+    u64 asked_ns;              /* when the latest background check was submitted; 0: never */
+    struct command_sink sink;  /* of those checks */
 };
 
 /* Rate limits for log lines. */
