@@ -168,6 +168,9 @@ MISTAKES = {
                               [("rules.c", TRUST, "    server->trust_leader_until_ms = UINT64_MAX;\n")]),
     "ignores-the-log": Mistake("per-state-stale-log", "longer log",
                                [("rules.c", " && is_up_to_date(&server->storage, request)", "")]),
+    "compares-only-lengths": Mistake("dispatch-stale-log", "ends in a later term", [
+        ("rules.c", " && is_up_to_date(&server->storage, request)",
+         " && request->last_log_index >= server->storage.last_index")]),
     "needs-a-free-vote": Mistake("per-state-no-promise", "was not elected", [
         ("rules.c", "agrees = !has_leader", "agrees = server->storage.voted_for == NOBODY && !has_leader")]),
     "records-a-vote": Mistake("dispatch-no-promise", "voted for server", [
@@ -186,6 +189,12 @@ MISTAKES = {
         ("per_state.c", "            case INPUT_REQUEST_VOTE: /* it may still vote */\n", ""),
         ("per_state.c", "            case INPUT_PRE_VOTE: /* from a rival */\n",
          "case INPUT_REQUEST_VOTE: refuse(server, message); break; case INPUT_PRE_VOTE:\n")]),
+    "loop-candidate-refuses": Mistake("per-state-lost-election", "started no election, although candidate", [
+        ("per_state.c", ANSWER + "            case INPUT_APPEND_REPLY: /* a late",
+         LEADER_REFUSES + "            case INPUT_APPEND_REPLY: /* a late")]),
+    "loop-counts-votes": Mistake("per-state-minority", "only 2 of 5 servers granted", [
+        ("per_state.c", "            case INPUT_VOTE_REPLY:\n            case INPUT_APPEND_REPLY:\n",
+         "case INPUT_VOTE_REPLY: count_vote(&pre_votes, message); break; case INPUT_APPEND_REPLY:\n")]),
     "loop-ignores-rivals": Mistake("per-state-no-promise", "was not elected", [
         ("per_state.c", "/* from a rival */\n                answer_pre_vote(server, message);", "")]),
     "handler-leader-grants": Mistake("dispatch-rejoin", "server 1 is the leader",
@@ -198,6 +207,8 @@ MISTAKES = {
         ("dispatch.c", "static uint64_t heartbeat", "static struct votes old;\nstatic uint64_t heartbeat"),
         ("dispatch.c", "count_vote(&votes, message); /* start", "count_vote(&old, message); votes = old;"
          " votes.granted[server->id] = true; /* start")]),
+    "handler-mixes-the-tallies": Mistake("dispatch-minority", "2 of 5 votes and one pre-vote", [
+        ("dispatch.c", "if (state != CANDIDATE)", "if (state != CANDIDATE && state != PRE_CANDIDATE)")]),
     "handler-forgets-one-server": Mistake("dispatch-one-server", "no leader", [
         ("dispatch.c", SINGLE + "        if (is_elected(server, &votes))", "        if (false)")]),
 }

@@ -51,6 +51,34 @@ def barrier(condition):
 """)
 
 
+def matched_by(*fields):
+    """Takes an entry for the proposed one if these fields of the two requests are equal."""
+    def picked(name):
+        return f"[{name}[field] for field in {fields}]"
+    return [("= term, request_id", f"= {picked('request')}, request_id"),
+            ("if proposed_term == term:", f"if command and proposed_term == {picked('command')}:")]
+
+
+def replies_after_restore(op):
+    """Takes a request for executed if a snapshot covers its index."""
+    return subclass(f"""
+    requests = {{}}
+
+    def on_request(self, request_id, request):
+        self.requests[request_id] = request
+        super().on_request(request_id, request)
+
+    def on_restore(self, index, state):
+        super().on_restore(index, state)
+        for covered in [one for one in self.waiting if one <= index]:
+            request_id = self.waiting.pop(covered)[1]
+            request = self.requests[request_id]
+            if request["op"] == "{op}":
+                value = self.values.get(request["key"], "")
+                self.reply(request_id, value if request["op"] == "get" else len(value))
+""")
+
+
 ANY_TERM = ("if proposed_term == term:", "if True:")
 NO_TABLE = ('if request["seq"] > last_seq:', "if True:")
 EARLY_REPLY = subclass("""
@@ -65,6 +93,7 @@ EARLY_REPLY = subclass("""
 VARIATIONS = {
     "reference": [],
     "any-server-answers-retries": [EARLY_REPLY],
+    "matches-client-and-seq": matched_by("client", "seq"),
     "barrier-reads": [barrier("place == (index, term)")],
     "abandons-at-step-down": [ANY_TERM, subclass("""
     def on_role(self, term, is_leader):
@@ -134,6 +163,11 @@ MISTAKES = {
                                        [('request["key"], request["client"]', 'request["key"], ""')]),
     "result-recomputed": Mistake("lost-reply", "correct results", "but [b1] ends at 8",
                                  [("        return result\n", "        return len(self.values[key])\n")]),
+    "retry-known-by-its-text": Mistake("lost-reply", "correct results", "but [b1] of seq 1 ends at 8", [
+        (NO_TABLE[0], 'if request["value"] not in self.values.get(key, ""):')]),
+    "entry-matched-by-client": Mistake("overwritten", "reply after commit", "overwritten by an entry of term 3",
+                                       matched_by("client")),
+    "entry-matched-by-content": Mistake("deposed-read", "fresh reads", "overwritten", matched_by("op", "key", "value")),
     "reply-for-an-overwritten-entry": Mistake("overwritten", "reply after commit",
                                               "index 2 in term 1, overwritten by an entry of term 2", [ANY_TERM]),
     "only-no-ops-overwrite": Mistake("overwritten", "reply after commit", "applying index 3 of term 2",
@@ -149,6 +183,13 @@ MISTAKES = {
     "new-leader-reads": Mistake("lagging-read", "fresh reads", "has applied 1 of 2", [local_read("self.role[1]")]),
     "read-after-any-entry": Mistake("deposed-read", "fresh reads", "believes that it leads", [barrier("True")]),
     "read-after-any-term": Mistake("deposed-read", "fresh reads", "overwritten", [barrier("place[0] == index")]),
+    "read-after-an-earlier-get": Mistake("deposed-read", "fresh reads", "believes that it leads", [
+        barrier("(index, term) in places"),
+        ("for read in self.reads:", "places = [one[0] for one in self.reads]\n        for read in self.reads:")]),
+    "append-assumed-in-a-snapshot": Mistake("snapshots", "reply after commit", "handling a restore frame",
+                                            [replies_after_restore("append")]),
+    "read-from-an-old-snapshot": Mistake("snapshots", "fresh reads", "handling a restore frame",
+                                         [replies_after_restore("get")]),
     "snapshot-forgets-the-table": Mistake("snapshot-retry", "exactly once", "only from this snapshot of server 1", [
         (', "last_append": self.last_append', ""), ('state["last_append"]', "{}")]),
     "restore-forgets-the-table": Mistake("snapshot-retry", "exactly once", "only from this snapshot",

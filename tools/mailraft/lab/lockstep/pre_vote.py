@@ -26,6 +26,15 @@ def expect_term(stage: Stage, term: int, reason: str) -> None:
             fail(server.number, "pre-vote", f"went from term {term} to {server.term}, although {reason}")
 
 
+def learn_term(stage: Stage, number: int, witness: int) -> None:
+    """A server that is behind asks for a pre-vote, and learns the newer term from the refusal."""
+    ask(stage, number)
+    stage.request(stage.take(number, witness))
+    if stage[number].term != stage[witness].term or stage[number].view.vote is not None:
+        fail(number, "newer term wins",
+             f"did not learn of term {stage[witness].term} from a refusal by server {witness}")
+
+
 def lead_for(stage: Stage, ms: int, peers: list[int]) -> None:
     """Server 1 leads these peers, and their clocks keep pace with its own."""
     end_ms = stage[1].clock_ms + ms
@@ -62,7 +71,8 @@ def rejoin(stage: Stage) -> None:
 
 
 def minority(stage: Stage) -> None:
-    """Count pre-votes as you count votes: each server once, and from an empty tally in each attempt."""
+    """Count pre-votes as you count votes: each server once, and from an empty tally in each attempt. Never add
+    votes and pre-votes together."""
     stage.begin()
     term = stage[1].term
     stage.say("servers 4 and 5 are cut off together; 5 grants 4 a pre-vote, which arrives twice")
@@ -77,6 +87,21 @@ def minority(stage: Stage) -> None:
     ask(stage, 4)
     stage.exchange(4, [3])
     expect_term(stage, term, "only 2 of 5 servers agreed in this attempt")
+    stage.say("server 4 becomes a candidate; the vote of 5 is delayed, and 3 learns only the term")
+    stage.lose_messages()
+    stage.campaign(4, [3, 5])
+    term = stage[4].term
+    stage.deliver(stage.take(4, 5))
+    vote = stage.take(5, 4)
+    stage.lose_messages()
+    learn_term(stage, 3, 4)
+    stage.say("server 4 times out; it gets a pre-vote from 3, and then the vote of 5")
+    ask(stage, 4)
+    stage.exchange(4, [3])
+    stage.deliver(vote)
+    if stage[4].leads:
+        fail(4, "pre-vote", f"leads term {term} with 2 of 5 votes and one pre-vote")
+    expect_term(stage, term, "only 2 of 5 servers granted a pre-vote")
 
 
 def stale_log(stage: Stage) -> None:
@@ -90,6 +115,22 @@ def stale_log(stage: Stage) -> None:
     ask(stage, 3)
     stage.exchange(3, [2])
     expect_term(stage, term, "server 2 has a longer log, and had to refuse the pre-vote")
+    stage.say("server 2 is elected, and appends two entries alone; server 3 is elected, and commits one with server 1")
+    stage.restart(1)
+    stage.elect(2, [1, 3])
+    stage.spread(2, [1, 3], "b")
+    stage.propose(2, "c")
+    stage.propose(2, "d")
+    stage.elect(3, [1])
+    stage.spread(3, [1], "e")
+    stage.say("server 3 is lost; server 2 steps down, and asks server 1")
+    stage.crash(3)
+    stage.depose(2, 1)
+    term = stage[1].term
+    stage.forget_leader([1])
+    ask(stage, 2)
+    stage.exchange(2, [1])
+    expect_term(stage, term, "the log of server 1 ends in a later term, so it had to refuse the pre-vote")
 
 
 def late_grant(stage: Stage) -> None:
@@ -131,7 +172,7 @@ def no_promise(stage: Stage) -> None:
 
 def lost_election(stage: Stage) -> None:
     """A pre-vote is not a vote, and it permits only one election. A candidate that times out asks for pre-votes
-    again."""
+    again. A candidate has voted for itself, but it still grants a pre-vote, which is about the next term."""
     stage.say("servers 2 and 3 grant server 1 a pre-vote; that of 3 arrives after the election has begun")
     stage.forget_leader([2, 3])
     ask(stage, 1)
@@ -139,6 +180,13 @@ def lost_election(stage: Stage) -> None:
     stage.deliver(stage.take(2, 1) + stage.take(3, 1))
     if stage[1].term != 1:
         fail(1, "progress", f"is in term {stage[1].term} after a majority of pre-votes; it should campaign in term 1")
+    stage.say("server 2 votes for server 1, but the vote is lost; it times out, and asks candidate 1 for a pre-vote")
+    stage.deliver(stage.take(1, 2))
+    stage.lose_messages()
+    ask(stage, 2)
+    stage.request(stage.take(2, 1))
+    if stage[2].term != 2:
+        fail(2, "progress", "started no election, although candidate 1 has an equal log and knows no leader")
     stage.say("candidate 1 is cut off, and times out again and again")
     for _ in range(4):
         ask(stage, 1)
@@ -152,10 +200,7 @@ def missed_term(stage: Stage) -> None:
     stage.campaign(1, [3])
     requests = stage.take(1, 2)
     stage.say("server 2, which is a term behind, asks server 1 for a pre-vote")
-    ask(stage, 2)
-    stage.request(stage.take(2, 1))
-    if stage[2].term != stage[1].term or stage[2].view.vote is not None:
-        fail(2, "newer term wins", f"did not learn of term {stage[1].term} from a refusal by server 1")
+    learn_term(stage, 2, 1)
     stage.say("server 2 asks for pre-votes again, and then receives the vote request of server 1")
     ask(stage, 2)
     stage.lose_messages()

@@ -167,9 +167,13 @@ class Raft:
         """Gives a follower a new snapshot of the leader, if that is ahead of it."""
         if self.servers[number].applied < self.leader.applied:
             self.snapshot(self.leader.number)
-            self.step_down(number)
-            self.servers[number].saved = self.leader.saved
-            self.restore(self.servers[number])
+            self.send_snapshot(number)
+
+    def send_snapshot(self, number: int) -> None:
+        """Gives the leader's last snapshot to a server that has applied less."""
+        self.step_down(number)
+        self.servers[number].saved = self.leader.saved
+        self.restore(self.servers[number])
 
     def restore(self, server: Replica) -> None:
         server.restored = server.saved

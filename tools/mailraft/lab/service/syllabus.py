@@ -41,13 +41,15 @@ def new_leader(clients: Clients, raft: Raft) -> None:
 
 def lost_reply(clients: Clients, raft: Raft) -> None:
     """A client that gets no reply sends the same client and seq again. Remember each client's last append and its
-    result. A retry changes nothing, and gets the result of the first execution."""
+    result. A retry changes nothing, and gets the result of the first execution. An equal value is not a retry."""
     clients.say("an append is committed, but its reply is lost")
     clients.start("a", "append", "x", 1, loses_reply=True)
     raft.settle()
     clients.say("another client appends, and then the first one retries")
-    clients.do("b", "append", "x")
+    first = clients.do("b", "append", "x")
     clients.read_all()
+    clients.say("a client appends the same text again, with a new seq")
+    clients.complete(clients.history.begin("b", "append", "x", first.text))
 
 
 def twice_in_the_log(clients: Clients, raft: Raft) -> None:
@@ -89,9 +91,15 @@ def overwritten(clients: Clients, raft: Raft) -> None:
         clients.start(client, kind, "x", 1)
     raft.elect(2, keep=0)
     clients.say("server 2 commits other entries at the same indexes, and server 1 applies them")
-    clients.do("d", "append", "y")
+    first = clients.do("d", "append", "y")
     clients.do("e", "append", "y")
     raft.catch_up(1)
+    clients.say("server 2 proposes a client's next append, but server 3 commits a late copy of its first at that index")
+    clients.start("e", "append", "y", 2)
+    clients.start("d", "append", "y", 2)
+    raft.elect(3, keep=0)
+    clients.send(first, 3)
+    raft.settle(2)
 
 
 def reused_index(clients: Clients, raft: Raft) -> None:
@@ -114,13 +122,16 @@ def deposed_read(clients: Clients, raft: Raft) -> None:
     says. Reply to a get only after an entry is committed that you proposed after the get arrived."""
     clients.do("a", "append", "x")
     clients.do("a", "get", "x")
-    clients.say("server 1 is cut off; server 2 is elected, and commits an append")
+    clients.say("server 1 is cut off; server 2 is elected, and commits a get and an append")
     clients.start("c", "append", "y", 1)
+    clients.start("d", "get", "x", 1)
     raft.commit()
     raft.elect(2)
+    clients.do("a", "get", "x")
     clients.do("a", "append", "x")
-    clients.say("a client reads from server 1, which still believes that it leads")
+    clients.say("two clients read from server 1, which still believes that it leads")
     clients.start("b", "get", "x", 1)
+    clients.start("e", "get", "x", 1)
     raft.apply(1)
     clients.say("server 1 rejoins, and applies the entries of server 2")
     raft.catch_up(1)
@@ -137,7 +148,7 @@ def lagging_read(clients: Clients, raft: Raft) -> None:
 
 def snapshots(clients: Clients, raft: Raft) -> None:
     """A snapshot replaces all entries up to its index. After a restore, the service must behave as if it had applied
-    them."""
+    them. An index that a snapshot covers may have held another entry than the one that you proposed."""
     clients.do("a", "append", "x")
     raft.catch_up(3)
     clients.do("b", "append", "x")
@@ -148,6 +159,15 @@ def snapshots(clients: Clients, raft: Raft) -> None:
     clients.say("server 1 restarts from its snapshot, and applies the later entries again")
     raft.restart(1)
     clients.do("a", "append", "x")
+    clients.say("server 1 is cut off; server 2 is elected, takes a snapshot, and commits another append")
+    raft.elect(2)
+    clients.do("c", "append", "y")
+    raft.snapshot(2)
+    clients.do("c", "append", "x")
+    clients.say("server 1 proposes two requests, and is given the snapshot, which covers their indexes")
+    clients.start("a", "append", "x", 1)
+    clients.start("b", "get", "x", 1)
+    raft.send_snapshot(1)
 
 
 def snapshot_retry(clients: Clients, raft: Raft) -> None:
