@@ -617,8 +617,8 @@ enum error_code caller_connect(struct caller *caller, u64 timeout_ns, struct err
 
 enum error_code caller_wait(struct caller *caller, struct answer **answer, struct error *error)
 {
-    u64 heard_ns = clock_monotonic_ns();
     enum error_code code = caller_take(caller, answer, error);
+    u64 heard_ns = *answer == NULL ? clock_monotonic_ns() : 0;
     while (code == ERROR_NONE && *answer == NULL) {
         size_t before = caller->in.size;
         code = serve_until(caller, heard_ns + caller->timeout_ns, error);

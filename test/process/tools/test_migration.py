@@ -44,6 +44,27 @@ class Import(Migration):
         source.config_resetstat()
         self.assert_result(self.run_import(), 0, "20000 keys are equal, 0 differ")
         self.assertLess(source.info()["total_commands_processed"], 4.5 * 20000)
+        self.assertNotIn("cmdstat_exists", source.info("commandstats"))
+        ours = connect(self.one.port).info("commandstats")
+        self.assertLess(sum(row["calls"] for row in ours.values()), 1.2 * 20000)
+
+    def test_a_user_without_mset(self):
+        connect(self.redis_port).mset({f"k{i}": i for i in range(300)})
+        connect(self.one.port).execute_command("ACL SETUSER mover on >pw ~* +@all -mset")
+        mover = {**os.environ, "MAILRAFT_USER": "mover", "REDISCLI_AUTH": "pw"}
+        self.assert_result(self.run_import(env=mover), 0, "300 keys are equal, 0 differ")
+
+    def test_the_comparison_finds_changes_among_only_strings(self):
+        source, ours = connect(self.redis_port), connect(self.one.port)
+        source.mset({f"k{i}": "value" for i in range(300)})
+        changes = {"its contents differ": ["SET k7 other"], "5 in the source and 6 in the cluster": ["APPEND k7 s"],
+                   "its PTTL": ["EXPIRE k7 3600"], "it is missing": ["RENAME k7 extra"],
+                   "its type differs": ["DEL k7", "RPUSH k7 value"]}
+        for problem, lines in changes.items():
+            port = self.proxy(lambda lines=lines: [ours.execute_command(line) for line in lines])
+            self.assert_result(self.run_import(url=f"redis://127.0.0.1:{port}"), 65, "299 keys are equal, 1 differ",
+                               f'"k7": .*{problem}')
+        self.assert_result(self.run_import(), 0, 'only in the cluster: db 0, key "extra"')
 
     def test_other_keys_among_many_strings(self):
         source = connect(self.redis_port)

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "server/kv/kv_xxh3.h"
 #include "tools/raftctl/migrate/file_server.h"
 #include "tools/raftctl/migrate/import_follow.h"
 #include "tools/raftctl/migrate/import_plan.h"
@@ -113,21 +114,37 @@ static enum error_code copy_page(struct import *import, struct key_page *page, s
     return ERROR_NONE;
 }
 
+static u64 hash_name(const struct import *import, const struct key *key)
+{
+    return XXH3_64bits_withSeed(key->name.data, key->name.size, import->database);
+}
+
 static enum error_code compare_page(struct import *import, struct key_page *page,
                                     struct error *error)
 {
     enum error_code code = import_describe_source(import, page, error);
     if (code == ERROR_NONE)
         code = keys_compare(&import->source, &import->cluster, page->keys, page->count,
-                            import->retrying, COMPARE_COPIED, error);
+                            import->retrying, COMPARE_WRITTEN, error);
     for (u32 i = 0; i < page->count && code == ERROR_NONE; i++) {
         const struct key *key = &page->keys[i];
+        if (key->type != KEY_MISSING)
+            import->source_names += hash_name(import, key);
         if (key->problem[0] == '\0')
             import->equal += key->type != KEY_MISSING;
         else if (import->different++ < LISTED_MAX)
             import_print_key(import, "differs", key, key->problem);
     }
     return code;
+}
+
+static enum error_code sum_names_page(struct import *import, struct key_page *page,
+                                      struct error *error)
+{
+    (void)error;
+    for (u32 i = 0; i < page->count; i++)
+        import->cluster_names += hash_name(import, &page->keys[i]);
+    return ERROR_NONE;
 }
 
 static enum error_code find_extra_page(struct import *import, struct key_page *page,
@@ -154,6 +171,18 @@ static enum error_code run_extra_pass(struct import *import, struct error *error
     if (code == ERROR_NONE && import->extra > 0)
         printf("%" PRIu64 " keys exist only in the cluster; %s\n", import->extra, outcome);
     return code;
+}
+
+/* If the cluster has exactly the names that were compared, the source need not be asked again. */
+static enum error_code find_extra_after_copy(struct import *import, struct error *error)
+{
+    static const struct pass pass = {"scan", true, sum_names_page};
+    if (import->is_shard)
+        return ERROR_NONE;
+    enum error_code code = import_run_pass(import, &pass, error);
+    if (code != ERROR_NONE || import->cluster_names == import->source_names)
+        return code;
+    return run_extra_pass(import, error);
 }
 
 /* With --follow, evictions are changes like any other. */
@@ -209,6 +238,20 @@ static enum error_code rehearse(struct import *import, struct error *error)
     return code;
 }
 
+/* An MSET that lacks its last value writes nothing. A user who may not run it gets -NOPERM instead
+ * of -ERR. */
+static enum error_code probe_mset(struct import *import, void *context, struct error *error)
+{
+    (void)context;
+    const struct kv_argument words[] = {word_of("MSET"), word_of(""), word_of(""), word_of("")};
+    struct answer *reply = NULL;
+    endpoint_put(&import->cluster, words, ARRAY_LENGTH(words));
+    enum error_code code = endpoint_take_optional(&import->cluster, &reply, error);
+    import->writer.batches_strings = code == ERROR_NONE && strncmp(reply->text, "ERR ", 4) == 0;
+    answer_free(reply);
+    return code;
+}
+
 static enum error_code copy(struct import *import, struct error *error)
 {
     static const struct pass copying = {"copy", false, copy_page};
@@ -216,7 +259,9 @@ static enum error_code copy(struct import *import, struct error *error)
     if (import->url.socket_path == NULL)
         printf("Copying from %s. All writers must be stopped: later changes are not copied.\n",
                import->source.name);
-    enum error_code code = import_run_pass(import, &copying, error);
+    enum error_code code = import_retry(import, 0, probe_mset, NULL, error);
+    if (code == ERROR_NONE)
+        code = import_run_pass(import, &copying, error);
     if (code != ERROR_NONE)
         return error_add(error, "incomplete after %" PRIu64 " keys, run it again", import->copied);
     printf("copied %" PRIu64 " keys, %" PRIu64 " bytes\n", import->copied, import->bytes);
@@ -226,7 +271,7 @@ static enum error_code copy(struct import *import, struct error *error)
     if (code == ERROR_NONE)
         code = survey_confirm(&import->survey, &import->source, false, error);
     if (code == ERROR_NONE)
-        code = run_extra_pass(import, error);
+        code = find_extra_after_copy(import, error);
     if (code != ERROR_NONE)
         return error_add(error, "comparison");
     bool has_functions = import->functions.code != ERROR_NONE;

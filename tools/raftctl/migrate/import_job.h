@@ -72,6 +72,9 @@ struct import {
     u64 equal;
     u64 different;
     u64 extra; /* keys that only the cluster has */
+    /* Sums of the hashes of the keys' names and databases. */
+    u64 source_names;
+    u64 cluster_names;
 };
 
 void import_clear_progress(const struct import *import);

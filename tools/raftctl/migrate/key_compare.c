@@ -53,6 +53,8 @@ static enum error_code add_to_digest(void *context, struct key *key,
         double score = strtod((const char *)words[first++].data, NULL) + 0.0;
         memcpy(&hash, &score, sizeof(hash));
     }
+    if (key->type == KEY_STRING)
+        key->size = words[0].size;
     for (u32 i = first; i < count; i++)
         hash = XXH3_64bits_withSeed(words[i].data, words[i].size, hash);
     if (key->field_ttl_ms < 0) {
@@ -175,6 +177,11 @@ static void compare_expiry(struct key *key, const struct key *copy)
         key_set_problem(key, PTTL_DIFFERS, ttl_ms, copy_ttl_ms);
 }
 
+static bool covers_missing(enum comparison comparison)
+{
+    return comparison != COMPARE_COPIED && comparison != COMPARE_WRITTEN;
+}
+
 static int order_fields(const void *one, const void *other)
 {
     u64 a = ((const struct expiring_field *)one)->hash;
@@ -187,7 +194,7 @@ static void compare_fields(struct key *key, const struct key *copy, struct buffe
                            enum comparison comparison)
 {
     if (key->problem[0] != '\0' || key->expiring_fields + copy->expiring_fields == 0 ||
-        (key->type == KEY_MISSING && comparison == COMPARE_COPIED))
+        (key->type == KEY_MISSING && !covers_missing(comparison)))
         return;
     /* Where a whole key has expired, the TTLs of its fields say nothing. */
     i64 ttl_ms = key_ttl_ms(key->type != KEY_MISSING ? key : copy);
@@ -229,6 +236,34 @@ static enum error_code read_digests(struct endpoint *endpoint, struct key *keys,
     return code;
 }
 
+static bool are_readable_strings(const struct key *keys, u32 count)
+{
+    for (const struct key *key = keys; key < keys + count; key++) {
+        if (key->type != KEY_STRING || key->elements == 0 || key->problem[0] != '\0')
+            return false;
+    }
+    return true;
+}
+
+/* Strings that were just copied need no query for their type and size: their values show both. */
+static enum error_code read_copies(struct endpoint *copy, struct key *copies,
+                                   const struct key *keys, u32 count, bool one_by_one,
+                                   enum comparison comparison, const struct key_visitor *visitor,
+                                   struct error *error)
+{
+    enum error_code code;
+    if (comparison == COMPARE_WRITTEN && !one_by_one && are_readable_strings(keys, count)) {
+        code = keys_presume_strings(copy, copies, keys, count, error);
+        if (code == ERROR_NONE)
+            code = keys_read(copy, copies, count, false, visitor, error);
+        if (code != ERROR_NONE || are_readable_strings(copies, count))
+            return code;
+    }
+    code = keys_describe(copy, copies, count, error);
+    return code == ERROR_NONE ? read_digests(copy, copies, count, one_by_one, visitor, error)
+                              : code;
+}
+
 enum error_code keys_compare(struct endpoint *source, struct endpoint *copy, struct key *keys,
                              u32 count, bool one_by_one, enum comparison comparison,
                              struct error *error)
@@ -243,13 +278,11 @@ enum error_code keys_compare(struct endpoint *source, struct endpoint *copy, str
         copies[i].name = keys[i].problem[0] == '\0' ? keys[i].name : word_of("");
     enum error_code code = read_digests(source, keys, count, one_by_one, &visitor, error);
     if (code == ERROR_NONE)
-        code = keys_describe(copy, copies, count, error);
-    if (code == ERROR_NONE)
-        code = read_digests(copy, copies, count, one_by_one, &visitor, error);
+        code = read_copies(copy, copies, keys, count, one_by_one, comparison, &visitor, error);
     for (u32 i = 0; i < count && code == ERROR_NONE; i++) {
         compare(&keys[i], &copies[i]);
         compare_fields(&keys[i], &copies[i], &timings.fields, comparison);
-        if (comparison != COMPARE_COPIED)
+        if (covers_missing(comparison))
             compare_exactly(&keys[i], &copies[i], &timings.deliveries);
         if (comparison == COMPARE_RECENT)
             compare_expiry(&keys[i], &copies[i]);

@@ -8,10 +8,11 @@
 enum { TTL_TOLERANCE_MS = 30 * 1000 };
 
 enum comparison {
-    COMPARE_COPIED, /* the keys that the source has */
-    COMPARE_EXACT,  /* also those that it lacks, and the idle times of pending entries */
-    COMPARE_RECENT, /* also that no copy has expired, or will, before its original */
-    COMPARE_GROUPS  /* of streams, all that COMPARE_EXACT covers but their entries */
+    COMPARE_COPIED,  /* the keys that the source has */
+    COMPARE_WRITTEN, /* the same, for copies that were just written */
+    COMPARE_EXACT,   /* also those that it lacks, and the idle times of pending entries */
+    COMPARE_RECENT,  /* also that no copy has expired, or will, before its original */
+    COMPARE_GROUPS   /* of streams, all that COMPARE_EXACT covers but their entries */
 };
 
 /* `keys` are described at `source`. Sets the problem of each one that differs in `copy`. Errors: as

@@ -424,6 +424,25 @@ enum error_code keys_describe(struct endpoint *endpoint, struct key *keys, u32 c
     return code;
 }
 
+enum error_code keys_presume_strings(struct endpoint *endpoint, struct key *keys,
+                                     const struct key *originals, u32 count, struct error *error)
+{
+    enum error_code code = ERROR_NONE;
+    for (u32 i = 0; i < count; i++)
+        put_about(endpoint, "PTTL", &keys[i]);
+    for (u32 i = 0; i < count && code == ERROR_NONE; i++) {
+        struct answer *ttl = NULL;
+        code = endpoint_take(endpoint, &ttl, error);
+        begin_description(endpoint, &keys[i], ttl);
+        if (code == ERROR_NONE && ttl->kind == VALUE_INTEGER && ttl->integer >= -1) {
+            keys[i].type = KEY_STRING;
+            keys[i].size = originals[i].size;
+        }
+        answer_free(ttl);
+    }
+    return code;
+}
+
 /* ---- values ---- */
 
 /* The position in one key. */

@@ -84,6 +84,12 @@ void key_page_free(struct key_page *page);
 WARN_UNUSED enum error_code keys_describe(struct endpoint *endpoint, struct key *keys, u32 count,
                                           struct error *error);
 
+/* The same for keys that are presumably strings of the sizes of `originals`. It asks only for their
+ * TTLs. keys_read gives a key of another type a problem. */
+WARN_UNUSED enum error_code keys_presume_strings(struct endpoint *endpoint, struct key *keys,
+                                                 const struct key *originals, u32 count,
+                                                 struct error *error);
+
 /* Sets `*all` if one command shows that all these keys exist. Otherwise they may or may not. */
 WARN_UNUSED enum error_code keys_all_exist(struct endpoint *endpoint, const struct key *keys,
                                            u32 count, bool *all, struct error *error);

@@ -9,6 +9,7 @@
 enum {
     COMMAND_BYTES = 64 * 1024, /* of the elements in one command, unless a single one is larger */
     COMMAND_ARGUMENTS = 1000,
+    BATCH_STRINGS = 100,
     SEND_BYTES = 1024 * 1024,
     FRAMING_BYTES = 128 /* a command's name, header and options, at most */
 };
@@ -28,8 +29,22 @@ u64 key_writer_date_ms(const struct key_writer *writer, u64 date_ms, i64 ttl_ms)
     return converts ? writer->ttl_start_ms + (u64)ttl_ms : date_ms;
 }
 
+/* Call this before adding any other command, to keep the order. */
+static void put_strings(struct key_writer *writer)
+{
+    if (writer->string_count == 0)
+        return;
+    value_array(&writer->commands, (2U * writer->string_count) + 1);
+    value_string(&writer->commands, "MSET");
+    buffer_append(&writer->commands, writer->strings.data, writer->strings.size);
+    writer->command_count++;
+    buffer_clear(&writer->strings);
+    writer->string_count = 0;
+}
+
 void key_writer_put(struct key_writer *writer, const struct kv_argument *words, u32 count)
 {
+    put_strings(writer);
     command_encode(&writer->commands, words, count);
     writer->command_count++;
 }
@@ -70,6 +85,7 @@ void key_writer_delete(struct key_writer *writer, const struct key *key)
 
 enum error_code key_writer_flush(struct key_writer *writer, struct error *error)
 {
+    put_strings(writer);
     if (writer->command_count == 0)
         return ERROR_NONE;
     enum error_code code =
@@ -84,7 +100,9 @@ void key_writer_reset(struct key_writer *writer)
     buffer_deinit(&writer->commands);
     buffer_deinit(&writer->arguments);
     buffer_deinit(&writer->deferred);
+    buffer_deinit(&writer->strings);
     writer->command_count = writer->argument_count = writer->deferred_count = 0;
+    writer->string_count = 0;
 }
 
 static enum error_code flush_if_full(struct key_writer *writer, struct error *error)
@@ -108,6 +126,7 @@ static void put_gathered(struct key_writer *writer, const struct key *key)
     const struct kv_argument multi = word_of("MULTI");
     const struct kv_argument exec = word_of("EXEC");
     bool has_ttls = key->type == KEY_HASH && writer->deferred_count > 0;
+    put_strings(writer);
     if (has_ttls && writer->guards_field_ttls)
         key_writer_put(writer, &multi, 1);
     value_array(&writer->commands, writer->argument_count + 2U);
@@ -121,6 +140,23 @@ static void put_gathered(struct key_writer *writer, const struct key *key)
         put_deferred(writer);
     if (has_ttls && writer->guards_field_ttls)
         key_writer_put(writer, &exec, 1);
+}
+
+/* Moves the gathered value of a string into the next MSET, unless it is too large to share one. */
+static void batch_string(struct key_writer *writer, const struct key *key)
+{
+    const struct kv_argument name = name_of(writer, key);
+    u64 bytes = FRAMING_BYTES + VALUE_AROUND_SIZE + name.size + writer->arguments.size;
+    u64 bytes_max = u64_min(writer->command_bytes_max, COMMAND_BYTES);
+    if (bytes > bytes_max / 2)
+        return;
+    if (writer->strings.size + bytes > bytes_max || writer->string_count == BATCH_STRINGS)
+        put_strings(writer);
+    value_bytes(&writer->strings, name.data, name.size);
+    buffer_append(&writer->strings, writer->arguments.data, writer->arguments.size);
+    writer->string_count++;
+    buffer_clear(&writer->arguments);
+    writer->argument_count = 0;
 }
 
 static void expire_field(struct key_writer *writer, struct key *key, struct kv_argument field)
@@ -335,6 +371,8 @@ static enum error_code end_key(void *context, struct key *key, struct error *err
         key_writer_delete(writer, key);
     if (key->type == KEY_STRING && expiry_ms > 0)
         gather(writer, option, ARRAY_LENGTH(option));
+    else if (key->type == KEY_STRING && writer->batches_strings)
+        batch_string(writer, key);
     put_gathered(writer, key);
     if (key->group_parts > 0 || (key->deleted_id[0] != '\0' && !writer->lacks_stream_counters))
         restore_counters(writer, key);

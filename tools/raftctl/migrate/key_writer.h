@@ -20,6 +20,7 @@ struct key_writer {
     /* Add fields and their TTLs in one transaction, so that an unknown destination takes both or
      * neither. */
     bool guards_field_ttls;
+    bool batches_strings;     /* write neighbouring strings without a TTL with one MSET */
     u64 ttl_start_ms;         /* write each TTL as a date, counted from this one; 0: as a TTL */
     struct kv_argument alias; /* write the key under this name; borrowed; size 0: under its own */
     u64 bytes;                /* of all elements so far */
@@ -28,6 +29,8 @@ struct key_writer {
     u32 command_count;
     struct buffer arguments; /* encoded elements of the command that is being gathered */
     u32 argument_count;
+    struct buffer strings; /* encoded names and values of the MSET that follows `commands` */
+    u32 string_count;
     struct buffer deferred; /* TTLs of the gathered fields, or positions of the stream's groups */
     u32 deferred_count;
     char newest_id[CURSOR_SIZE]; /* of the stream that is being written */
