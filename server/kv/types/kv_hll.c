@@ -2,6 +2,9 @@
 #include "server/kv/types/kv_hll.h"
 
 #include <endian.h>
+#if defined(__x86_64__)
+#include <immintrin.h>
+#endif
 
 enum {
     ENCODING_AT = 4,
@@ -145,8 +148,56 @@ static void pack_dense(struct kv_hll *hll, const u8 *ranks)
     }
 }
 
+#if defined(__x86_64__)
+#define EIGHT_HALF_WORDS __attribute__((vector_size(32)))
+
+/* In each half of a vector, twelve bytes hold sixteen registers. Reads four bytes on either side.
+ */
+__attribute__((target("avx2"))) static void merge_vectors(const struct kv_hll *hll, u8 *ranks)
+{
+    const __m256i spread =
+        _mm256_setr_epi8(4, 5, 6, -1, 7, 8, 9, -1, 10, 11, 12, -1, 13, 14, 15, -1, 0, 1, 2, -1, 3,
+                         4, 5, -1, 6, 7, 8, -1, 9, 10, 11, -1);
+    const u8 *packed = hll->bytes + KV_HLL_HEADER_SIZE;
+    for (size_t i = 0; i < KV_HLL_REGISTERS; i += 32, packed += 4 * (size_t)GROUP_SIZE) {
+        __m256i bytes;
+        memcpy(&bytes, packed - 4, sizeof(bytes));
+        u32 EIGHT_HALF_WORDS bits = (u32 EIGHT_HALF_WORDS)_mm256_shuffle_epi8(bytes, spread);
+        bits = (bits & 0x00000FFFU) | ((bits & 0x00FFF000U) << 4);
+        bits = (bits & 0x003F003FU) | ((bits & 0x0FC00FC0U) << 2);
+        memcpy(&bytes, ranks + i, sizeof(bytes));
+        bytes = _mm256_max_epu8(bytes, (__m256i)bits);
+        memcpy(ranks + i, &bytes, sizeof(bytes));
+    }
+}
+
+/* Writes four bytes after each sixteen registers. */
+__attribute__((target("avx2"))) static void pack_vectors(struct kv_hll *hll, const u8 *ranks)
+{
+    const __m256i squeeze = _mm256_broadcastsi128_si256(
+        _mm_setr_epi8(0, 1, 2, 4, 5, 6, 8, 9, 10, 12, 13, 14, -1, -1, -1, -1));
+    u8 *packed = hll->bytes + KV_HLL_HEADER_SIZE;
+    for (size_t i = 0; i < KV_HLL_REGISTERS; i += 32, packed += 4 * (size_t)GROUP_SIZE) {
+        u32 EIGHT_HALF_WORDS bits;
+        memcpy(&bits, ranks + i, sizeof(bits));
+        bits = (bits & 0x003F003FU) | ((bits >> 2) & 0x0FC00FC0U);
+        bits = (bits & 0x00000FFFU) | ((bits >> 4) & 0x00FFF000U);
+        __m256i bytes = _mm256_shuffle_epi8((__m256i)bits, squeeze);
+        _mm_storeu_si128((void *)packed, _mm256_castsi256_si128(bytes));
+        _mm_storeu_si128((void *)(packed + (2 * (size_t)GROUP_SIZE)),
+                         _mm256_extracti128_si256(bytes, 1));
+    }
+}
+#endif
+
 static void merge_dense(const struct kv_hll *hll, u8 *ranks)
 {
+#if defined(__x86_64__)
+    if (__builtin_cpu_supports("avx2")) {
+        merge_vectors(hll, ranks);
+        return;
+    }
+#endif
     u8 own[KV_HLL_REGISTERS];
     unpack_dense(hll, own);
     for (size_t i = 0; i < KV_HLL_REGISTERS; i++)
@@ -287,6 +338,12 @@ void kv_hll_set_dense(struct kv_hll *hll, const u8 ranks[KV_HLL_REGISTERS])
 {
     hll->bytes[ENCODING_AT] = 0;
     hll->size = KV_HLL_DENSE_SIZE;
+#if defined(__x86_64__)
+    if (__builtin_cpu_supports("avx2")) {
+        pack_vectors(hll, ranks);
+        return;
+    }
+#endif
     pack_dense(hll, ranks);
 }
 

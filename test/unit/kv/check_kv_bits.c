@@ -221,4 +221,22 @@ START_TEST(pfmerge__gives_the_bytes_of_adding_one_by_one)
 }
 END_TEST
 
+START_TEST(hll_merge__takes_the_higher_of_any_two_ranks)
+{
+    static struct kv_hll hll;
+    u8 own[KV_HLL_REGISTERS], ranks[KV_HLL_REGISTERS], expected[KV_HLL_REGISTERS];
+    struct rng rng;
+    rng_init(&rng, 4);
+    for (size_t i = 0; i < KV_HLL_REGISTERS; i++) {
+        own[i] = (u8)below(&rng, KV_HLL_RANKS);
+        ranks[i] = (u8)below(&rng, KV_HLL_RANKS);
+        expected[i] = (u8)u64_max(own[i], ranks[i]);
+    }
+    kv_hll_init(&hll);
+    kv_hll_set_dense(&hll, own);
+    ck_assert(kv_hll_merge(&hll, ranks));
+    ck_assert_mem_eq(ranks, expected, sizeof(expected));
+}
+END_TEST
+
 UNIT_MAIN("kv_bits")
