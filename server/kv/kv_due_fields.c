@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "server/kv/types/kv_fields.h"
+#include "server/kv/types/kv_packed.h"
 
 /* The due fields in the index of a hash: the first with a TTL, and the first with a date. */
 struct due_records {
@@ -49,12 +50,21 @@ u64 kv_due_field_count(const struct kv *kv, const struct kv_collection *hash)
 }
 
 struct kv_argument kv_field_value(const struct kv *kv, const struct kv_collection *hash,
-                                  const struct kv_argument *field)
+                                  const struct kv_argument *field, u8 digits[VALUE_NUMBER_SIZE])
 {
-    struct kv_entry entry = {0};
-    if (!kv_field_is_due(kv, hash, field))
-        (void)kv_tree_find(&hash->entries, field, NULL, &entry);
-    return entry.value;
+    struct kv_path path;
+    if (kv_field_is_due(kv, hash, field) || !kv_tree_seek(&hash->entries, field, &path))
+        return (struct kv_argument){NULL, 0};
+    struct kv_argument value = path.entry.value;
+    if (kv_packed_of(&hash->entries) != NULL)
+        value.data = memcpy(digits, value.data, value.size);
+    return value;
+}
+
+bool kv_field_exists(const struct kv *kv, const struct kv_collection *hash,
+                     const struct kv_argument *field)
+{
+    return !kv_field_is_due(kv, hash, field) && kv_tree_find(&hash->entries, field, NULL, NULL);
 }
 
 static int compare_ranks(const void *first, const void *second)

@@ -14,9 +14,11 @@ bool kv_field_is_due(const struct kv *kv, const struct kv_collection *hash,
                      const struct kv_argument *field);
 u64 kv_due_field_count(const struct kv *kv, const struct kv_collection *hash);
 
-/* Its data is NULL if the field does not exist or is due. */
+/* Its data is NULL if the field does not exist or is due, and may point to `digits`. */
 struct kv_argument kv_field_value(const struct kv *kv, const struct kv_collection *hash,
-                                  const struct kv_argument *field);
+                                  const struct kv_argument *field, u8 digits[VALUE_NUMBER_SIZE]);
+bool kv_field_exists(const struct kv *kv, const struct kv_collection *hash,
+                     const struct kv_argument *field);
 
 /* Converts ranks among the fields that are not due into ranks among all fields. It takes one lookup
  * and 8 bytes for each due field. */

@@ -213,10 +213,12 @@ void kv_write_all(const struct execution *execution, const struct kv_collection 
         format->head(to, kv_collection_count(collection) - due);
     if (kv_fields_are_ordered(collection)) {
         struct kv_entry fields[KV_ORDERED_FIELDS_MAX];
-        u32 count = kv_fields_list(collection, fields);
+        struct kv_digits *digits = kv_tree_alloc_digits(&collection->entries);
+        u32 count = kv_fields_list(collection, fields, digits);
         for (u32 i = 0; i < count; i++)
             if (due == 0 || !kv_field_is_due(kv, collection, &fields[i].key))
                 write_field(execution, &fields[i], format);
+        memory_free(digits);
         return;
     }
     struct kv_cursor cursor;
@@ -298,17 +300,21 @@ static bool gather_in_order(const struct execution *execution, const struct kv_c
         kv_tree_bytes(&small->entries) + framing > page_bytes_max(execution))
         return false;
     struct kv_entry fields[KV_ORDERED_FIELDS_MAX];
-    u32 count =
-        small->type == KV_TYPE_ZSET ? list_by_score(small, fields) : kv_fields_list(small, fields);
+    struct kv_digits *digits = kv_tree_alloc_digits(&small->entries);
+    u32 count = small->type == KV_TYPE_ZSET ? list_by_score(small, fields)
+                                            : kv_fields_list(small, fields, digits);
+    bool fits = true;
     for (u32 i = 0; i < count && scan->steps_left > 0; i++) {
         if (scan->steps_max - scan->steps_left > KV_SCAN_STEPS_MAX / 2) {
             buffer_clear(&execution->kv->gathered);
             scan->matches = 0;
-            return false;
+            fits = false;
+            break;
         }
         gather_entry(execution->kv, &fields[i], format, scan);
     }
-    return true;
+    memory_free(digits);
+    return fits;
 }
 
 /* A cursor is the hash of the next entry, so it is valid on every server and after any change.
@@ -433,9 +439,10 @@ bool kv_reply_ranks(const struct execution *execution, const struct kv_tree *tre
                     u64 count, const struct kv_format *format)
 {
     struct kv_entry *entries = memory_alloc((count + 1) * sizeof(*entries));
+    struct kv_digits *digits = kv_tree_alloc_digits(tree);
     u64 bytes = 0;
     for (u64 i = 0; i < count; i++) {
-        entries[i] = kv_tree_at(tree, ranks[i]);
+        entries[i] = kv_tree_read(tree, ranks[i], digits);
         bytes += (u64)entries[i].key.size + entries[i].value.size;
     }
     bool fits = afford_formatted(execution, count, bytes, format);
@@ -443,6 +450,7 @@ bool kv_reply_ranks(const struct execution *execution, const struct kv_tree *tre
         format->head(execution->answer, count);
     for (u64 i = 0; fits && i < count; i++)
         format->write(execution->answer, &entries[i]);
+    memory_free(digits);
     memory_free(entries);
     return fits;
 }

@@ -11,10 +11,9 @@ enum { NO_FIELD = -2, NO_EXPIRY = -1, CONDITION_UNMET = 0, CHANGED = 1, DELETED 
 /* Charges per field. A change needs a feature level. */
 enum { WRITE_UPDATES = 3, READ_UPDATES = 1, TIME_BYTES = 16 };
 
-/* Its data is NULL if the field does not exist. */
-static struct kv_argument value_of(const struct kv_handle *hash, const struct kv_argument *field)
+static bool exists(const struct kv_handle *hash, const struct kv_argument *field)
 {
-    return kv_field_value(hash->kv, &hash->value, field);
+    return kv_field_exists(hash->kv, &hash->value, field);
 }
 
 /* Milliseconds until an expiry time; negative if it has passed. */
@@ -84,7 +83,7 @@ static void retime_all(const struct execution *execution, struct kv_handle *hash
     kv_expire_named_fields(hash, call->fields, call->count, 1);
     for (u32 i = 0; i < call->count && kv_afford_copies(execution->kv, 0); i++) {
         const struct kv_argument *field = &call->fields[i];
-        i64 reply = value_of(hash, field).data != NULL ? retime(hash, call, field) : NO_FIELD;
+        i64 reply = exists(hash, field) ? retime(hash, call, field) : NO_FIELD;
         value_integer(execution->answer, reply);
     }
     kv_commit(hash, event_of(call));
@@ -136,7 +135,7 @@ void kv_execute_httl(struct execution *execution)
         u64 due_ms = kv_fields_due(&hash.value, &call.fields[i]);
         if (due_ms != 0 && !kv_has_passed(execution->kv, due_ms))
             value_integer(execution->answer, reported_time(execution->kv, due_ms));
-        else if (value_of(&hash, &call.fields[i]).data != NULL)
+        else if (exists(&hash, &call.fields[i]))
             value_integer(execution->answer, NO_EXPIRY);
         else
             value_integer(execution->answer, NO_FIELD);
@@ -148,14 +147,16 @@ void kv_execute_httl(struct execution *execution)
 static void get_and_retime(const struct execution *execution, struct kv_handle *hash,
                            const struct kv_field_call *call)
 {
+    u8 digits[VALUE_NUMBER_SIZE];
     u64 bytes = 0;
     for (u32 i = 0; i < call->count; i++)
-        bytes += value_of(hash, &call->fields[i]).size;
+        bytes += kv_field_value(hash->kv, &hash->value, &call->fields[i], digits).size;
     if (!begin_reply(execution, call, WRITE_UPDATES, bytes))
         return;
     kv_expire_named_fields(hash, call->fields, call->count, 1);
     for (u32 i = 0; i < call->count && kv_afford_copies(execution->kv, 0); i++) {
-        const struct kv_argument value = value_of(hash, &call->fields[i]);
+        const struct kv_argument value =
+            kv_field_value(hash->kv, &hash->value, &call->fields[i], digits);
         if (value.data == NULL) {
             value_null(execution->answer);
             continue;
@@ -189,7 +190,7 @@ void kv_execute_hgetdel(struct execution *execution)
 static bool may_set(const struct kv_handle *hash, const struct kv_field_call *call)
 {
     for (size_t i = 0; call->condition != KV_FIELD_ALWAYS && i < call->count; i++)
-        if ((value_of(hash, &call->fields[2 * i]).data != NULL) != (call->condition == KV_FIELD_XX))
+        if (exists(hash, &call->fields[2 * i]) != (call->condition == KV_FIELD_XX))
             return false;
     return true;
 }

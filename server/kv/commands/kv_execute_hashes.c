@@ -10,12 +10,11 @@ static const struct kv_format values = {1, value_array, kv_write_value};
 static const struct kv_format mapping = {2, value_map, kv_write_both};
 static const struct kv_format pairs = {2, value_pairs, kv_write_both};
 
-/* The value of the field at this position among the arguments; its data is NULL if there is none.
- */
+/* As kv_field_value, for the field at this position among the arguments. */
 static struct kv_argument value_of(const struct execution *execution, const struct kv_handle *hash,
-                                   u32 argument)
+                                   u32 argument, u8 digits[VALUE_NUMBER_SIZE])
 {
-    return kv_field_value(hash->kv, &hash->value, &execution->arguments[argument]);
+    return kv_field_value(hash->kv, &hash->value, &execution->arguments[argument], digits);
 }
 
 /* ---- writes ---- */
@@ -73,7 +72,7 @@ void kv_execute_hsetnx(struct execution *execution)
     struct kv_handle hash;
     if (!open_for_write(execution, &hash))
         return;
-    bool sets = value_of(execution, &hash, 1).data == NULL;
+    bool sets = !kv_field_exists(hash.kv, &hash.value, &execution->arguments[1]);
     if (sets)
         set_field(execution, &hash, execution->arguments[2], "hset");
     value_integer(execution->answer, sets);
@@ -97,13 +96,13 @@ void kv_execute_hincrby(struct execution *execution)
     i64 number = 0;
     if (!kv_parse_integer(execution, 2, &by) || !open_for_write(execution, &hash))
         return;
-    const struct kv_argument old = value_of(execution, &hash, 1);
+    u8 text[VALUE_NUMBER_SIZE];
+    const struct kv_argument old = value_of(execution, &hash, 1, text);
     if (old.data != NULL && !kv_number_parse(old.data, old.size, &number)) {
         value_error(execution->answer, "ERR hash value is not an integer");
     } else if (__builtin_add_overflow(number, by, &number)) {
         value_error(execution->answer, "ERR increment or decrement would overflow");
     } else {
-        u8 text[VALUE_NUMBER_SIZE];
         const struct kv_argument sum = {text, value_format_number(number, text)};
         set_field(execution, &hash, sum, "hincrby");
         value_integer(execution->answer, number);
@@ -129,14 +128,15 @@ void kv_execute_hincrbyfloat(struct execution *execution)
     static const char *const of_sum[] = {"ERR hash value is not a float",
                                          "ERR increment would produce NaN or Infinity"};
     struct kv_handle hash;
+    u8 digits[VALUE_NUMBER_SIZE];
     u8 text[KV_FLOAT_SUM_SIZE];
     struct kv_argument sum = {text, 0};
     const struct kv_argument nothing = {NULL, 0};
     if (!kv_afford_float(execution) ||
         !kv_passes(execution, add_float(execution, nothing, of_increment, text, &sum.size)) ||
         !open_for_write(execution, &hash) ||
-        !kv_passes(execution,
-                   add_float(execution, value_of(execution, &hash, 1), of_sum, text, &sum.size)) ||
+        !kv_passes(execution, add_float(execution, value_of(execution, &hash, 1, digits), of_sum,
+                                        text, &sum.size)) ||
         !kv_afford_reply(execution, 1, sum.size))
         return;
     set_field(execution, &hash, sum, "hincrbyfloat");
@@ -153,9 +153,10 @@ void kv_execute_hget(struct execution *execution)
     u64 bytes = 0;
     if (!kv_open(execution, 0, KV_TYPE_HASH, &hash))
         return;
-    struct kv_argument *found = memory_alloc(count * sizeof(*found));
+    struct kv_argument *found = memory_alloc(count * (sizeof(*found) + VALUE_NUMBER_SIZE));
+    u8 *digits = (u8 *)(found + count);
     for (u32 i = 0; i < count; i++) {
-        found[i] = value_of(execution, &hash, i + 1);
+        found[i] = value_of(execution, &hash, i + 1, digits + (size_t)i * VALUE_NUMBER_SIZE);
         bytes += found[i].size;
     }
     bool fits = kv_afford_reply(execution, count, bytes);
@@ -178,15 +179,17 @@ void kv_execute_hlen(struct execution *execution)
 void kv_execute_hstrlen(struct execution *execution)
 {
     struct kv_handle hash;
+    u8 digits[VALUE_NUMBER_SIZE];
     if (kv_open(execution, 0, KV_TYPE_HASH, &hash))
-        value_integer(execution->answer, value_of(execution, &hash, 1).size);
+        value_integer(execution->answer, value_of(execution, &hash, 1, digits).size);
 }
 
 void kv_execute_hexists(struct execution *execution)
 {
     struct kv_handle hash;
     if (kv_open(execution, 0, KV_TYPE_HASH, &hash))
-        value_integer(execution->answer, value_of(execution, &hash, 1).data != NULL);
+        value_integer(execution->answer,
+                      kv_field_exists(hash.kv, &hash.value, &execution->arguments[1]));
 }
 
 static void reply_all(const struct execution *execution, const struct kv_format *format)

@@ -14,6 +14,7 @@
 
 /* What an element's memory costs, on any platform: its own and the sorting's scratch space. */
 enum { ELEMENT_BYTES = 80, RESULT_BYTES = 16 };
+enum { DIGITS_CHUNK_SIZE = 1024 };
 
 /* In both texts, `data` is NULL for a value that does not exist. */
 struct element {
@@ -28,8 +29,10 @@ struct sort {
     struct element *elements;
     u64 count;
     struct buffer name;   /* of the key that a pattern has selected */
-    struct buffer copies; /* pointers to the copies of paged strings */
-    u64 compared_bytes;   /* for reports of progress */
+    struct buffer copies; /* pointers to the copies of paged strings and packed numbers */
+    u8 *digits;           /* a chunk among the copies, filled from its end */
+    u32 digits_left;
+    u64 compared_bytes; /* for reports of progress */
 };
 
 /* Reserves time, and charges it to a script. */
@@ -39,6 +42,23 @@ static bool afford_steps(const struct sort *sort, u64 steps)
         return false;
     kv_forest_note_work(&sort->execution->kv->forest, steps * KV_VISIT_WORK);
     return true;
+}
+
+/* Frees the memory when the command ends. */
+static void keep(struct sort *sort, void *memory)
+{
+    buffer_append(&sort->copies, (const void *)&memory, sizeof(memory));
+}
+
+static const u8 *keep_digits(struct sort *sort, const u8 *digits, u32 size)
+{
+    if (size > sort->digits_left) {
+        sort->digits = memory_alloc(DIGITS_CHUNK_SIZE);
+        sort->digits_left = DIGITS_CHUNK_SIZE;
+        keep(sort, sort->digits);
+    }
+    sort->digits_left -= size;
+    return memcpy(sort->digits + sort->digits_left, digits, size);
 }
 
 /* ---- patterns ---- */
@@ -65,8 +85,8 @@ static bool read_string(struct sort *sort, const struct kv_item *item, struct kv
         !kv_afford_bytes(sort->execution, item->size))
         return false;
     u8 *copy = memory_alloc(item->size);
+    keep(sort, copy);
     kv_string_read(item, 0, copy, item->size);
-    buffer_append(&sort->copies, (const void *)&copy, sizeof(copy));
     *value = (struct kv_argument){copy, item->size};
     return true;
 }
@@ -100,7 +120,11 @@ static bool look_up(struct sort *sort, const struct kv_argument *pattern,
     if (field.size == 0)
         return read_string(sort, item, value);
     const struct kv_collection hash = kv_item_collection(item, &kv->forest);
-    *value = kv_field_value(kv, &hash, &field);
+    u8 digits[VALUE_NUMBER_SIZE];
+    struct kv_argument stored = kv_field_value(kv, &hash, &field, digits);
+    if (stored.data == digits)
+        stored.data = keep_digits(sort, digits, stored.size);
+    *value = stored;
     return kv_afford(sort->execution, 0, 1);
 }
 
@@ -170,6 +194,8 @@ static bool gather(struct sort *sort, const struct kv_collection *source, struct
     struct kv_span_cursor cursor;
     struct kv_entry entry;
     kv_span_open(&cursor, source->type == KV_TYPE_ZSET ? &source->index : &source->entries, span);
+    cursor.entries.kept = kv_tree_alloc_digits(&source->entries);
+    keep(sort, cursor.entries.kept);
     while (kv_span_next(&cursor, &entry))
         sort->elements[sort->count++].text = source->type == KV_TYPE_ZSET   ? kv_zset_member(&entry)
                                              : source->type == KV_TYPE_LIST ? entry.value

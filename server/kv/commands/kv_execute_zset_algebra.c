@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "server/kv/commands/kv_execute_zsets.h"
+#include "server/kv/types/kv_probes.h"
 
 enum operation { UNION, INTERSECTION, DIFFERENCE };
 enum output { REPLY, STORE, COUNT };
@@ -24,7 +25,8 @@ struct request {
     bool with_scores;
     u64 limit; /* of COUNT; 0: none */
 
-    struct kv_collection result; /* stays empty for COUNT */
+    struct kv_probes *probes; /* over the source that is being read */
+    struct kv_draft result;   /* stays empty for COUNT */
     u64 matches;
 };
 
@@ -126,18 +128,25 @@ static double aggregate(enum aggregate how, double total, double next)
     return (how == MINIMUM ? next < total : next > total) ? next : total;
 }
 
-/* Whether a member of the first source belongs in an intersection or a difference. */
-static bool matches(const struct request *request, const struct kv_argument *member, double *total)
+/* The weighted score of a source's entry, which is not read for a set. */
+static double score_of(const struct source *source, const struct kv_entry *entry)
+{
+    double score = source->value.type == KV_TYPE_SET ? 1 : kv_score_load(entry->value.data);
+    return kv_score_multiply(score, source->weight);
+}
+
+/* Whether the current member of the first source belongs in an intersection or a difference. */
+static bool matches(const struct request *request, double *total)
 {
     for (u32 i = 1; i < request->source_count; i++) {
         const struct source *source = &request->sources[i];
-        double score = 0;
-        bool found = kv_zset_find(&source->value, member, &score);
+        struct kv_entry entry = {0};
+        bool found = kv_probes_find(request->probes, i - 1, &source->value.entries,
+                                    source->value.type == KV_TYPE_SET ? NULL : &entry);
         if (found != (request->operation == INTERSECTION))
             return false;
         if (found)
-            *total =
-                aggregate(request->aggregate, *total, kv_score_multiply(score, source->weight));
+            *total = aggregate(request->aggregate, *total, score_of(source, &entry));
     }
     return true;
 }
@@ -149,9 +158,9 @@ static bool take_member(struct request *request, const struct kv_argument *membe
     u64 lookups = request->operation == UNION ? 1 : request->source_count - 1;
     if (!kv_afford(request->execution, 1 + lookups * member->size / KV_VISIT_WORK, lookups))
         return false;
-    if (request->operation != UNION && !matches(request, member, &score))
+    if (request->operation != UNION && !matches(request, &score))
         return true;
-    bool exists = request->operation == UNION && kv_zset_find(&request->result, member, &total);
+    bool exists = request->operation == UNION && kv_draft_seek(&request->result, member, &total);
     if (exists)
         score = aggregate(request->aggregate, total, score);
     request->matches++;
@@ -160,20 +169,17 @@ static bool take_member(struct request *request, const struct kv_argument *membe
     if (!kv_zset_afford_changes(request->execution, 1, member->size) ||
         (!exists && !kv_zset_afford_memory(request->execution, 1, member->size)))
         return false;
-    kv_zset_put(&request->result, member, score);
+    kv_draft_put(&request->result, member, score);
     return true;
 }
 
 static bool take_source(struct request *request, const struct source *source)
 {
-    struct kv_cursor cursor;
-    struct kv_entry entry;
-    kv_cursor_open(&cursor, &source->value.entries, 0, false);
+    const struct kv_entry *entry = &request->probes->entry;
+    kv_probes_open(request->probes, &source->value.entries);
     while ((request->limit == 0 || request->matches < request->limit) &&
-           kv_cursor_next(&cursor, &entry)) {
-        double score = source->value.type == KV_TYPE_SET ? 1 : kv_score_load(entry.value.data);
-        if (!take_member(request, &entry.key,
-                         zero_if_nan(kv_score_multiply(score, source->weight))))
+           kv_probes_next(request->probes)) {
+        if (!take_member(request, &entry->key, zero_if_nan(score_of(source, entry))))
             return false;
     }
     return true;
@@ -189,27 +195,42 @@ static bool combine(struct request *request)
     return true;
 }
 
+static void reply_members(const struct request *request)
+{
+    struct kv_tree index = kv_draft_build_index(&request->result);
+    (void)kv_reply_span(request->execution, &index,
+                        (struct kv_span){.count = kv_tree_count(&index)},
+                        request->with_scores ? &kv_zset_members_with_scores : &kv_zset_members);
+    kv_tree_release(&index);
+}
+
+static void store_members(const struct request *request, const char *event)
+{
+    struct kv_collection zset = kv_draft_build(&request->result);
+    value_integer(request->execution->answer, (i64)kv_collection_count(&zset));
+    kv_overwrite(request->execution, 0, &zset, event);
+}
+
 static void execute(const struct execution *execution, enum operation operation, enum output output,
                     const char *name)
 {
+    struct kv_probes probes;
     struct request request = {.execution = execution,
                               .operation = operation,
                               .output = output,
-                              .result = kv_scratch(execution, KV_TYPE_ZSET)};
+                              .probes = &probes,
+                              .result = kv_zset_draft(execution)};
     u32 numkeys = output == STORE;
     bool done = open_sources(&request, numkeys, name) &&
                 parse_options(&request, numkeys + 1 + request.source_count) && combine(&request);
     memory_free(request.sources);
-    u64 count = output == COUNT ? request.matches : kv_collection_count(&request.result);
     if (done && output == REPLY)
-        (void)kv_reply_span(execution, &request.result.index, (struct kv_span){.count = count},
-                            request.with_scores ? &kv_zset_members_with_scores : &kv_zset_members);
+        reply_members(&request);
+    else if (done && output == STORE)
+        store_members(&request, name);
     else if (done)
-        value_integer(execution->answer, (i64)count);
-    if (done && output == STORE)
-        kv_overwrite(execution, 0, &request.result, name);
-    else
-        kv_collection_release(&request.result);
+        value_integer(execution->answer, (i64)request.matches);
+    kv_draft_deinit(&request.result);
 }
 
 void kv_execute_zunion(struct execution *execution)

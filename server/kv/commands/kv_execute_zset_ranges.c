@@ -211,14 +211,16 @@ void kv_execute_zrangestore(struct execution *execution)
         !open_range(execution, 1, &query, &source, &span) ||
         !afford_changes(execution, &source.value.index, span))
         return;
-    struct kv_collection result = kv_scratch(execution, KV_TYPE_ZSET);
+    struct kv_draft draft = kv_zset_draft(execution);
     struct kv_cursor cursor;
     struct kv_entry entry;
     kv_cursor_open(&cursor, &source.value.index, span.first, false);
     for (u64 i = 0; i < span.count && kv_cursor_next(&cursor, &entry); i++) {
         const struct kv_argument member = kv_zset_member(&entry);
-        kv_zset_put(&result, &member, kv_score_load(entry.key.data));
+        kv_draft_put(&draft, &member, kv_score_load(entry.key.data));
     }
+    struct kv_collection result = kv_draft_build(&draft);
+    kv_draft_deinit(&draft);
     kv_overwrite(execution, 0, &result, "zrangestore");
     value_integer(execution->answer, (i64)span.count);
 }

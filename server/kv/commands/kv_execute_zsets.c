@@ -27,22 +27,6 @@ void kv_zset_write_ranked(struct buffer *to, const struct kv_entry *entry)
 const struct kv_format kv_zset_members = {1, value_array, write_ranked_member};
 const struct kv_format kv_zset_members_with_scores = {2, value_pairs, kv_zset_write_ranked};
 
-bool kv_zset_find(const struct kv_collection *zset, const struct kv_argument *member, double *score)
-{
-    struct kv_entry entry;
-    if (!kv_tree_find(&zset->entries, member, NULL, &entry))
-        return false;
-    *score = zset->type == KV_TYPE_SET ? 1 : kv_score_load(entry.value.data);
-    return true;
-}
-
-void kv_zset_put(struct kv_collection *zset, const struct kv_argument *member, double score)
-{
-    u8 stored[KV_SCORE_SIZE];
-    kv_score_store(score, stored);
-    (void)kv_collection_put(zset, &(const struct kv_entry){*member, {stored, sizeof(stored)}});
-}
-
 bool kv_zset_parse_score(const struct execution *execution, const struct kv_argument *text,
                          bool is_bound, const char *error, double *score)
 {
@@ -190,9 +174,9 @@ void kv_execute_zcard(struct execution *execution)
 static void write_score_of(const struct execution *execution, const struct kv_handle *handle,
                            u32 argument)
 {
-    double score;
-    if (kv_zset_find(&handle->value, &execution->arguments[argument], &score))
-        kv_zset_write_score(execution->answer, score);
+    struct kv_entry entry;
+    if (kv_tree_find(&handle->value.entries, &execution->arguments[argument], NULL, &entry))
+        kv_zset_write_score(execution->answer, kv_score_load(entry.value.data));
     else
         value_null(execution->answer);
 }

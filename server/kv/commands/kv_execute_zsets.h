@@ -5,6 +5,7 @@
 #define MAILRAFT_KV_EXECUTE_ZSETS_H
 
 #include "server/kv/commands/kv_execute_collections.h"
+#include "server/kv/types/kv_draft.h"
 #include "server/kv/types/kv_score.h"
 
 /* Formats for entries of a sorted set's index. */
@@ -21,10 +22,13 @@ void kv_zset_write_score(struct buffer *to, double score);
 /* Appends the member and the score of an entry of the index. */
 void kv_zset_write_ranked(struct buffer *to, const struct kv_entry *entry);
 
-/* Whether the member exists in a sorted set, or in a set, where its score is 1. */
-bool kv_zset_find(const struct kv_collection *zset, const struct kv_argument *member,
-                  double *score);
-void kv_zset_put(struct kv_collection *zset, const struct kv_argument *member, double score);
+/* An empty draft, which the caller passes to kv_draft_deinit. */
+static inline struct kv_draft kv_zset_draft(const struct execution *execution)
+{
+    return (struct kv_draft){.forest = &execution->kv->forest,
+                             .seed = execution->kv->machine.seed,
+                             .memory_left = &execution->kv->budget.memory_left};
+}
 
 /* Parses a score, or with `is_bound` the end of a range, and pays for that. Replies with `error` if
  * the text is no number. */

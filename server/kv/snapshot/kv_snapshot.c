@@ -187,16 +187,15 @@ static bool write_entry(struct piece *piece, const struct kv_entry *entry, u64 *
 {
     u8 sizes[KV_ENTRY_SIZES_SIZE];
     store_u64(sizes, entry->key.size | (u64)entry->value.size << 32U);
-    /* In a tree, the value follows the key. */
-    const struct kv_argument bytes = {entry->key.data, entry->key.size + entry->value.size};
-    u64 size = sizeof(sizes) + (u64)bytes.size;
+    u64 size = sizeof(sizes) + (u64)entry->key.size + entry->value.size;
     if (*taken > 0 || size > room(piece)) {
-        const struct kv_argument parts[] = {{sizes, sizeof(sizes)}, bytes};
+        const struct kv_argument parts[] = {{sizes, sizeof(sizes)}, entry->key, entry->value};
         return write_parts(piece, parts, ARRAY_LENGTH(parts), taken);
     }
     u8 *at = buffer_reserve(piece->to, size);
     memcpy(at, sizes, sizeof(sizes));
-    memcpy(at + sizeof(sizes), bytes.data, bytes.size);
+    memcpy(at + sizeof(sizes), entry->key.data, entry->key.size);
+    memcpy(at + sizeof(sizes) + entry->key.size, entry->value.data, entry->value.size);
     piece->to->size += size;
     return true;
 }

@@ -3,6 +3,7 @@
 
 #include "common/memory.h"
 #include "server/kv/types/kv_digest.h"
+#include "server/kv/types/kv_packed.h"
 #include "server/kv/types/kv_stream.h"
 
 enum { SHORT_KEY_MAX = 128 };
@@ -89,8 +90,86 @@ u64 kv_collection_rank(const struct kv_collection *collection, const struct kv_e
     return rank;
 }
 
-void kv_collection_put_at(struct kv_collection *collection, const struct kv_path *path,
-                          const struct kv_entry *entry)
+/* ---- packed forms, which count as the same work as trees ---- */
+
+static void note_unindexed(struct kv_forest *forest, u32 member_size)
+{
+    kv_forest_note_search(forest, (u64)KV_SCORE_SIZE + member_size);
+    kv_forest_note_removal(forest);
+}
+
+void kv_collection_note_scored(struct kv_forest *forest, u32 member_size, bool replaces)
+{
+    u64 bytes = (u64)KV_SCORE_SIZE + member_size;
+    if (replaces)
+        note_unindexed(forest, member_size);
+    kv_forest_note_put(forest, bytes);
+    kv_forest_note_search(forest, bytes);
+    kv_forest_note_put(forest, bytes);
+}
+
+/* Takes over the reference to `packed`, which is NULL for no entries. */
+static void set_packed(struct kv_collection *collection, struct kv_packed *packed)
+{
+    kv_tree_release(&collection->entries);
+    collection->entries.root = (void *)packed;
+    if (collection->type == KV_TYPE_ZSET) {
+        kv_tree_release(&collection->index);
+        collection->index.root = (void *)packed;
+        kv_tree_hold(&collection->index);
+    }
+}
+
+/* Returns false, without a change, if the result cannot be packed. */
+static bool put_packed(struct kv_collection *collection, const struct kv_path *path,
+                       const struct kv_entry *entry)
+{
+    struct kv_forest *forest = collection->entries.forest;
+    bool has_scores = collection->type == KV_TYPE_ZSET;
+    struct kv_packed *packed = (has_scores ? kv_packed_put_score : kv_packed_put_number)(
+        kv_packed_of(&collection->entries), path, entry, forest);
+    if (packed == NULL)
+        return false;
+    if (has_scores)
+        kv_collection_note_scored(forest, entry->key.size, path->found);
+    else
+        kv_forest_note_put(forest, (u64)entry->key.size + entry->value.size);
+    set_packed(collection, packed);
+    return true;
+}
+
+/* Removes a range of ranks of a sorted set's index. */
+static void remove_packed(struct kv_collection *zset, u64 first, u64 count)
+{
+    set_packed(zset,
+               kv_packed_remove(kv_packed_of(&zset->index), first, count, zset->index.forest));
+}
+
+struct unpacking {
+    struct kv_tree from;
+    struct kv_digits digits;
+};
+
+static struct kv_entry unpacked_at(void *context, u64 rank)
+{
+    struct unpacking *unpacking = context;
+    return kv_packed_at(kv_packed_of(&unpacking->from), unpacking->from.order, rank,
+                        &unpacking->digits);
+}
+
+/* Returns the packed tree, which the caller releases. */
+static struct kv_tree unpack(struct kv_tree *tree)
+{
+    struct unpacking unpacking = {.from = *tree};
+    tree->root = NULL;
+    kv_tree_fill(tree, kv_tree_count(&unpacking.from), unpacked_at, &unpacking);
+    return unpacking.from;
+}
+
+/* ---- changes ---- */
+
+static void put_in_trees(struct kv_collection *collection, const struct kv_path *path,
+                         const struct kv_entry *entry)
 {
     if (collection->type != KV_TYPE_ZSET) {
         kv_tree_put_at(&collection->entries, path, entry);
@@ -107,6 +186,33 @@ void kv_collection_put_at(struct kv_collection *collection, const struct kv_path
     memory_free(key.allocated);
 }
 
+static void unpack_and_put(struct kv_collection *collection, const struct kv_path *path,
+                           const struct kv_entry *entry)
+{
+    struct kv_collection old = kv_collection_of(collection->type, collection->entries.forest);
+    struct kv_path moved;
+    old.entries = unpack(&collection->entries);
+    if (collection->type == KV_TYPE_ZSET)
+        old.index = unpack(&collection->index);
+    kv_tree_locate(&collection->entries, kv_tree_rank_at(&old.entries, path), &moved);
+    moved.found = path->found;
+    if (path->found)
+        moved.entry = path->entry;
+    put_in_trees(collection, &moved, entry);
+    kv_collection_release(&old); /* only now: both entries may point into it */
+}
+
+void kv_collection_put_at(struct kv_collection *collection, const struct kv_path *path,
+                          const struct kv_entry *entry)
+{
+    const struct kv_tree *entries = &collection->entries;
+    bool is_packed = kv_packed_of(entries) != NULL;
+    bool is_new = entries->root == NULL && entries->order == KV_BY_HASH;
+    if ((is_packed || is_new) && put_packed(collection, path, entry))
+        return;
+    (is_packed ? unpack_and_put : put_in_trees)(collection, path, entry);
+}
+
 bool kv_collection_put(struct kv_collection *collection, const struct kv_entry *entry)
 {
     struct kv_path path;
@@ -120,10 +226,29 @@ bool kv_collection_delete(struct kv_collection *collection, const struct kv_argu
     struct kv_path path;
     if (!kv_tree_seek(&collection->entries, key, &path))
         return false;
+    const struct kv_packed *scores = kv_packed_of(&collection->index);
+    if (scores != NULL) {
+        u64 rank = kv_tree_rank_at(&collection->entries, &path);
+        note_unindexed(collection->index.forest, key->size);
+        kv_forest_note_removal(collection->entries.forest);
+        remove_packed(collection, kv_packed_index_rank(scores, rank), 1);
+        return true;
+    }
     if (collection->type == KV_TYPE_ZSET)
         remove_from_index(&collection->index, &path.entry);
     kv_tree_remove_at(&collection->entries, &path);
     return true;
+}
+
+/* In a packed set, this removes the members from the entries too. */
+static void remove_indexed(struct kv_collection *zset, u64 first, u64 count)
+{
+    if (kv_packed_of(&zset->index) == NULL) {
+        kv_tree_remove(&zset->index, first, count);
+    } else if (count > 0) {
+        kv_forest_note_removal(zset->index.forest);
+        remove_packed(zset, first, count);
+    }
 }
 
 void kv_collection_remove_ranked(struct kv_collection *collection, u64 first, u64 count)
@@ -133,6 +258,8 @@ void kv_collection_remove_ranked(struct kv_collection *collection, u64 first, u6
         kv_collection_release(collection);
         return;
     }
+    struct kv_forest *forest = collection->entries.forest;
+    bool is_packed = kv_packed_of(&collection->index) != NULL;
     struct kv_cursor cursor;
     struct kv_entry entry;
     kv_cursor_open(&cursor, &collection->index, first, false);
@@ -140,17 +267,25 @@ void kv_collection_remove_ranked(struct kv_collection *collection, u64 first, u6
         const struct kv_argument member = {entry.key.data + KV_SCORE_SIZE,
                                            entry.key.size - KV_SCORE_SIZE};
         struct kv_path path;
-        (void)kv_tree_seek(&collection->entries, &member, &path);
-        kv_tree_remove_at(&collection->entries, &path);
+        if (is_packed) {
+            kv_forest_note_search(forest, member.size);
+            kv_forest_note_removal(forest);
+        } else {
+            (void)kv_tree_seek(&collection->entries, &member, &path);
+            kv_tree_remove_at(&collection->entries, &path);
+        }
     }
-    kv_tree_remove(&collection->index, first, count);
+    remove_indexed(collection, first, count);
 }
 
 void kv_collection_rebuild_without(struct kv_collection *collection, u64 first, u64 count)
 {
     ASSERT(collection->type == KV_TYPE_ZSET);
-    kv_tree_remove(&collection->index, first, count);
-    kv_tree_release(&collection->entries);
+    struct kv_forest *forest = collection->entries.forest;
+    bool is_packed = kv_packed_of(&collection->index) != NULL;
+    remove_indexed(collection, first, count);
+    if (!is_packed)
+        kv_tree_release(&collection->entries);
     struct kv_cursor cursor;
     struct kv_entry indexed;
     kv_cursor_open(&cursor, &collection->index, 0, false);
@@ -159,10 +294,17 @@ void kv_collection_rebuild_without(struct kv_collection *collection, u64 first, 
             {indexed.key.data + KV_SCORE_SIZE, indexed.key.size - KV_SCORE_SIZE},
             {indexed.key.data, KV_SCORE_SIZE}};
         struct kv_path path;
-        (void)kv_tree_seek(&collection->entries, &entry.key, &path);
-        kv_tree_put_at(&collection->entries, &path, &entry);
+        if (is_packed) {
+            kv_forest_note_search(forest, entry.key.size);
+            kv_forest_note_put(forest, indexed.key.size);
+        } else {
+            (void)kv_tree_seek(&collection->entries, &entry.key, &path);
+            kv_tree_put_at(&collection->entries, &path, &entry);
+        }
     }
 }
+
+/* ---- streams and snapshots ---- */
 
 /* Not counted as work: the charges of earlier feature levels must not change. */
 static bool has_metadata(const struct kv_collection *stream)

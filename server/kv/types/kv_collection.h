@@ -10,7 +10,9 @@
  *
  * kv_score.h and kv_stream.h define the encodings of scores and streams. Read both trees directly.
  * Change a sorted set only through the functions below, which maintain its index, and a hash
- * through kv_fields.h. The entries of other types may also be changed with kv_tree.h.
+ * through kv_fields.h. Add to a set only through them too. kv_tree.h may make all other changes.
+ *
+ * A new set, hash or sorted set is packed (kv_packed.h) until an entry does not fit that form.
  *
  * Thread: the state machine's. */
 #ifndef MAILRAFT_KV_COLLECTION_H
@@ -52,6 +54,8 @@ bool kv_collection_put(struct kv_collection *collection, const struct kv_entry *
 /* The same at a path that kv_tree_seek found among the entries. */
 void kv_collection_put_at(struct kv_collection *collection, const struct kv_path *path,
                           const struct kv_entry *entry);
+/* Counts the work of kv_collection_put_at in a sorted set, for a caller that does it otherwise. */
+void kv_collection_note_scored(struct kv_forest *forest, u32 member_size, bool replaces);
 /* Returns whether the key existed. Not for lists. */
 bool kv_collection_delete(struct kv_collection *collection, const struct kv_argument *key);
 /* The rank in a sorted set's index of one of its entries. */

@@ -8,6 +8,8 @@
 /* A list's entry is weighted by this number to the power of its rank. */
 #define KV_DIGEST_BASE 0x9E3779B97F4A7C15U
 
+enum { KV_DIGEST_INDEX_WEIGHT = 3 };
+
 /* `hash` is the XXH3 of the entry's key followed by its value. */
 static inline u64 kv_digest_entry(u64 hash, u32 key_size)
 {
@@ -17,7 +19,7 @@ static inline u64 kv_digest_entry(u64 hash, u32 key_size)
 /* `entries` and `index` are the weighted sums over the two trees; `count` is of the first. */
 static inline u64 kv_digest_collection(enum kv_type type, u64 count, u64 entries, u64 index)
 {
-    return entries + 3 * index + 8 * count + (u64)type;
+    return entries + KV_DIGEST_INDEX_WEIGHT * index + 8 * count + (u64)type;
 }
 
 #endif

@@ -95,13 +95,16 @@ static void remove_from_order(struct kv_collection *hash, u64 rank)
     write_order(hash, count > 1 ? order : NULL);
 }
 
-u32 kv_fields_list(const struct kv_collection *hash, struct kv_entry fields[KV_ORDERED_FIELDS_MAX])
+u32 kv_fields_list(const struct kv_collection *hash, struct kv_entry fields[KV_ORDERED_FIELDS_MAX],
+                   struct kv_digits *digits)
 {
     const u8 *order = read_order(hash);
     struct kv_cursor cursor;
     struct kv_entry entry;
     u32 count = 0;
-    for (kv_cursor_open(&cursor, &hash->entries, 0, false); kv_cursor_next(&cursor, &entry);) {
+    kv_cursor_open(&cursor, &hash->entries, 0, false);
+    cursor.kept = digits;
+    while (kv_cursor_next(&cursor, &entry)) {
         u16 position = load_u16(order + (size_t)count++ * POSITION_SIZE);
         ASSERT(position < KV_ORDERED_FIELDS_MAX);
         fields[position] = entry;
@@ -118,7 +121,7 @@ bool kv_fields_put(struct kv_collection *hash, const struct kv_entry *entry, boo
     bool orders =
         is_new && (kv_fields_are_ordered(hash) || (may_order && kv_collection_count(hash) == 1));
     u64 rank = orders ? kv_tree_rank_at(&hash->entries, &path) : 0;
-    kv_tree_put_at(&hash->entries, &path, entry);
+    kv_collection_put_at(hash, &path, entry);
     if (orders)
         add_to_order(hash, rank);
     return is_new;

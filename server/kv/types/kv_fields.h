@@ -35,8 +35,10 @@ static inline bool kv_fields_are_ordered(const struct kv_collection *hash)
 bool kv_fields_put(struct kv_collection *hash, const struct kv_entry *entry, bool may_order);
 /* Returns whether the field existed. `field` must not point into the hash. */
 bool kv_fields_delete(struct kv_collection *hash, const struct kv_argument *field);
-/* Lists the fields of an ordered hash, oldest first, and returns their number. */
-u32 kv_fields_list(const struct kv_collection *hash, struct kv_entry fields[KV_ORDERED_FIELDS_MAX]);
+/* Lists the fields of an ordered hash, oldest first, and returns their number. `digits` comes from
+ * kv_tree_alloc_digits. */
+u32 kv_fields_list(const struct kv_collection *hash, struct kv_entry fields[KV_ORDERED_FIELDS_MAX],
+                   struct kv_digits *digits);
 
 /* An expiry time of 0 means none. Set it only for a field that exists. */
 u64 kv_fields_due(const struct kv_collection *hash, const struct kv_argument *field);

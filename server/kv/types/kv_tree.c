@@ -1,8 +1,4 @@
-/* kv_tree.c - see kv_tree.h.
- *
- * A node is a header and an array of bytes, allocated to fit. A leaf holds packed entries: the
- * sizes of key and value as varints, then their bytes, or for a large entry the address of a block.
- * An inner node holds one struct slot per child.
+/* kv_tree.c - see kv_tree.h, and kv_node.h for the layout.
  *
  * The digest of a sequence is the sum of hash(entry) * base^rank, modulo 2^64. It can be combined
  * from the digests of its parts, so every node stores its own, and removing a subtree needs no
@@ -11,71 +7,11 @@
  * Nodes split when full, and merge with a neighbour when both are small. They never borrow. */
 #include "server/kv/types/kv_tree.h"
 
+#include <endian.h>
+
 #include "common/memory.h"
-#include "server/kv/types/kv_digest.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
-
-#define BASE         KV_DIGEST_BASE
-#define BASE_INVERSE 0xF1DE83E19937733Du
-_Static_assert(BASE *BASE_INVERSE == 1, "removal divides by the base");
-
-enum {
-    INLINE_MAX = 512, /* bytes of key and value that a leaf stores itself */
-    PACKED_MAX = INLINE_MAX + 10,
-    LEAF_BYTES_MAX = 2048,
-    KEYED_ENTRIES_MAX = 64, /* a search parses the whole leaf */
-    FANOUT = 32,
-    LEAF_WEIGHT_MAX = 256 * 1024, /* bytes including blocks; bounds the time to free a leaf */
-    BYTES_PER_FREED = 64 * 1024,  /* that take as long to free as one node */
-    BLOCK_HEAD = 16,              /* the entry's hash and its prefix */
-    FREED_PER_WRITE = 2,          /* nodes; lets a long command reuse their memory */
-    ALLOCATOR_OVERHEAD = 8,       /* per allocation */
-    GRAIN = 16,
-    SLACK_MAX = 128, /* bytes beyond the rounding that a node may keep when it shrinks */
-    CACHE_LINE = 64
-};
-
-struct kv_node {
-    union {
-        u64 digest;
-        struct kv_node *next; /* in the garbage */
-    };
-    u64 bytes; /* of the keys and values below */
-    u64 count; /* of the entries below */
-    u32 references;
-    u16 size;      /* of data */
-    u8 grains;     /* allocated, including this header and the allocator's overhead */
-    u8 height : 7; /* 0: a leaf */
-    bool may_have_blocks : 1;
-    _Alignas(8) u8 data[];
-};
-
-/* A child, with copies of what a parent needs, to avoid cache misses. */
-struct slot {
-    struct kv_node *child;
-    u64 prefix; /* of its first key */
-    u64 count;
-    u64 bytes;
-    u64 digest;
-    u64 power; /* base^count */
-};
-
-/* An entry in a leaf. */
-struct parsed {
-    struct kv_entry entry;
-    struct block *block; /* NULL: inline */
-    u32 size;            /* in the leaf */
-};
-
-/* An entry to be written. */
-struct packed {
-    u8 data[PACKED_MAX];
-    u32 size;
-    u64 bytes;
-    u64 hash;
-};
+#include "server/kv/types/kv_node.h"
+#include "server/kv/types/kv_packed.h"
 
 /* The insertion, replacement or removal of one entry. */
 struct edit {
@@ -84,112 +20,6 @@ struct edit {
     const struct packed *added; /* NULL: none */
     bool reserves;              /* a new leaf at one end gets its final size at once */
 };
-
-/* ---- entries ---- */
-
-static inline u32 read_varint(const u8 **at)
-{
-    u32 number = *(*at)++;
-    if (number < 128)
-        return number;
-    number &= 127;
-    for (u32 shift = 7;; shift += 7) {
-        u32 byte = *(*at)++;
-        number |= (byte & 127) << shift;
-        if (byte < 128)
-            return number;
-    }
-}
-
-static u8 *write_varint(u8 *at, u32 number)
-{
-    for (; number >= 128; number >>= 7)
-        *at++ = (u8)(number | 128);
-    *at++ = (u8)number;
-    return at;
-}
-
-static inline struct parsed parse(const struct kv_node *leaf, u32 offset)
-{
-    const u8 *at = leaf->data + offset;
-    u32 key_size = read_varint(&at);
-    u32 value_size = read_varint(&at);
-    struct parsed parsed = {.size = (u32)(at - leaf->data) - offset};
-    if (key_size + value_size <= INLINE_MAX) {
-        parsed.size += key_size + value_size;
-    } else {
-        memcpy(&parsed.block, at, sizeof(parsed.block));
-        parsed.size += (u32)sizeof(parsed.block);
-        ASSERT(parsed.block != NULL);
-        at = parsed.block->data + BLOCK_HEAD;
-    }
-    parsed.entry = (struct kv_entry){{at, key_size}, {at + key_size, value_size}};
-    return parsed;
-}
-
-static u32 skip(const struct kv_node *leaf, u32 offset, u64 entries)
-{
-    for (; entries > 0; entries--)
-        offset += parse(leaf, offset).size;
-    return offset;
-}
-
-static void list_offsets(const struct kv_node *leaf, u16 offsets[KV_LEAF_ENTRIES_MAX])
-{
-    for (u32 i = 0, offset = 0; offset < leaf->size; offset += parse(leaf, offset).size)
-        offsets[i++] = (u16)offset;
-}
-
-u64 kv_tree_hash(const struct kv_argument *key)
-{
-    return XXH3_64bits(key->data, key->size) >> 12;
-}
-
-/* Keys are ordered by this number first. */
-static inline u64 prefix_of(enum kv_order order, const struct kv_argument *key)
-{
-    if (order == KV_BY_HASH)
-        return kv_tree_hash(key);
-    u8 bytes[8] = {0};
-    if (key->size >= sizeof(bytes))
-        memcpy(bytes, key->data, sizeof(bytes));
-    else if (key->size > 0)
-        memcpy(bytes, key->data, key->size);
-    return __builtin_bswap64(load_u64(bytes));
-}
-
-static inline u64 stored_prefix(enum kv_order order, const struct parsed *parsed)
-{
-    return parsed->block != NULL ? load_u64(parsed->block->data + 8)
-                                 : prefix_of(order, &parsed->entry.key);
-}
-
-/* The value follows the key in memory. */
-static u64 hash_bytes(const u8 *data, u32 key_size, u64 bytes)
-{
-    return kv_digest_entry(XXH3_64bits(data, bytes), key_size);
-}
-
-static void pack(const struct kv_tree *tree, const struct kv_entry *entry, struct packed *packed)
-{
-    packed->bytes = (u64)entry->key.size + entry->value.size;
-    ASSERT(packed->bytes <= UINT32_MAX - BLOCK_HEAD);
-    u8 *at = write_varint(write_varint(packed->data, entry->key.size), entry->value.size);
-    struct block *block =
-        packed->bytes > INLINE_MAX ? block_create((u32)packed->bytes + BLOCK_HEAD) : NULL;
-    u8 *to = block != NULL ? block->data + BLOCK_HEAD : at;
-    if (entry->key.size > 0)
-        memcpy(to, entry->key.data, entry->key.size);
-    if (entry->value.size > 0)
-        memcpy(to + entry->key.size, entry->value.data, entry->value.size);
-    packed->hash = hash_bytes(to, entry->key.size, packed->bytes);
-    packed->size = (u32)(at - packed->data) + (u32)(block != NULL ? sizeof(block) : packed->bytes);
-    if (block == NULL)
-        return;
-    store_u64(block->data, packed->hash);
-    store_u64(block->data + 8, prefix_of(tree->order, &entry->key));
-    memcpy(at, &block, sizeof(block));
-}
 
 /* ---- summaries ---- */
 
@@ -313,7 +143,7 @@ static struct kv_node *create(u32 height, const void *data, u32 size)
 {
     struct kv_node *node = resize(NULL, grains_for(size));
     *node = (struct kv_node){
-        .references = 1, .size = (u16)size, .grains = node->grains, .height = height & 127U};
+        .references = 1, .size = (u16)size, .grains = node->grains, .height = (u8)height};
     if (size > 0)
         memcpy(node->data, data, size);
     return node;
@@ -362,7 +192,7 @@ static i64 count_blocks(const struct kv_node *leaf, u32 from, u32 to, bool holds
 
 static void hold(struct kv_node *node)
 {
-    ASSERT(node->references < UINT32_MAX);
+    ASSERT(node->references < INT32_MAX);
     node->references++;
 }
 
@@ -385,7 +215,8 @@ static struct kv_node *own(struct kv_forest *forest, struct kv_node *node)
 
 static void release(struct kv_forest *forest, struct kv_node *node)
 {
-    if (--node->references > 0)
+    node->references--;
+    if (node->references != 0)
         return;
     node->next = forest->garbage;
     forest->garbage = node;
@@ -417,31 +248,53 @@ void kv_forest_adopt(struct kv_forest *forest, struct kv_forest *other)
 
 void kv_tree_hold(const struct kv_tree *tree)
 {
-    if (tree->root != NULL)
+    struct kv_packed *packed = kv_packed_of(tree);
+    if (packed != NULL) {
+        ASSERT(packed->references < UINT32_MAX);
+        packed->references++;
+    } else if (tree->root != NULL) {
         hold(tree->root);
+    }
 }
 
 void kv_tree_release(struct kv_tree *tree)
 {
-    if (tree->root != NULL)
+    struct kv_packed *packed = kv_packed_of(tree);
+    if (packed != NULL)
+        kv_packed_release(packed, tree->forest);
+    else if (tree->root != NULL)
         release(tree->forest, tree->root);
     tree->root = NULL;
 }
 
 /* ---- reading ---- */
 
+u64 kv_tree_hash(const struct kv_argument *key)
+{
+    return hash_key(key);
+}
+
 u64 kv_tree_count(const struct kv_tree *tree)
 {
+    const struct kv_packed *packed = kv_packed_of(tree);
+    if (packed != NULL)
+        return packed->count;
     return tree->root != NULL ? tree->root->count : 0;
 }
 
 u64 kv_tree_bytes(const struct kv_tree *tree)
 {
+    const struct kv_packed *packed = kv_packed_of(tree);
+    if (packed != NULL)
+        return kv_packed_bytes(packed);
     return tree->root != NULL ? tree->root->bytes : 0;
 }
 
 u64 kv_tree_digest(const struct kv_tree *tree)
 {
+    const struct kv_packed *packed = kv_packed_of(tree);
+    if (packed != NULL)
+        return tree->order == KV_BY_HASH ? packed->digest : 0;
     return tree->root != NULL ? tree->root->digest : 0;
 }
 
@@ -462,10 +315,20 @@ static const struct kv_node *leaf_at(const struct kv_node *node, u64 *rank)
     return node;
 }
 
-struct kv_entry kv_tree_at(const struct kv_tree *tree, u64 rank)
+struct kv_digits *kv_tree_alloc_digits(const struct kv_tree *tree)
 {
-    ASSERT(tree->root != NULL && rank < tree->root->count);
+    const struct kv_packed *packed = kv_packed_of(tree);
+    return kv_packed_has_numbers(packed) ? memory_alloc(packed->count * sizeof(struct kv_digits))
+                                         : NULL;
+}
+
+struct kv_entry kv_tree_read(const struct kv_tree *tree, u64 rank, struct kv_digits *digits)
+{
+    const struct kv_packed *packed = kv_packed_of(tree);
     kv_forest_note_work(tree->forest, KV_DESCENT_WORK);
+    if (packed != NULL)
+        return kv_packed_at(packed, tree->order, rank, digits != NULL ? &digits[rank] : NULL);
+    ASSERT(tree->root != NULL && rank < tree->root->count);
     const struct kv_node *leaf = leaf_at(tree->root, &rank);
     return parse(leaf, skip(leaf, 0, rank)).entry;
 }
@@ -493,15 +356,11 @@ u64 kv_tree_range_bytes(const struct kv_tree *tree, u64 first, u64 count)
 {
     if (count == 0)
         return 0;
-    ASSERT(tree->root != NULL && first + count <= tree->root->count);
+    ASSERT(tree->root != NULL && first + count <= kv_tree_count(tree));
+    const struct kv_packed *packed = kv_packed_of(tree);
+    if (packed != NULL)
+        return kv_packed_range_bytes(packed, tree->order, first, count);
     return bytes_before(tree->root, first + count) - bytes_before(tree->root, first);
-}
-
-static int compare_keys(const struct kv_argument *one, const struct kv_argument *other)
-{
-    u64 shared = u64_min(one->size, other->size);
-    int order = shared == 0 ? 0 : memcmp(one->data, other->data, shared);
-    return order != 0 ? order : (one->size > other->size) - (one->size < other->size);
 }
 
 static bool starts_after(const struct slot *slot, u64 prefix, const struct kv_argument *key)
@@ -510,7 +369,7 @@ static bool starts_after(const struct slot *slot, u64 prefix, const struct kv_ar
         return slot->prefix > prefix;
     u64 rank = 0;
     const struct parsed first = parse(leaf_at(slot->child, &rank), 0);
-    return compare_keys(&first.entry.key, key) > 0;
+    return kv_compare_keys(&first.entry.key, key) > 0;
 }
 
 /* The only child that can hold the key. */
@@ -573,19 +432,36 @@ struct candidates {
     u16 offsets[KV_LEAF_ENTRIES_MAX + 1]; /* by rank; set from `low` through `high` */
 };
 
+/* As stored_prefix for KV_BY_KEY. A short key is loaded together with the bytes before it, which
+ * the leaf's header keeps within the node. */
+static inline u64 key_prefix_at(const struct kv_node *leaf, u32 offset)
+{
+    const u8 *at = (const u8 *)leaf + sizeof(*leaf) + offset;
+    if ((at[0] | at[1]) >= 128 || at[0] == 0) {
+        const struct parsed parsed = parse(leaf, offset);
+        return stored_prefix(KV_BY_KEY, &parsed);
+    }
+    u64 bytes;
+    u64 missing = sizeof(bytes) - u64_min(at[0], sizeof(bytes));
+    memcpy(&bytes, at + 2 - missing, sizeof(bytes));
+    return be64toh(bytes) << 8 * missing;
+}
+
+/* Reads one prefix in SCAN_STRIDE, and leaves the rest to the bisection. */
 static void scan_by_prefix(const struct kv_node *leaf, u64 prefix, struct candidates *found)
 {
     u32 rank = 0;
     u32 offset = 0;
     u32 low = 0;
-    while (offset < leaf->size) {
-        const struct parsed parsed = parse(leaf, offset);
-        u64 other = stored_prefix(KV_BY_KEY, &parsed);
+    for (u32 end = leaf->size; offset < end;) {
+        u64 other = key_prefix_at(leaf, offset);
         if (other > prefix)
             break;
-        low += other < prefix;
-        found->offsets[rank++] = (u16)offset;
-        offset += parsed.size;
+        low = other < prefix ? rank + 1 : low;
+        for (u32 i = 0; i < SCAN_STRIDE && offset < end; i++) {
+            found->offsets[rank++] = (u16)offset;
+            offset += size_at(leaf, offset);
+        }
     }
     found->offsets[rank] = (u16)offset;
     found->low = low;
@@ -604,7 +480,7 @@ static void scan_for_key(const struct kv_node *leaf, const struct kv_argument *k
         const struct parsed parsed = parse(leaf, offset);
         const struct kv_argument *other = &parsed.entry.key;
         equal = parsed.block == NULL && other->size == key->size && tail_of(other) == tail &&
-                key->size > 0 && compare_keys(other, key) == 0;
+                key->size > 0 && kv_compare_keys(other, key) == 0;
         low = equal ? rank : 0;
         found->offsets[rank] = (u16)offset;
         offset += parsed.size;
@@ -625,8 +501,11 @@ static void search_leaf(enum kv_order order, const struct kv_node *leaf, u64 pre
     while (left.low < left.high) {
         u32 middle = (left.low + left.high) / 2;
         const struct parsed parsed = parse(leaf, left.offsets[middle]);
-        u64 other = stored_prefix(order, &parsed);
-        int sign = other == prefix ? compare_keys(&parsed.entry.key, key) : other < prefix ? -1 : 1;
+        u64 other = order == KV_BY_KEY ? key_prefix_at(leaf, left.offsets[middle])
+                                       : stored_prefix(order, &parsed);
+        int sign = other == prefix  ? kv_compare_keys(&parsed.entry.key, key)
+                   : other < prefix ? -1
+                                    : 1;
         if (sign == 0) {
             path->found = true;
             path->entry = parsed.entry;
@@ -646,9 +525,12 @@ static void search(const struct kv_tree *tree, u64 prefix, const struct kv_argum
                    struct kv_path *path)
 {
     const struct kv_node *node = tree->root;
+    const struct kv_packed *packed = kv_packed_of(tree);
     begin_path(path);
-    kv_forest_note_work(tree->forest, KV_DESCENT_WORK + key->size);
-    if (node == NULL)
+    kv_forest_note_search(tree->forest, key->size);
+    if (packed != NULL)
+        kv_packed_search(packed, tree->order, prefix, key, path);
+    if (packed != NULL || node == NULL)
         return;
     while (node->height > 0) {
         u32 i = child_for(node, prefix, key);
@@ -658,10 +540,13 @@ static void search(const struct kv_tree *tree, u64 prefix, const struct kv_argum
     search_leaf(tree->order, node, prefix, key, path);
 }
 
-static void locate(const struct kv_node *node, u64 rank, struct kv_path *path)
+void kv_tree_locate(const struct kv_tree *tree, u64 rank, struct kv_path *path)
 {
+    const struct kv_node *node = tree->root;
+    ASSERT(rank <= kv_tree_count(tree));
     begin_path(path);
-    if (node == NULL)
+    path->rank = (u32)rank;
+    if (node == NULL || kv_packed_of(tree) != NULL)
         return;
     while (node->height > 0)
         node = descend(node, child_at(node, &rank), path);
@@ -671,7 +556,7 @@ static void locate(const struct kv_node *node, u64 rank, struct kv_path *path)
 
 u64 kv_tree_rank_at(const struct kv_tree *tree, const struct kv_path *path)
 {
-    const struct kv_node *node = tree->root;
+    const struct kv_node *node = kv_packed_of(tree) == NULL ? tree->root : NULL;
     u64 rank = path->rank;
     while (node != NULL && node->height > 0) {
         u32 child = path->children[node->height - 1];
@@ -693,6 +578,7 @@ bool kv_tree_find(const struct kv_tree *tree, const struct kv_argument *key, u64
                   struct kv_entry *entry)
 {
     struct kv_path path;
+    ASSERT(entry == NULL || !kv_packed_has_numbers(kv_packed_of(tree)));
     if (kv_tree_seek(tree, key, &path) && entry != NULL)
         *entry = path.entry;
     if (rank != NULL)
@@ -715,19 +601,36 @@ void kv_cursor_open(struct kv_cursor *cursor, const struct kv_tree *tree, u64 ra
     cursor->rank = rank;
     cursor->backward = backward;
     cursor->leaf = NULL;
+    cursor->kept = NULL;
+}
+
+/* Not inlined, which keeps the common case in kv_cursor_next short. */
+static __attribute__((noinline)) bool load_leaf(struct kv_cursor *cursor)
+{
+    u64 rank = cursor->rank;
+    if (cursor->tree.root == NULL || rank >= cursor->tree.root->count)
+        return false;
+    cursor->leaf = leaf_at(cursor->tree.root, &rank);
+    cursor->leaf_rank = cursor->rank - rank;
+    list_offsets(cursor->leaf, cursor->offsets);
+    return true;
 }
 
 bool kv_cursor_next(struct kv_cursor *cursor, struct kv_entry *entry)
 {
-    if (cursor->leaf == NULL || cursor->rank - cursor->leaf_rank >= cursor->leaf->count) {
-        u64 rank = cursor->rank;
-        if (cursor->tree.root == NULL || rank >= cursor->tree.root->count)
+    const struct kv_packed *packed = cursor->leaf == NULL ? kv_packed_of(&cursor->tree) : NULL;
+    u64 rank = cursor->rank;
+    if (packed != NULL) {
+        if (rank >= packed->count)
             return false;
-        cursor->leaf = leaf_at(cursor->tree.root, &rank);
-        cursor->leaf_rank = cursor->rank - rank;
-        list_offsets(cursor->leaf, cursor->offsets);
+        *entry = kv_packed_at(packed, cursor->tree.order, rank,
+                              cursor->kept != NULL ? &cursor->kept[rank] : &cursor->digits);
+    } else {
+        bool in_leaf = cursor->leaf != NULL && rank - cursor->leaf_rank < cursor->leaf->count;
+        if (!in_leaf && !load_leaf(cursor))
+            return false;
+        *entry = parse(cursor->leaf, cursor->offsets[rank - cursor->leaf_rank]).entry;
     }
-    *entry = parse(cursor->leaf, cursor->offsets[cursor->rank - cursor->leaf_rank]).entry;
     cursor->rank += cursor->backward ? UINT64_MAX : 1;
     kv_forest_note_work(cursor->tree.forest, KV_VISIT_WORK);
     return true;
@@ -888,10 +791,9 @@ static struct kv_node *edit_below(const struct kv_tree *tree, struct kv_node **l
 void kv_tree_put_at(struct kv_tree *tree, const struct kv_path *path, const struct kv_entry *entry)
 {
     struct packed packed = {0};
-    tree->forest->changes++;
+    ASSERT(kv_packed_of(tree) == NULL);
     pack(tree, entry, &packed);
-    kv_forest_note_work(tree->forest, KV_DESCENT_WORK + packed.bytes);
-    tree->forest->written_bytes += packed.bytes;
+    kv_forest_note_put(tree->forest, packed.bytes);
     tree->forest->debt_bytes += (i64)(packed.bytes + packed.size + sizeof(struct slot)); /* about */
     if (tree->root == NULL)
         tree->root = create(0, NULL, 0);
@@ -910,8 +812,7 @@ void kv_tree_put_at(struct kv_tree *tree, const struct kv_path *path, const stru
 void kv_tree_insert(struct kv_tree *tree, u64 rank, const struct kv_entry *entry)
 {
     struct kv_path path;
-    ASSERT(rank <= kv_tree_count(tree));
-    locate(tree->root, rank, &path);
+    kv_tree_locate(tree, rank, &path);
     kv_tree_put_at(tree, &path, entry);
 }
 
@@ -919,9 +820,84 @@ void kv_tree_replace(struct kv_tree *tree, u64 rank, const struct kv_entry *entr
 {
     struct kv_path path;
     ASSERT(rank < kv_tree_count(tree));
-    locate(tree->root, rank, &path);
+    kv_tree_locate(tree, rank, &path);
     path.found = true;
     kv_tree_put_at(tree, &path, entry);
+}
+
+/* ---- filling ---- */
+
+static void add_slot(struct kv_tree *tree, struct kv_node *node, struct buffer *slots)
+{
+    const struct slot slot = slot_for(tree->order, node);
+    buffer_append(slots, &slot, sizeof(slot));
+    tree->forest->debt_bytes += node->grains * GRAIN;
+}
+
+/* `sum` is the header of a leaf that has only been summarised. */
+static void add_leaf(struct kv_tree *tree, const struct kv_node *sum, const u8 *data,
+                     struct buffer *slots)
+{
+    struct kv_node *leaf = create(0, data, sum->size);
+    leaf->may_have_blocks = sum->may_have_blocks;
+    leaf->digest = sum->digest;
+    leaf->bytes = sum->bytes;
+    leaf->count = sum->count;
+    add_slot(tree, leaf, slots);
+}
+
+/* Replaces the slots of one level with those of their parents. */
+static void add_parents(struct kv_tree *tree, u32 height, struct buffer *slots)
+{
+    struct buffer children = *slots;
+    const size_t size_max = FANOUT * sizeof(struct slot);
+    *slots = (struct buffer){0};
+    for (size_t at = 0; at < children.size; at += size_max) {
+        struct kv_node *node =
+            create(height, children.data + at, (u32)u64_min(children.size - at, size_max));
+        summarise(tree->order, node);
+        add_slot(tree, node, slots);
+    }
+    buffer_deinit(&children);
+}
+
+void kv_tree_fill(struct kv_tree *tree, u64 count,
+                  struct kv_entry (*entry_at)(void *context, u64 rank), void *context)
+{
+    u8 data[LEAF_BYTES_MAX];
+    struct packed packed = {0};
+    struct kv_node sum = {0};
+    struct buffer slots = {0};
+    ASSERT(tree->root == NULL && tree->order != KV_BY_POSITION);
+    if (count == 0)
+        return;
+    for (u64 rank = 0, effort = 0; rank < count; rank++) {
+        const struct kv_entry entry = entry_at(context, rank);
+        pack(tree, &entry, &packed);
+        const struct kv_node more = {.size = (u16)packed.size, .count = 1, .bytes = packed.bytes};
+        if (exceeds(tree->order, &sum, &more, 4)) {
+            add_leaf(tree, &sum, data, &slots);
+            sum = (struct kv_node){0};
+        }
+        memcpy(data + sum.size, packed.data, packed.size);
+        sum.size += more.size;
+        sum.count++;
+        sum.bytes += packed.bytes;
+        sum.digest += packed.hash;
+        if (packed.bytes > INLINE_MAX) {
+            sum.may_have_blocks = true;
+            tree->forest->debt_bytes += (i64)packed.bytes;
+        }
+        kv_forest_note_progress(tree->forest, effort, effort + KV_VISIT_WORK + packed.bytes);
+        effort += KV_VISIT_WORK + packed.bytes;
+        if (sum.count == 1)
+            (void)kv_forest_free(tree->forest, FREED_PER_WRITE);
+    }
+    add_leaf(tree, &sum, data, &slots);
+    for (u32 height = 1; slots.size > sizeof(struct slot); height++)
+        add_parents(tree, height, &slots);
+    tree->root = ((const struct slot *)(const void *)slots.data)->child;
+    buffer_deinit(&slots);
 }
 
 /* ---- removing ---- */
@@ -970,9 +946,15 @@ void kv_tree_remove(struct kv_tree *tree, u64 first, u64 count)
 {
     if (count == 0)
         return;
-    ASSERT(tree->root != NULL && first + count <= tree->root->count);
-    kv_forest_note_work(tree->forest, KV_DESCENT_WORK);
-    tree->forest->changes++;
+    ASSERT(tree->root != NULL && first + count <= kv_tree_count(tree));
+    kv_forest_note_removal(tree->forest);
+    struct kv_packed *packed = kv_packed_of(tree);
+    if (packed != NULL) {
+        ASSERT(kv_packed_has_numbers(packed));
+        tree->root = (void *)kv_packed_remove(packed, first, count, tree->forest);
+        kv_packed_release(packed, tree->forest);
+        return;
+    }
     if (count == tree->root->count) {
         kv_tree_release(tree);
         return;
@@ -984,15 +966,15 @@ void kv_tree_remove(struct kv_tree *tree, u64 first, u64 count)
 void kv_tree_remove_at(struct kv_tree *tree, const struct kv_path *path)
 {
     const struct kv_node *leaf = tree->root;
-    ASSERT(path->found);
-    while (leaf->height > 0)
+    bool is_packed = kv_packed_of(tree) != NULL;
+    ASSERT(path->found && leaf != NULL);
+    while (!is_packed && leaf->height > 0)
         leaf = read_slots(leaf)[path->children[leaf->height - 1]].child;
-    if (leaf->count == 1) {
+    if (is_packed || leaf->count == 1) {
         kv_tree_remove(tree, kv_tree_rank_at(tree, path), 1);
         return;
     }
-    tree->forest->changes++;
-    kv_forest_note_work(tree->forest, KV_DESCENT_WORK);
+    kv_forest_note_removal(tree->forest);
     (void)edit_below(tree, &tree->root, &(const struct edit){path, true, NULL, false});
     lower_root(tree);
 }

@@ -1,108 +1,50 @@
 /* kv_tree.h - a counted copy-on-write B+tree of byte strings, the storage of every collection.
  *
  * An entry is a key and a value. Its rank is its position, from 0. Search, insertion and removal of
- * any range of ranks take O(log n). A small tree is a single packed node.
+ * any range of ranks take O(log n). A small tree is a single leaf, or has one of the forms of
+ * kv_packed.h, which only kv_collection.h inserts into.
  *
  * Nodes are reference-counted: a copy of a tree costs O(1), and the first write to either copy
  * duplicates one path. The order, size and digest depend only on the entries, never on the shape.
  *
  * Entries that a function returns are borrowed until the tree changes. An entry that is passed to
- * a function may point into the same tree.
+ * a function may point into the same tree. A set or hash may store integers in binary: its entries
+ * then point into a struct kv_digits, and are valid only as long as that is.
  *
  * Thread: the state machine's. Trees that share nodes belong to one thread. */
 #ifndef MAILRAFT_KV_TREE_H
 #define MAILRAFT_KV_TREE_H
 
-#include "server/kv/kv.h"
-#include "server/machine/machine.h"
-
-enum {
-    KV_LEAF_ENTRIES_MAX = 128,
-    KV_TREE_HEIGHT_MAX = 24, /* each level takes at least eight times as many insertions */
-    /* Work is counted in bytes touched. Scripts pay for it, so a change needs a feature level. */
-    KV_DESCENT_WORK = 256,
-    KV_VISIT_WORK = 32
-};
-
-struct kv_entry {
-    struct kv_argument key;
-    struct kv_argument value;
-};
-
-enum kv_order {
-    KV_BY_POSITION, /* as inserted; keys are empty */
-    KV_BY_KEY,      /* bytewise, the shorter key first */
-    KV_BY_HASH      /* by kv_tree_hash of the key, then bytewise */
-};
-
-struct kv_node;
-
-/* Shared by all trees of a store. */
-struct kv_forest {
-    struct kv_node *garbage;           /* unreferenced nodes, to be freed a few at a time */
-    u64 work;                          /* of all calls so far; independent of the trees' shapes */
-    u64 written_bytes;                 /* likewise, of keys and values */
-    u64 changes;                       /* likewise; each copies at most one path of a shared tree */
-    i64 debt_bytes;                    /* allocated less freed by this entry: see kv_garbage.c */
-    struct machine_progress *progress; /* of the current entry or read; may be NULL */
-};
-
-/* Work between two reports of progress: about half a millisecond. */
-enum { KV_PROGRESS_WORK = 256 * 1024 };
-
-/* For effort that differs between servers, and so must not count as the entry's work. */
-static inline void kv_forest_note_progress(const struct kv_forest *forest, u64 before, u64 after)
-{
-    machine_note_progress(forest->progress, before, after, KV_PROGRESS_WORK);
-}
-
-static inline void kv_forest_note_work(struct kv_forest *forest, u64 work)
-{
-    forest->work += work;
-    machine_note_progress(forest->progress, forest->work - work, forest->work, KV_PROGRESS_WORK);
-}
-
-/* The bytes that no other owner shares. `block` may be NULL. */
-static inline u32 kv_unshared_bytes(const struct block *block)
-{
-    return block != NULL && block->references == 1 ? block->size : 0;
-}
-
-struct kv_tree {
-    struct kv_node *root; /* NULL: empty */
-    enum kv_order order;
-    struct kv_forest *forest;
-};
+#include "server/kv/types/kv_forest.h"
 
 u64 kv_tree_count(const struct kv_tree *tree);
 /* Bytes of all keys and values, and of those in a range of ranks. */
 u64 kv_tree_bytes(const struct kv_tree *tree);
 u64 kv_tree_range_bytes(const struct kv_tree *tree, u64 first, u64 count);
+/* The entries of a packed sorted set report the digest of both trees, and its index 0. */
 u64 kv_tree_digest(const struct kv_tree *tree);
 
-/* The entry at a rank, which must exist. */
-struct kv_entry kv_tree_at(const struct kv_tree *tree, u64 rank);
+/* Space for all entries of the tree, or NULL if it needs none. The caller frees it. */
+struct kv_digits *kv_tree_alloc_digits(const struct kv_tree *tree);
+/* The entry at a rank, which must exist. `digits` comes from kv_tree_alloc_digits. */
+struct kv_entry kv_tree_read(const struct kv_tree *tree, u64 rank, struct kv_digits *digits);
+/* The same, but not for the entries of a set or hash. */
+static inline struct kv_entry kv_tree_at(const struct kv_tree *tree, u64 rank)
+{
+    return kv_tree_read(tree, rank, NULL);
+}
 /* Whether the key exists. `*rank` receives the number of entries before it, whether or not it
- * exists; `*entry` is set only if it does. Both may be NULL. Not for KV_BY_POSITION. */
+ * exists; `*entry` is set only if it does. Both may be NULL, and `entry` must be for the entries of
+ * a set or hash. Not for KV_BY_POSITION. */
 bool kv_tree_find(const struct kv_tree *tree, const struct kv_argument *key, u64 *rank,
                   struct kv_entry *entry);
 
-/* Where a key is, or would be inserted. Valid until the tree changes, also for its copies. */
-struct kv_path {
-    bool found;
-    struct kv_entry entry; /* only if found */
-    /* The rest is private. */
-    u8 children[KV_TREE_HEIGHT_MAX]; /* by the child's height */
-    u32 rank;                        /* in the leaf */
-    u32 offset;
-    bool in_first_leaf;
-    bool in_last_leaf;
-};
-
 /* As kv_tree_find. A write at the path needs no second search. */
 bool kv_tree_seek(const struct kv_tree *tree, const struct kv_argument *key, struct kv_path *path);
+/* The path for an insertion at a rank. Not counted as work. */
+void kv_tree_locate(const struct kv_tree *tree, u64 rank, struct kv_path *path);
 u64 kv_tree_rank_at(const struct kv_tree *tree, const struct kv_path *path);
-/* 52 bits, so that a scan cursor is exact in JavaScript. Unseeded, and part of the format. */
+/* Has KV_TREE_HASH_BITS. Unseeded, and part of the format. */
 u64 kv_tree_hash(const struct kv_argument *key);
 /* The number of entries with a smaller hash. Only for KV_BY_HASH. */
 u64 kv_tree_rank_of_hash(const struct kv_tree *tree, u64 hash);
@@ -116,6 +58,11 @@ void kv_tree_remove(struct kv_tree *tree, u64 first, u64 count);
 void kv_tree_put_at(struct kv_tree *tree, const struct kv_path *path, const struct kv_entry *entry);
 /* The key must have been found. */
 void kv_tree_remove_at(struct kv_tree *tree, const struct kv_path *path);
+
+/* Fills an empty tree with entries that are in order, and asks for each once. Not counted as work.
+ */
+void kv_tree_fill(struct kv_tree *tree, u64 count,
+                  struct kv_entry (*entry_at)(void *context, u64 rank), void *context);
 
 /* Adds a reference, which makes a copy of the struct an independent tree. */
 void kv_tree_hold(const struct kv_tree *tree);
@@ -135,6 +82,10 @@ struct kv_cursor {
     const struct kv_node *leaf; /* NULL: none is loaded */
     u64 leaf_rank;              /* of its first entry */
     u16 offsets[KV_LEAF_ENTRIES_MAX];
+    /* An entry of a set or hash is valid only until the next one, unless the caller sets this to
+     * the result of kv_tree_alloc_digits after opening the cursor. */
+    struct kv_digits *kept;
+    struct kv_digits digits;
 };
 
 /* The first entry returned is the one at `rank`; there is none if that is out of range. */

@@ -395,6 +395,42 @@ START_TEST(search__keeps_no_more_matches_than_it_can_use)
 }
 END_TEST
 
+START_TEST(union__of_tiny_members_needs_no_more_than_its_budget)
+{
+    prepare(FEATURE_NEWEST, &(const struct data){{{"sadd c N", 50000}}});
+    pattern_limits.memory_bytes = 3 * MIB;
+    u64 before = peak_bytes = heap_bytes;
+    ck_assert_str_eq(pipeline("zunionstore d 2 c c", 1), ":50000");
+    ck_assert_uint_le(peak_bytes - before, pattern_limits.memory_bytes + OVERHEAD);
+    ck_assert_str_eq(pipeline("zcount d 2 2", 1), ":50000");
+    finish();
+}
+END_TEST
+
+START_TEST(small_collections__are_packed)
+{
+    static const struct {
+        const char *text;
+        u32 entries;
+        u32 bytes_max; /* per entry */
+    } shapes[] = {{"sadd c N00", 300, 3},
+                  {"sadd c N000000", 300, 5},
+                  {"hset c N N0", 300, 8},
+                  {"zadd c N N#30", 100, 46}};
+    for (size_t i = 0; i < ARRAY_LENGTH(shapes); i++) {
+        prepare(FEATURE_NEWEST, &little);
+        ck_assert_str_eq(pipeline(shapes[i].text, shapes[i].entries), ":1");
+        tidy();
+        u64 filled = heap_bytes;
+        ck_assert_str_eq(pipeline("del c", 1), ":1");
+        tidy();
+        ck_assert_uint_gt(filled, heap_bytes + shapes[i].entries);
+        ck_assert_uint_le(filled - heap_bytes, (u64)shapes[i].entries * shapes[i].bytes_max);
+        finish();
+    }
+}
+END_TEST
+
 /* A server must be able to replay the entries that made 0.3.0 run out of memory. */
 START_TEST(level_9__is_bounded_without_new_charges)
 {

@@ -24,6 +24,14 @@ START_TEST(sort__may_store_over_the_keys_that_it_reads)
 }
 END_TEST
 
+START_TEST(sort__keeps_the_text_of_packed_numbers)
+{
+    COLLECTION_STORY({"sadd s 1 2 3", ":3"}, {"hset h1 0 30 1 -7", ":2"}, {"hset h2 0 4 1 8", ":2"},
+                     {"hset h3 0 200", ":1"}, {"sort_ro s desc", "*3 $1 3 $1 2 $1 1"},
+                     {"sort_ro s by h*->0 alpha get h*->1", "*3 _ $2 -7 $1 8"});
+}
+END_TEST
+
 /* The fewest steps that let the command succeed on the list that `fill` makes. */
 static u32 steps_to_sort(const char *fill, const char *command)
 {
