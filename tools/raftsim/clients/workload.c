@@ -193,8 +193,10 @@ static char *expand(struct actor *actor, char letter, char *to)
         memset(to, 'v', padding);
         return put_number(to + padding, rng_next(rng) >> 24);
     }
-    case 'M':
-        return put_number(stpcpy(to, "m"), rng_range(rng, 1, MEMBERS));
+    case 'M': { /* all but one are integers, so a set may be packed on only some servers */
+        u64 member = rng_range(rng, 1, MEMBERS);
+        return put_number(stpcpy(to, member < MEMBERS ? "-" : "m"), member);
+    }
     case 'T':
         return put_number(to, rng_range(rng, 1, 2000));
     case 'B':
