@@ -1,6 +1,6 @@
 // ---- reading a trace: runs, each with its servers, their events and their messages, on one clock ----
 const runs = [];
-const GONE = ["PowerLost", "ProcessKilled", "ProcessStopped", "Stop"];
+const GONE = ["PowerLost", "ProcessKilled", "ProcessStopped", "Stop"], SILENCE_MS = 1000;
 
 function beginRun(event) {
   const run = {design: event.design, name: event.text || "", seed: event.seed, events: [], messages: [], lanes: new Map(), servers: [],
@@ -126,6 +126,12 @@ function kindOf(event) {
   return event.name.startsWith("Become") || event.name === "InitState" ? "state" : "fault";
 }
 
+// A real server that is killed cannot trace that. Its last event is the last sign of its state.
+function endSilently(lane) {
+  const last = lane.states.at(-1);
+  if (last && last.state !== "down") lane.states.push({at: lane.events.at(-1).at + 1e-6, state: "down", term: last.term});
+}
+
 // What a server's event says of its lane: its state, its term and its log from here on.
 function takeState(run, event) {
   const lane = laneOf(run, event.id);
@@ -133,6 +139,7 @@ function takeState(run, event) {
   if (event.terms) lane.terms = event.terms;
   if (event.name === "Persist") event.durable = Math.max(event.durable, event.index);
   if (GONE.includes(event.name)) lane.down = true;
+  if (event.name === "InitState" && !lane.down) endSilently(lane);
   if (event.name === "InitState") lane.down = false;
   if (event.name === "Replicate") lane.terms = withEntries(lane.terms, event.log, [[event.log, event.state.term]], event.log);
   lane.role = event.role || lane.role;
@@ -175,6 +182,8 @@ function understand(run) {
     if (event.msg) takeMessage(run, event, open);
     event.kind = kindOf(event);
   }
+  for (const lane of run.seed === undefined ? run.lanes.values() : []) // a running leader or candidate keeps sending
+    if (["leader", "candidate"].includes(lane.role) && run.events.at(-1).at - lane.events.at(-1).at > SILENCE_MS) endSilently(lane);
   setFates(run);
 }
 

@@ -171,6 +171,26 @@ class Page(Case):
         self.assertEqual(sorted(set(told["fates"])),
                          ["2 lost", "3 in flight", "4 in flight", "5 in flight", "6 in flight", "7 lost"])
 
+    def test_a_real_leader_that_was_killed_is_drawn_as_down(self):
+        def event(server, name, ms, role):
+            return json.dumps({"name": name, "nid": str(server), "t": ms * 10 ** 6, "role": role, "log": 0,
+                               "state": {"term": 1, "vote": "0", "commit": 0}}) + "\n"
+
+        trace, page = os.path.join(self.directory, "run.jsonl"), os.path.join(self.directory, "real.html")
+        killed = [event(1, "InitState", 0, "follower"), event(2, "InitState", 1, "follower"),
+                  event(1, "BecomeLeader", 200, "leader"), event(1, "Commit", 300, "leader"),
+                  event(2, "BecomeLeader", 600, "leader"), event(2, "Commit", 2000, "leader")]
+        for events, states in ((killed, ["follower", "leader", "down"]),
+                               (killed + [event(1, "InitState", 2001, "follower")],
+                                ["follower", "leader", "down", "follower"])):
+            with open(trace, "w") as file:
+                file.writelines(events)
+            self.assertEqual(run(BUILD + "/raftctl", "trace", "--html", page, trace)[0], 0)
+            told = self.look(page, """draw(); const [one, two] = [1, 2].map(id => runs[0].lanes.get(id));
+                told.states = one.states.map(each => each.state);
+                told.beside = [one, two].map(lane => stateAt(lane, two.events.at(-1).x).state);""")
+            self.assertEqual(told, {"states": states, "beside": ["down", "leader"]})
+
     def test_pages_follow_the_umask(self):
         self.addCleanup(os.umask, os.umask(0o027))
         trace, page = os.path.join(self.directory, "run.jsonl"), os.path.join(self.directory, "real.html")
