@@ -18,6 +18,7 @@ class Sites:
             process.wait()
             process.stdout.close()
         self.addCleanup(end)
+        self.site_process = process
         line = process.stdout.readline()
         if "without libmicrohttpd" in line:
             self.skipTest(line)

@@ -85,6 +85,9 @@ class Live(Sites, Case):
             page.run("document.querySelector('[data-order=heal]').click()")
             wait_until("all is well", lambda: "the cluster is healthy" in text("#says"))
             self.assertEqual(page.errors(), [])
+            self.site_process.kill()
+            wait_until("the page has no source", lambda: "not responding" in text("#head"))
+            self.assertNotRegex(page.run("document.body.innerText"), "healthy|leader|committed")
 
     @unittest.skipUnless(browser.BROWSER, "chromium is missing: tools/setup look installs it")
     @pytest.mark.nightly
