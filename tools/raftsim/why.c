@@ -12,6 +12,7 @@
 #include "tools/lib/explain/explain.h"
 #include "tools/lib/scenario/scenario.h"
 #include "tools/raftsim/audit.h"
+#include "tools/raftsim/play/scene.h"
 
 #define NO_RULE "unknown: no broken rule of Raft accounts for this failure"
 
@@ -189,6 +190,31 @@ static bool explain_by_trace(struct cluster *cluster, const struct audit *audit,
     return false;
 }
 
+static void omit_raftctl(struct reason *reason)
+{
+    if (reason->kind == REASON_FAULTS) {
+        const struct reason before = *reason;
+        reason->kind = REASON_LINK;
+        (void)snprintf(reason->text, sizeof(reason->text), "its links to these servers fail%s",
+                       strchr(before.text, ':'));
+    }
+    char *remedy = strstr(reason->text, ": run raftctl ");
+    if (remedy != NULL)
+        *remedy = '\0';
+}
+
+void why_omit_operations(const struct cluster *cluster, struct reasons *reasons)
+{
+    u32 kept = 0;
+    for (u32 i = 0; i < reasons->count; i++) {
+        struct reason reason = reasons->list[i];
+        omit_raftctl(&reason);
+        if (reason.kind != REASON_SLOW_TRIP || scene_is_far_from_leader(cluster, reason.server))
+            reasons->list[kept++] = reason;
+    }
+    reasons->count = kept;
+}
+
 /* The paper has no step-down, no remarks on speed or connections, and no raftctl. */
 static void keep_to_the_paper(struct reasons *reasons)
 {
@@ -200,17 +226,10 @@ static void keep_to_the_paper(struct reasons *reasons)
             continue;
         if (reason.kind == REASON_NOT_FOLLOWED)
             reason.rule = "§5.3: a leader commits nothing without a majority";
-        if (reason.kind == REASON_FAULTS) {
-            reason.kind = REASON_LINK;
-            (void)snprintf(reason.text, sizeof(reason.text), "its links to these servers fail%s",
-                           strchr(reasons->list[i].text, ':'));
-        }
         if (reason.kind == REASON_UNRECOGNISED)
             (void)snprintf(reason.text, sizeof(reason.text),
                            "it has lost its persistent state, so its vote does not count");
-        char *remedy = strstr(reason.text, ": run raftctl ");
-        if (remedy != NULL)
-            *remedy = '\0';
+        omit_raftctl(&reason);
         reasons->list[kept++] = reason;
     }
     reasons->count = kept;

@@ -10,6 +10,9 @@
 void why_answer(struct cluster *cluster, const struct past *past, const struct question *question,
                 struct reasons *reasons);
 
+/* For the live page: drops the advice to run raftctl, and remarks on the configured latency. */
+void why_omit_operations(const struct cluster *cluster, struct reasons *reasons);
+
 /* Returns a new object with all reasons. In paper mode it has no advice for operators. */
 json_t *why_json(const struct reasons *reasons, bool is_paper);
 

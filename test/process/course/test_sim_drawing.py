@@ -55,13 +55,17 @@ class Scene(Session):
         state = self.post("seek", "410ms")
         self.assertEqual((state["servers"][1]["commands"][2], colors(state)), ("set color green", ["green"] * 3))
 
-    def test_only_the_latest_calls_and_keys_are_shown(self):
+    def test_only_the_latest_calls_are_shown_and_only_keys_that_exist(self):
         self.start()
         writes = "".join(f"async A set key{n % 3} {n}\nrun 50ms\n" for n in range(20))
         state = self.at(CLUSTER + "load 200/s for 1s\n" + writes, 1200)
         self.assertEqual([call["command"] for call in state["calls"]], [f"set key{n % 3} {n}" for n in range(8, 20)])
+        for number in range(20):
+            self.post("order", f"get missing{number}")
+        state = self.post("run", "100ms")
         self.assertEqual(state["servers"][0]["values"],
-                         [{"key": "key1", "value": "19"}, {"key": "key0", "value": "18"}])
+                         [{"key": "key1", "value": "19"}, {"key": "key0", "value": "18"},
+                          {"key": "key2", "value": "17"}])
 
     def test_only_a_scripted_mistake_plays_on_and_only_to_its_end(self):
         self.start()
@@ -99,11 +103,11 @@ class Page(Visit, Session):
         self.assertEqual(self.text(".trip.back"), "OK")
         distance = "document.querySelector('.trip').getBoundingClientRect().x"
         before = self.value(distance)
-        self.value("await move('run', '1ms')")
+        self.value("await act(() => request('run', '1ms'))")
         self.assertLess(self.value(distance), before)
-        self.value("await move('run', '5ms')")
+        self.value("await act(() => request('run', '5ms'))")
         self.assertEqual((self.text(".trip"), self.text(".client .outcome")), ("", "← OK"))
-        self.value("await move('seek', '342ms')")
+        self.value("await act(() => request('seek', '342ms'))")
         self.assertEqual(self.text(".trip.there"), "set color green")
 
     def test_every_step_fits_a_phone_and_mistakes_in_safety_are_noticed(self):
@@ -143,7 +147,7 @@ class Page(Visit, Session):
         for scenario in ("cut 1 -> 3\nasync A set color red via 1\nrun 100ms\n",
                          "async A set color red via 1\nrun 2ms\nasync B set color blue via 1\nrun 40ms\n" + read,
                          "async A del color via 1\nrun 40ms\n" + read):
-            self.value("await move('open', %s), await move('seek', '450ms')" % json.dumps(WRITE + scenario))
+            self.value("await act(() => openRun(%s)), await move('seek', '450ms')" % json.dumps(WRITE + scenario))
             self.assertEqual(self.value("[outcomeOf(state.calls.at(-1)), lostWrite(), differentValues()]"),
                              ["answered", "", ""])
 

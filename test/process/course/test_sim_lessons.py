@@ -119,8 +119,28 @@ class Lessons(Session):
             index = self.post("run", "50ms")["servers"][leader - 1]["last"]
             text = " ".join(reason["text"] + reason["rule"] for reason in self.post("why", f"index {index}")["reasons"])
             self.assertIn("1 of 5 voters", text)
-            for words in ("steps down", "more than its syncs", "raftctl"):
-                self.assertEqual(words in text, not is_paper, text)
+            self.assertEqual("steps down" in text, not is_paper, text)
+            self.assertNotRegex(text, "raftctl|more than its syncs")
+
+    def test_why_remarks_on_a_delay_but_not_on_the_usual_latency(self):
+        self.start()
+        follower = self.post("run", "2s")["leader"] % 5 + 1
+        self.post("order", f"delay {follower} 40ms")
+        self.post("run", "2s")
+        reasons = self.post("why")["reasons"]
+        self.assertEqual([reason["server"] for reason in reasons if reason["reason"] == "slow-trip"], [follower])
+        self.assertNotIn("raftctl", " ".join(reason["text"] for reason in reasons))
+
+    def test_a_server_can_be_added_to_the_cluster_of_a_lesson(self):
+        self.start()
+        for name in ("tours/basics", "tours/election", "mistakes/early-reply"):
+            self.finish(re.sub(r"(?m)^mistake .*", "", (LIVE / f"{name}.scn").read_text()))
+            for order in ("timers on", "heal", "restart all"):
+                self.post("order", order)
+            self.post("run", "2s")
+            self.assertNotIn("error", self.post("order", "member add 6"))
+            servers = self.post("run", "2s")["servers"]
+            self.assertEqual((servers[-1]["id"], servers[-1]["commit"]), (6, servers[0]["commit"]), name)
 
     def test_why_advises_operators_only_outside_paper_mode(self):
         path = Path(self.directory, "why.scn")

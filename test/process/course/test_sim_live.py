@@ -105,7 +105,8 @@ class Requests(Session):
         for path, text, says in (
                 ("order", "kill leader", "there is no leader"), ("order", "kill 8", "expected"),
                 ("order", "", "such as"), ("order", "seed 3", "such as"), ("order", "chaos 100s", "waits and"),
-                ("order", "heal\nrun 1s", "one line"), ("order", 'set k "x"*9999', "too long"),
+                ("order", "heal\nrun 1s", "waits and"), ("order", "heal\rheal", "one line"),
+                ("order", "kill 3\nkill leader", "no leader"), ("order", "config all heartbeat 100ms", "heartbeat"), ("order", 'set k "x"*9999', "too long"),
                 ("order", "load 99999/s for 9s", "too fast"), ("order", "exhaust 1 memory at 1", "not available"),
                 ("order", "drop 2 -> 1", "no such message"), ("order", "postpone 1 -> 2", "by"),
                 ("code", "8", "from 1 to 7"), ("open", "mistake none", "early-reply"),
@@ -120,6 +121,43 @@ class Requests(Session):
         self.start()
         self.assertEqual(self.post("open", "cluster 3\nrun 1s\nkill 2\nrun 1s")["end"], 2 * 10 ** 9)
         self.assertEqual(self.post("run", "1500ms")["servers"][1]["state"], "down")
+
+    def test_a_refused_setting_disables_no_later_action(self):
+        self.start()
+        self.assertRegex(self.post("order", "config all heartbeat 100ms")["error"], "^config all heartbeat 100ms: ")
+        self.assertEqual(self.post("order", "kill 2")["servers"][1]["state"], "down")
+        self.post("open", "run 1s\nconfig all heartbeat 100ms\nrun 1s\n")
+        state = self.post("run", "2s")
+        self.assertEqual((state["property"], state["now"]), ("action", 10 ** 9))
+
+    def test_an_action_of_several_lines_is_undone_as_one(self):
+        self.start()
+        cut = self.post("order", "isolate 3")["links"]
+        self.assertEqual(self.post("order", "join 3 -> 1-7\njoin 1-7 -> 3")["links"], [])
+        self.assertEqual(self.post("undo")["links"], cut)
+
+    def test_a_saved_session_keeps_the_actions_that_lie_in_the_future(self):
+        self.start()
+        script = self.post("open", "cluster 3\nrun 1s\nkill 2\nrun 1s\nrestart 2\nrun 1s")["script"]
+        for time in ("0", "1s", "1500ms", "3s"):
+            self.post("seek", time)
+            scenario = os.path.join(self.directory, "saved.scn")
+            with open(scenario, "w", encoding="utf-8") as file:
+                file.write(self.post("save"))
+            self.assertEqual(run(RAFTSIM, "play", scenario)[0], 0)
+            self.assertEqual(self.post("open", self.post("save"))["script"], script)
+
+    def test_a_tab_never_gets_the_run_of_another(self):
+        self.start()
+        script = "cluster 3\nrun 1s\nkill 2\nrun 1s\n"
+        self.assertEqual(self.post("1/run", "1s"), {"displaced": True})
+        own = self.post(f"1/{10 ** 9}/{len(script)}/run", script + "500ms")
+        self.assertEqual((own["now"], own["servers"][1]["state"]), (15 * 10 ** 8, "down"))
+        self.assertEqual(self.post("1/run", "0"), own)
+        self.assertEqual(len(self.post("2/0/10/run", "cluster 4\n1s")["servers"]), 4)
+        self.assertEqual(self.post("1/run", "0"), {"displaced": True})
+        self.assertIn("size of the script", self.post("1/0/99/run", "0")["error"])
+        self.assertIn("cluster 5", self.post("first")["script"])
 
     def test_a_session_is_bounded(self):
         self.start("--servers", "1")
@@ -176,7 +214,7 @@ class Browser(Session):
         self.press("Enter", "Escape")
 
     def let_pass(self, time):
-        self.page.run("send('run', '%s')" % time)
+        self.page.run("move('run', '%s')" % time)
 
     def picture(self, name, width=1280, **how):
         self.page.run("scrollTo(0, 0)")

@@ -15,7 +15,8 @@ pytestmark = pytest.mark.extended
 FLOWS = ("per-state", "dispatch")
 ELECTED = "primer\ncluster 3\nlatency 10ms\ntimers off\ntimeout 1\nrun 50ms\n"
 ORDERS = ("crash N", "restart N", "restart all", "isolate N", "partition 1,2 / 3-5", "heal", "heal", "timeout N",
-          "set x vN via N", "set x wN via N", "get x via N", "loss N 20%", "duplicate N 30%", "delay N 20ms..90ms")
+          "set x vN via N", "set x wN via N", "get x via N", "loss N 20%", "duplicate N 30%", "delay N 20ms..90ms",
+          "disk N slow=8ms", "disk N slow=40ms", "disk all heal", "pause N", "resume all")
 
 
 def catalog():
@@ -53,14 +54,15 @@ class Primer(Session):
         self.assertNotIn("error", opened)
         return self.post("seek", "%dns" % opened["end"])
 
-    def test_tours_hold_in_both_flows_which_send_the_same_messages(self):
+    def test_tours_hold_in_both_flows_which_send_the_same_messages_unless_syncs_are_slow(self):
         self.start()
         for tour in catalog()["primerTour"]:
             for flow in FLOWS:
                 state = self.finish(f"design {flow}\n" + with_checks(tour["scenario"]))
                 self.assertEqual((state["primer"], state.get("failure")), (True, None), (tour["name"], flow))
                 code = self.post("code", "1")
-                self.assertTrue(code["agree"] and state["sent"] > 10, (tour["name"], flow))
+                self.assertGreater(state["sent"], 10)
+                self.assertEqual(code["agree"], tour["name"] != "mailbox", (tour["name"], flow))
                 self.assertCountEqual([side["design"] for side in code["sides"]], FLOWS)
 
     def test_only_a_candidate_counts_a_vote(self):
@@ -123,13 +125,69 @@ class Primer(Session):
                 for server in state["servers"]:
                     for index, command in enumerate(server["commands"][:server["commit"]]):
                         self.assertEqual(applied.setdefault(index, command), command)
-            for order in ("heal", "restart all"):
+            for order in ("heal", "disk all heal", "restart all"):
                 self.post("order", order)
             self.post("run", "3s")
             self.post("order", "set x last")
             state = self.post("run", "1s")
             self.assertEqual([server["values"] for server in state["servers"]], [[{"key": "x", "value": "last"}]] * 5)
             self.assertEqual({**self.finish(self.post("save")), "runs": 0}, {**state, "runs": 0})
+
+    def threads(self, server=1):
+        """Those of the loops, and those of the handler."""
+        sides = {side["design"]: side["threads"] for side in self.post("code", str(server))["sides"]}
+        return [sides[flow] for flow in FLOWS]
+
+    def test_the_mailbox_tour_shows_what_its_captions_say(self):
+        self.start()
+        tour, = (each for each in catalog()["primerTour"] if each["name"] == "mailbox")
+        self.post("open", tour["scenario"])
+        idle, burst, pile, served, lost, over, _ = (
+            self.post("seek", "%dns" % step["at"]) and self.threads() for step in tour["steps"])
+        for before, threads in zip(idle, burst):
+            self.assertEqual((before["leader"], threads["waiting"], threads["records"]), (1, 80, 1))
+            self.assertGreater(len(threads["queue"]), 50)
+        self.assertEqual([(len(threads["taken"]), threads["records"]) for threads in pile], [(64, 64), (1, 1)])
+        self.assertEqual([threads["served"] for threads in served], [80, 0])
+        self.assertEqual([waiter["kind"] for waiter in served[1]["queue"][-4:]],
+                         ["commands", "heartbeat", "append-reply", "append-reply"])
+        self.assertEqual([(threads["state"], threads["leader"]) for threads in lost], [("leader", 1), ("leader", 2)])
+        self.assertEqual([(threads["state"], threads["failed"]) for threads in over], [("leader", 0), ("follower", 79)])
+        self.assertEqual(over[0]["syncs"] - idle[0]["syncs"], 3)
+
+    def test_only_the_handler_loses_its_leader_to_a_burst_whatever_the_seed(self):
+        self.start()
+        for seed in range(10):
+            for load, has_lost in (("8000/s for 10ms", True), ("2000/s for 10ms", False), ("200000/s for 1ms", True)):
+                state = self.finish(f"primer\nseed {seed}\nlatency 1ms\ndisk all slow=8ms\ntimeout 1\nrun 100ms\n"
+                                    f"load {load}\nrun 3s\n")
+                loops, handler = self.threads()
+                self.assertEqual((state["failed"], loops["leader"], loops["failed"], loops["waiting"]),
+                                 (False, 1, 0, 0))
+                self.assertEqual((handler["failed"] > 0, handler["waiting"]), (has_lost, 0), (seed, load))
+
+    def test_each_mail_of_a_pile_has_its_own_turn(self):
+        self.start()
+        self.finish(ELECTED + "disk 1 slow=8ms\nload 1000/s for 4ms\nrun 14ms\n")
+        loops, handler = ([turn["at"] // 10 ** 6 for turn in side["turns"] if turn["words"] == "commands"]
+                          for side in self.post("code", "1")["sides"])
+        self.assertEqual((loops, handler), ([55, 63, 63, 63], [55, 63]))
+
+    def test_a_crash_during_a_sync_loses_its_entries(self):
+        self.start()
+        for flow in FLOWS:
+            for time, last in (("12ms", 0), ("14ms", 1)):
+                state = self.finish(f"design {flow}\n{ELECTED}disk 1 slow=8ms\nasync A set x 1\nrun {time}\ncrash 1\n")
+                self.assertEqual(state["servers"][0]["last"], last, (flow, time))
+
+    def test_a_connected_majority_keeps_its_leader(self):
+        self.start()
+        for flow in FLOWS:
+            for fault in ("pause 2", "pause 2,3", "disk 2 slow=60s\nasync A set x 1", "delay 2 40s", "crash 2,3"):
+                state = self.finish(f"primer\ndesign {flow}\ncluster 5\nlatency 10ms\ntimeout 1\nrun 100ms\n"
+                                    f"{fault}\nrun 30s\nasync B set y 2 via 1\nrun 1s\n")
+                self.assertEqual((state["leader"], state["servers"][0]["term"], state["calls"][-1].get("reply")),
+                                 (1, 1, "OK"), (flow, fault))
 
     def test_mail_waits_for_a_paused_server(self):
         self.start()
@@ -144,6 +202,7 @@ class Primer(Session):
         before = self.finish(ELECTED)
         for path, text, words in (
                 ("order", "incr x", "only commands are set and get"), ("order", "snapshot 1", "does not have this"),
+                ("order", "disk 1 stall", "slow=TIME or heal"), ("order", "load 1000/s for 1s", "at most 200"),
                 ("order", "kill random", "expected IDs"), ("order", "drop 2 -> 3", "no such message"),
                 ("open", "primer\nspares 2\n", "no setting spares"),
                 ("open", "primer\ndesign step\n", "no design step"),

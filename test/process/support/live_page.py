@@ -105,15 +105,17 @@ class Visit(PrimerVisit):
 
     def arrive(self, url):
         self.load(url)
-        wait_until("the first step plays by itself", lambda: self.page.run("state.now > lesson.start"), 60)
+        wait_until("the first step plays by itself", lambda: self.page.run("state.now > where.lesson.start"), 60)
         self.assertEqual(self.text("#topic"), "What Raft does")
-        self.assertLessEqual(self.value(CONTROLS), 5)  # the site adds a link
+        self.assertLessEqual(self.value(CONTROLS), 6)  # the site adds a link
         self.assertEqual(self.value("['code', 'console', 'headline', 'ring', 'logs'].map(id => "
                                     "by(id).checkVisibility({visibilityProperty: true}))"),
                          [False, False, False, True, False])
         self.press("+++")
         self.play_step()
         self.assertEqual((self.text("#progress"), self.text("#caption b")), ("2 of 8", "log"))
+        self.press(",.")
+        self.assertEqual(self.value("[where.step, playing, state.now < currentStep().at]"), [0, True, True])
 
     def choose_lesson(self, name):
         self.click("[popovertarget=lessons]")
@@ -158,9 +160,9 @@ class Visit(PrimerVisit):
         self.press("nnn4")
         self.picture("free")
         self.click("#share")
-        before = self.value("[state.digest, state.now, chosen]")
+        before = self.value("[state.digest, state.now, chosenServer().id]")
         self.load(self.value("location.href"))
-        self.assertEqual(self.value("[state.digest, state.now, chosen]"), before)
+        self.assertEqual(self.value("[state.digest, state.now, chosenServer().id]"), before)
 
     def plant_a_mistake(self):
         self.choose_lesson("keeps-leading")

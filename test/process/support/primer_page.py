@@ -19,7 +19,7 @@ class PrimerVisit:
     def compare_the_flows(self, url):
         self.load(url + "tour=basics&step=8")
         self.click("#continue")
-        self.assertEqual(self.value("[lesson.name, state.primer]"), ["flows", True])
+        self.assertEqual(self.value("[where.lesson.name, state.primer]"), ["flows", True])
         self.load(url + "tour=flows&design=dispatch-mailbox&step=2")
         self.assertEqual((self.text("#note"), self.text("#progress")), ("", "2 of 9"))
         self.load(url + "tour=flows&step=5")
@@ -63,7 +63,7 @@ class PrimerVisit:
         self.assertIn("acknowledged write has vanished", self.text("#noticed"))
         self.assertEqual(self.text("#guessed"), "Your guess: no service. Result: wrong data.")
         self.click("#restore")
-        wait_until("the run ends", lambda: self.value("state.now === lesson.steps[0].at"), 60)
+        wait_until("the run ends", lambda: self.value("state.now === where.lesson.steps[0].at"), 60)
         self.assertEqual(self.value("[state.struck, state.failed, noticed()]"), ["", False, ""])
         self.assertIn("strike=last-term&restored=yes", self.value("location.hash"))
         for name, outcome, last in self.value("STAGED.map(each => [each.name, each.outcome, each.steps.length])"):
@@ -74,12 +74,12 @@ class PrimerVisit:
         self.assertEqual(self.value("[state.struck !== '', state.failed]"), [True, False])
 
     def strike_other_lines(self, url):
-        self.load(url + "tour=flows&step=6")
-        self.click("#dispatch-mailbox .ran.strikable + .ran.strikable")
+        self.load(url + "tour=source&file=dispatch.c")
+        self.value("by('source').querySelector('[data-line=\"87\"]').click()")
         self.assertIn("append_command", self.text("#source del"))
         self.load(self.value("location.href").replace("step=1", "step=4"))
         self.assertIn("Client A should have got OK", self.text("#failure"))
         self.click("#previous")
-        self.assertEqual(self.text("#progress"), "1 of 4")
+        self.assertEqual(self.text("#progress"), "1 of 2")
         self.load(url + "strike=rules.c:1")
         self.assertIn("There is no line named", self.text("#note"))

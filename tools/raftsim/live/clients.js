@@ -1,6 +1,6 @@
 // ---- the clients: their commands and replies, the servers' values, and what a user would notice ----
 /* global add, by, changed, isGuided, placeOf, serverScale, state, update */
-/* exported addValue, drawClients, noticed, shownKeys */
+/* exported addValue, drawClients, heldKeys, noticed, wordsOf */
 const CARD = {width: 156, height: 68, places: [[-178, -216], [178, -216]]};
 const CALLS_LISTED = 3;
 
@@ -10,9 +10,14 @@ const shorten = (text, length) => text.length > length ? text.slice(0, length - 
 const colourOf = word => /^[a-z]+$/.test(word) && CSS.supports("color", word) ? word : "";
 const replyOf = call => ({ok: call.reply, nil: "(nil)", unknown: "unknown"})[call.kind] ?? (call.reply === "NOTLEADER" ? "refused" : "error");
 const outcomeOf = call => !hasReturned(call) ? "waiting" : ["ok", "nil"].includes(call.kind) ? "answered" : "failed";
-// The key of the latest call is among them even if no server has a value for it.
-const shownKeys = () => [...new Set([...state.servers.flatMap(server => server.values ?? []).map(pair => pair.key),
-  ...callsSoFar().slice(-1).map(call => call.command.split(" ")[1])])].filter(Boolean).sort();
+const wordsOf = command => [...command.matchAll(/"(.*?)"(?= |$)|\S+/g)].map(word => word[1] ?? word[0]);
+
+// The keys that some server has, latest use first. A lesson also shows the key of its latest call while no server has it.
+function heldKeys() {
+  const used = callsSoFar().map(call => wordsOf(call.command)[1]).reverse();
+  const held = state.servers.flatMap(server => server.values ?? []).map(pair => pair.key);
+  return [...new Set([...used.filter((key, age) => held.includes(key) || isGuided() && age === 0), ...held])];
+}
 
 // Free play gives each command a numbered client of its own.
 const nameOf = call => /^c\d+$/.test(call.client) ? "Client" : "Client " + call.client;
@@ -20,7 +25,7 @@ const nameOf = call => /^c\d+$/.test(call.client) ? "Client" : "Client " + call.
 // A value that names a colour is shown in it.
 function addValue(parent, text) {
   const colour = colourOf(text);
-  return add(parent, "b", colour ? {class: "value tinted", style: "--tint:" + colour} : {class: "value"}, shorten(text, 9));
+  return add(parent, "b", colour ? {class: "value tinted", style: "--tint:" + colour} : {class: "value"}, shorten(text, 12));
 }
 
 // ---- in the ring ----
@@ -109,8 +114,8 @@ function drawClients() {
 // A read that began after a write was acknowledged, and returned a value that no later or concurrent write explains.
 function lostWrite() {
   const calls = callsSoFar().map(call => {
-    const [verb, key, ...rest] = call.command.split(" ");
-    return {...call, verb, key, value: rest.join(" ")};
+    const [verb, key, value] = wordsOf(call.command);
+    return {...call, verb, key, value};
   });
   for (const read of calls.filter(call => call.verb === "get" && outcomeOf(call) === "answered").reverse()) {
     const writes = calls.filter(call => call.key === read.key && call.verb !== "get");

@@ -1,90 +1,87 @@
-// ---- requests, buttons and keys. The page drives the clock: virtual time passes only when it asks. ----
+// ---- buttons and keys. The page drives the clock: virtual time passes only when it asks. ----
 const SLOWDOWNS = [500, 200, 100, 50, 20, 10, 5, 2, 1];
 const WHY_EVERY_MS = 400, FRAME_MS_MAX = 100;
-const TOKEN = location.hash.match(/^#(\w+)(&|$)/)?.[1] ?? "";
-const simulator = globalThis.startSimulator?.(); // only the playground contains one
-let playing = false, question = "", askedAt = 0, scrubbing = false;
-const FIRST_REMARK = "Click a server to choose it, a link to cut it, or a message to drop or delay it.";
-let remark = FIRST_REMARK;
-let firstHead = "", lessonHead = ""; // a new cluster does not inherit the settings of a lesson
+const ONLY_IN_FREE_PLAY = "That works only in free play. Press Free play to take over this run.";
+let playing = false, askedAt = 0, scrubbing = false;
+let first = null; // the reply to /first
 let queue = Promise.resolve(), waiting = 0;
+let isNewPage = false; // the task in progress has left a lesson or a run
 
-async function post(path, body = "") {
-  if (simulator) {
-    const text = (await simulator)(path, String(body));
-    return path === "save" ? text : JSON.parse(text);
-  }
-  const answer = await fetch(path, {method: "POST", body, headers: {"X-Token": TOKEN}})
-    .catch(() => { throw "raftsim live does not respond. Start it again, and open the address that it prints."; });
-  if (!answer.ok) throw await answer.text();
-  return path === "save" ? answer.text() : answer.json();
+const showNote = (text, kind = "") => update(by("note"), {class: kind}, text);
+const tell = text => showNote(text, "information");
+
+function complain(problem) {
+  if (problem instanceof Error) console.error(problem);
+  play(false);
+  showNote(problem);
 }
 
-// One task at a time, in the order of the clicks. A thrown string is a message for the user.
-function enqueue(task) {
+// Runs one task at a time, in the order of the clicks, and then brings the whole page up to date. A string that the task throws is a
+// message for the user. Returns whether it has succeeded.
+function act(task, {isByUser = true} = {}) {
   waiting++;
-  return queue = queue.then(task).catch(problem => {
-    if (problem instanceof Error) console.error(problem);
-    play(false);
-    by("note").textContent = problem;
-  }).finally(() => waiting--);
+  return queue = queue.then(async () => {
+    if (isByUser) showNote("");
+    const succeeded = await (async () => task())().then(() => true, complain);
+    if (hasStopped() || state.full || isGuided() && isStepOver()) play(false);
+    await refresh(isByUser || !playing);
+    return succeeded;
+  }).catch(problem => { built.clear(); complain(problem); }).finally(() => waiting--);
 }
 
-// `accept` runs after a successful request, before the page is drawn.
-const send = (path, body, accept) => enqueue(async () => {
-  const answer = await post(path, typeof body === "function" ? body() : body);
-  if (answer.error || path !== "run") by("note").textContent = answer.error ?? "";
-  if (answer.error) return false;
-  state = answer;
-  noteChange(path);
-  accept?.();
-  if (isGuided()) lessonHead = state.head;
-  if (path === "open") { pickedMessage = 0; remark = FIRST_REMARK; }
-  if (hasStopped() || state.full) play(false);
+// Everything is fetched before anything is drawn. Unless `isThorough`, the address and the reasons may lag behind a playing run.
+async function refresh(isThorough) {
+  const code = showsCode() && await post("code", chosenServer().id);
+  const story = !isGuided() && changed("story", state.digest, state.told) && await post("story");
+  const why = !isGuided() && (isThorough || performance.now() > askedAt + WHY_EVERY_MS) && await post("why", where.question ?? "");
   draw();
-  await fetchCode();
-  if (changed("story", state.runs, state.told)) drawStory(await post("story"));
-  if (!playing || path !== "run" || performance.now() > askedAt + WHY_EVERY_MS) await answerQuestion();
-  return true;
-});
-
-async function fetchCode() {
-  if (showsCode) drawCode(await post("code", chosen));
+  if (code) drawCode(code);
+  if (story) drawStory(story);
+  if (why) { askedAt = performance.now(); drawWhy(why); }
+  if (isThorough && !scrubbing) writeAddress(isNewPage);
+  isNewPage = false;
 }
 
-async function answerQuestion() {
-  askedAt = performance.now();
-  drawWhy(await post("why", question));
+// A mail or a cell stays chosen only until the run changes.
+async function changeRun(path, body) {
+  await request(path, body);
+  where.mail = where.cell = undefined;
 }
 
-const order = text => send("order", text);
+const actFreely = task => act(() => { if (isGuided()) throw ONLY_IN_FREE_PLAY; return task(); });
+const order = text => actFreely(() => changeRun("order", typeof text === "function" ? text() : text));
 function play(on) { playing = on; by("play").firstChild.textContent = on ? "Pause" : "Play"; }
-function move(path, body, accept) { play(false); return send(path, body, accept); }
+function move(path, body) { return actFreely(() => { play(false); return changeRun(path, body); }); }
 function seek(ns) { return move("seek", Math.round(ns) + "ns"); }
-function ask(text) { by("question").value = question = text; showTab("why"); enqueue(answerQuestion); }
-function choose(id) { chosen = id; remark = ""; pickedMessage = 0; draw(); enqueue(fetchCode); }
-function inspect(text) { play(false); remark = text; pickedMessage = 0; draw(); }
+function ask(question) { return actFreely(() => { where.question = question; }); }
 
-function showTab(shown) {
-  for (const name of ["story", "why"]) {
-    by(name).hidden = name !== shown;
-    update(by("show-" + name), {"aria-pressed": name === shown});
-  }
+function choose(id) {
+  return act(() => {
+    if (!state.servers.some(server => server.id === id)) throw `This cluster has no server ${id}.`;
+    if (isGuided() && !showsCode()) throw "In a lesson, a server is chosen only to see its code.";
+    Object.assign(where, {server: id, message: undefined, mail: undefined, cell: undefined});
+  });
+}
+
+function requireTime() {
+  if (hasStopped() || state.full) throw "This run has reached its end. Go back, or start a new cluster.";
 }
 
 // ---- what can be done to one message ----
-const messageInHand = () => state.messages.find(message => message.number === pickedMessage);
+const messageInHand = () => state.messages.find(message => !isGuided() && message.number === +where.message);
 const numbersOf = messages => [...new Set(messages.map(message => message.number))].sort((a, b) => a - b);
-function pickMessage(number) { play(false); pickedMessage = number; draw(); }
+const pickMessage = number => actFreely(() => { play(false); where.message = number; });
 
-function pickNextMessage() {
+const pickNextMessage = () => actFreely(() => {
   const numbers = numbersOf(state.messages);
-  pickMessage(numbers.find(number => number > pickedMessage) ?? numbers[0] ?? 0);
-}
+  if (!numbers.length) throw "No message is in flight. Let some time pass first.";
+  play(false);
+  where.message = numbers.find(number => number > messageInHand()?.number) ?? numbers[0];
+});
 
 function disturbMessage(verb, ending = "") {
-  play(false);
   order(() => {
+    play(false);
     if (!messageInHand()) throw "Choose a message in flight first: click it, or press m.";
     const {from, to, number} = messageInHand();
     const nth = numbersOf(state.messages.filter(other => other.from === from && other.to === to)).indexOf(number) + 1;
@@ -100,7 +97,7 @@ const latency = factor => `${factor * state.latencyMin / 1e6}ms..${factor * stat
 
 const COLORS = ["green", "blue", "gold", "red", "violet"];
 
-// For each key: [label, whether it is possible now, statements of the scenario language...].
+// For each key: [label, whether it is possible now, statements of the scenario language].
 const ACTIONS = {
   w: s => ["Write", isUp(s), state.primer ? `set color ${COLORS[state.orders % COLORS.length]} via ${s.id}` : `incr x via ${s.id}`],
   g: s => ["Read", isUp(s), `get ${state.primer ? "color" : "x"} via ${s.id}`],
@@ -110,21 +107,20 @@ const ACTIONS = {
   o: s => ["Power off", isUp(s), `crash ${s.id}`],
   r: s => ["Restart", true, `restart ${s.id}`],
   p: s => s.paused ? ["Resume", true, `resume ${s.id}`] : ["Pause", isUp(s), `pause ${s.id}`],
-  c: s => allLinks(s, "cut") ? ["Reconnect", true, `join ${s.id} -> all`, `join all -> ${s.id}`] : ["Cut off", true, `isolate ${s.id}`],
+  c: s => allLinks(s, "cut") ? ["Reconnect", true, `join ${s.id} -> 1-${state.highestId}\njoin 1-${state.highestId} -> ${s.id}`] :
+    ["Cut off", true, `isolate ${s.id}`],
   d: s => allLinks(s, "slow") ? ["End delay", true, `delay ${s.id} ${latency(1)}`] : ["Delay", true, `delay ${s.id} ${latency(5)}`],
 };
-const chosenServer = () => state.servers.find(server => server.id === chosen) ?? state.servers[0];
 const HEAD_DEFAULTS = {design: "per-state", cluster: 3, seed: 42}; // those of the scenario language
 
 function draw() {
   const server = chosenServer();
-  chosen = server.id;
   drawLesson();
   drawRing();
   drawLogs();
   drawHeadline();
   by("drop").hidden = by("postpone").hidden = !messageInHand();
-  update(by("chosen"), {}, messageInHand() ? describe(messageInHand()) : remark || aboutServer(server));
+  update(by("chosen"), {}, messageInHand() ? describe(messageInHand()) : aboutServer(server));
   for (const button of by("actions").children) {
     const [label, possible] = ACTIONS[button.dataset.key](server);
     update(button.firstChild, {}, label);
@@ -134,36 +130,74 @@ function draw() {
   by("undo").disabled = state.orders === 0;
   by("now").textContent = ms(state.now);
   if (!scrubbing) update(by("scrub"), {max: state.end}).value = state.now;
-  if (!changed("head", state.head)) return;
+  update(by("order"), {list: state.primer ? "primer-examples" : "examples"});
+  update(by("add-member"), {}, "member add " + (state.servers.length + 1));
+  const tab = where.question === undefined || state.primer ? "story" : "why";
+  for (const name of ["story", "why"]) {
+    by(name).hidden = name !== tab;
+    update(by("show-" + name), {"aria-pressed": name === tab});
+  }
+  if (changed("question", where.question)) by("question").value = where.question ?? "";
+  if (changed("head", state.head)) fillSetup();
+}
+
+function fillSetup() {
   by("paper").checked = state.paper;
   by("primer").checked = state.primer;
   for (const word in HEAD_DEFAULTS) by(word).value = state.head.match(new RegExp(`^${word} +(\\S+)`, "m"))?.[1] ?? HEAD_DEFAULTS[word];
+  fitSetup();
 }
 
-function changeSpeed(steps) {
-  by("speed").value = +by("speed").value + steps;
-  const slowdown = SLOWDOWNS[by("speed").value];
-  by("rate").textContent = slowdown > 1 ? slowdown + "× slower" : "real time";
+// The primer has two designs, and always follows the paper.
+function fitSetup() {
+  const isPrimer = by("paper").disabled = by("primer").checked, design = by("design");
+  for (const option of design.options) option.disabled = isPrimer && !["per-state", "dispatch"].includes(option.value);
+  if (design.selectedOptions[0]?.disabled) design.value = design.value === "dispatch-mailbox" ? "dispatch" : "per-state";
 }
+
+function startCluster() {
+  const head = Object.keys(HEAD_DEFAULTS).map(word => `${word} ${by(word).value}\n`).join("") +
+    (by("primer").checked ? "primer\nlatency 10ms..15ms\n" : (by("paper").checked ? "paper strict\n" : "") + first.settings);
+  return turnPage(async () => { await openRun(head); by("setup").hidePopover(); });
+}
+
+function drawSpeed() {
+  const slowdown = SLOWDOWNS[by("speed").value];
+  return by("rate").textContent = slowdown > 1 ? slowdown + "× slower" : "real time";
+}
+
+const changeSpeed = steps => act(() => {
+  by("speed").value = +by("speed").value + steps;
+  tell("Speed: " + drawSpeed());
+});
 
 let lastFrame = 0;
 function frame(time) {
   requestAnimationFrame(frame);
   if (!playing || waiting) return;
   const frameMs = Math.min(time - lastFrame, FRAME_MS_MAX);
-  send("run", Math.max(1, Math.round(lessonPace(frameMs * 1e6 / SLOWDOWNS[by("speed").value], frameMs))) + "ns").then(followLesson);
+  act(() => changeRun("run", Math.max(1, Math.round(lessonPace(frameMs * 1e6 / SLOWDOWNS[by("speed").value], frameMs))) + "ns"), {isByUser: false});
   lastFrame = time;
 }
 
 function wireTime() {
-  by("play").onclick = () => { play(!playing); send("run", "0"); };
-  by("back").onclick = () => move("seek", () => Math.max(0, state.now - 1e7) + "ns");
-  by("step").onclick = () => move("step", "1s");
-  by("skip").onclick = () => move("skip", "1s");
-  by("undo").onclick = () => move("undo");
-  by("speed").oninput = () => changeSpeed(0);
-  by("scrub").oninput = () => { scrubbing = true; play(false); if (!waiting) seek(+by("scrub").value); };
+  const moveIf = (check, path, body) => actFreely(() => { play(false); check(); return changeRun(path, body?.()); });
+  by("play").onclick = () => actFreely(() => { requireTime(); play(!playing); });
+  by("back").onclick = () => moveIf(() => { if (!state.now) throw "The run is at its start."; }, "seek", () => Math.max(0, state.now - 1e7) + "ns");
+  by("step").onclick = () => moveIf(requireTime, "step", () => "1s");
+  by("skip").onclick = () => moveIf(requireTime, "skip", () => "1s");
+  by("undo").onclick = () => moveIf(() => { if (!state.orders) throw "There is no action to take back."; }, "undo");
+  by("speed").oninput = drawSpeed;
+  by("scrub").oninput = () => { scrubbing = true; if (!waiting) seek(+by("scrub").value); };
   by("scrub").onchange = () => { seek(+by("scrub").value); scrubbing = false; };
+  by("scrub").onpointerup = () => { if (scrubbing) by("scrub").onchange(); }; // a drag that ends where it began is no change
+}
+
+function statementsOf(key) {
+  const server = chosenServer(), [label, possible, statements] = ACTIONS[key](server);
+  if (!possible) throw key === "l" && state.primer ? "The primer cannot transfer leadership." :
+    `“${label}” is not possible now: S${server.id} is ${server.state}` + (key === "l" && !state.leader ? ", and there is no leader." : ".");
+  return statements;
 }
 
 function wireOrders() {
@@ -171,33 +205,44 @@ function wireOrders() {
   for (const key in ACTIONS) {
     const button = add(by("actions"), "button", {"data-key": key});
     add(button, "span");
-    button.onclick = () => { remark = ""; ACTIONS[key](chosenServer()).slice(2).forEach(order); };
+    button.onclick = () => order(() => statementsOf(key));
   }
   by("drop").onclick = () => disturbMessage("drop");
   by("postpone").onclick = () => disturbMessage("postpone", " by 50ms");
-  for (const name of ["story", "why"]) by("show-" + name).onclick = () => showTab(name);
+  by("show-story").onclick = () => ask(undefined);
+  by("show-why").onclick = () => ask(where.question ?? "");
   by("heal").onclick = () => order("heal");
-  by("timers").onclick = () => order(state.timers ? "timers off" : "timers on");
+  by("timers").onclick = () => order(() => state.timers ? "timers off" : "timers on");
+  by("primer").onchange = fitSetup;
   submit("ordering", async () => { if (await order(by("order").value)) by("order").value = ""; });
   submit("asking", () => ask(by("question").value));
-  submit("setup", () => send("open", Object.keys(HEAD_DEFAULTS).map(word => `${word} ${by(word).value}\n`).join("") +
-    (by("primer").checked ? "primer\nlatency 10ms..15ms\n" : (by("paper").checked ? "paper strict\n" : "") +
-      (state.head === lessonHead || state.primer ? firstHead : state.head).replace(/^\s*(design|cluster|seeds?|paper|mistake|primer)\b.*\n/gm, "")),
-  () => by("setup").hidePopover()));
+  submit("setup", startCluster);
 }
 
 function wireFiles() {
-  by("save").onclick = () => enqueue(async () => {
+  by("save").onclick = () => act(async () => {
     const href = "data:application/octet-stream," + encodeURIComponent(await post("save"));
     update(document.createElement("a"), {href, download: "session.scn"}).click();
+    tell("Saved as session.scn.");
   });
   by("open").onclick = () => by("file").click();
-  by("file").onchange = async () => {
-    const file = by("file").files[0];
-    if (file.size >= 512 * 1024) by("note").textContent = file.name + " is too large for a saved session.";
-    else move("open", await file.text());
+  by("file").onchange = () => {
+    const [file] = by("file").files;
     by("file").value = "";
+    turnPage(async () => {
+      if (file.size >= 512 * 1024) throw file.name + " is too large for a saved session.";
+      await openRun(await file.text());
+      tell(`Opened ${file.name}, which lasts ${ms(state.end)}. Press Play, or drag the time.`);
+    });
   };
+}
+
+function pressControl(control) {
+  if (control.closest(isGuided() ? ".free" : "#lesson"))
+    act(() => isGuided() ? showNote(ONLY_IN_FREE_PLAY) : showNote("That key works only in a lesson."));
+  else if (control.matches("button")) control.onclick(); // also if it is disabled, so that it can say why
+  else if (control.checkVisibility()) control.focus();
+  else act(() => { throw "Why explains only the full server. For the primer, show the code, and click a mail."; });
 }
 
 function wireKeys() {
@@ -210,15 +255,14 @@ function wireKeys() {
   // After a mouse click the space bar should play or pause, and not press that button again.
   addEventListener("click", event => { if (event.detail) event.target.closest("button, .server, #paper")?.blur(); });
   addEventListener("keydown", event => {
-    const {target} = event, key = isGuided() && {ArrowRight: "Enter", ArrowLeft: ","}[event.key] || event.key;
+    const {target} = event, key = isGuided() && {" ": "Enter", ArrowRight: "Enter", ArrowLeft: ","}[event.key] || event.key;
     const control = keyed.find(one => one.dataset.key === key);
-    if (key === "Escape") { target.blur(); by("note").textContent = ""; }
+    if (key === "Escape") { target.blur(); showNote(""); }
     if (event.ctrlKey || event.metaKey || event.altKey || target.matches("select, input:not([type=range])")) return;
-    if (key === " " && target.matches("button") || key.startsWith("Arrow") && target.matches("#speed, #logs")) return;
+    if (event.key === " " && target.matches("button") || event.key.startsWith("Arrow") && target.matches("#speed, #logs")) return;
     if (event.key === "Enter" && target.matches("a, button, .server") || target.closest("[popover]")) return;
-    if (control?.matches("input")) control.focus();
-    else if (control) control.click();
-    else if (state.servers.some(server => String(server.id) === key)) choose(+key);
+    if (control) pressControl(control);
+    else if (/^[1-9]$/.test(key)) choose(+key);
     else if (["+", "=", "-"].includes(key)) changeSpeed(key === "-" ? -1 : 1);
     else if (key === "m") pickNextMessage();
     else if (key === "[" || key === "]") stepThroughMail(key === "[" ? 1 : -1);
@@ -227,26 +271,36 @@ function wireKeys() {
   });
 }
 
-by("note").onclick = () => by("note").textContent = "";
-by("theme").onclick = () => {
-  const style = document.documentElement.style;
-  const dark = style.colorScheme ? style.colorScheme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
-  style.colorScheme = dark ? "light" : "dark";
-};
-addEventListener("hashchange", () => location.reload()); // a new token or link
-changeSpeed(0);
-send("run", "0").then(async answered => {
-  if (!answered) return;
+async function start() {
+  takeToken(location.href);
+  const fields = fieldsOf(location.href);
+  first = await post("first");
+  state = {script: first.script, now: 0};
+  await request("run", "0");
   wireTime();
   wireOrders();
   wireFiles();
   wireKeys();
   wireLessons();
   wireTable();
-  firstHead = state.head;
-  addEventListener("resize", () => { built.delete("code"); drawLogs(); enqueue(fetchCode); });
-  draw();
-  await openPage(Object.fromEntries(new URLSearchParams(location.hash.slice(1))));
+  addEventListener("resize", () => act(() => built.delete("code"), {isByUser: false}));
+  await act(() => openPage(fields));
   document.body.dataset.ready = Math.round(performance.now());
   requestAnimationFrame(frame);
+}
+
+by("note").onclick = () => showNote("");
+by("theme").onclick = () => {
+  const style = document.documentElement.style;
+  const dark = style.colorScheme ? style.colorScheme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+  style.colorScheme = dark ? "light" : "dark";
+};
+// Back, Forward, or a pasted address. One with nothing but a new token keeps the page as it is.
+addEventListener("hashchange", ({newURL}) => {
+  if (!document.body.dataset.ready) return location.reload();
+  const fields = fieldsOf(newURL);
+  act(() => takeToken(newURL) && Object.keys(fields).length === 1 || openPage(fields));
 });
+addEventListener("storage", () => { if (!first) location.reload(); }); // another tab has brought the token
+drawSpeed();
+start().catch(complain);

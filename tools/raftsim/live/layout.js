@@ -1,8 +1,7 @@
 // ---- which panels are on screen. A narrow screen has room for one of a step's panels, and tabs for the others. ----
-/* global DECISIONS, TABLE, add, by, changed, draw, enqueue, fetchCode, update */
-/* exported bringToFront, drawLayout, needsCode, panelsOf */
+/* global DECISIONS, TABLE, act, add, by, changed, showsCode, update, where */
+/* exported drawLayout, needsCode, panelsOf */
 const PANEL_NAMES = {ring: "Cluster", logs: "Logs", table: "Table", code: "Code"};
-let frontPanel = "ring";
 
 const isCodePanel = panel => panel === "table" || panel === "code";
 const needsCode = step => panelsOf(step).some(isCodePanel);
@@ -13,27 +12,17 @@ function panelsOf(step) {
   return TABLE[step.view] ? ["table", "code"] : DECISIONS[step.view] || step.view === "change" ? ["code", "ring"] : ["ring", "logs"];
 }
 
-function bringToFront(panel) {
-  if (!by("tab-" + panel)) return;
-  frontPanel = panel;
-  draw();
-  enqueue(fetchCode);
-}
-
 function drawTabs(panels) {
   by("tabs").replaceChildren();
   for (const panel of panels.length > 1 ? panels : [])
-    add(by("tabs"), "button", {id: "tab-" + panel, class: "tab"}, PANEL_NAMES[panel]).onclick = () => bringToFront(panel);
+    add(by("tabs"), "button", {id: "tab-" + panel, class: "tab"}, PANEL_NAMES[panel]).onclick = () => act(() => { where.panel = panel; });
 }
 
-// `step` is false in free play. Once the user has shown or hidden the code, the step no longer chooses.
-function drawLayout(step, showsCode, hasChosenCode) {
-  const followsStep = step && !hasChosenCode && needsCode(step) === showsCode;
-  const panels = followsStep ? panelsOf(step) : showsCode ? ["code", "table", "ring", "logs"] : ["ring", "logs"];
-  if (changed("panels", panels, step?.text)) {
-    [frontPanel] = panels;
-    drawTabs(panels);
-  }
+// `step` is undefined in free play. Once the user has shown or hidden the code, the step no longer chooses.
+function drawLayout(step) {
+  const panels = step && !where.code ? panelsOf(step) : showsCode() ? ["code", "table", "ring", "logs"] : ["ring", "logs"];
+  const frontPanel = panels.includes(where.panel) ? where.panel : panels[0];
+  if (changed("panels", panels)) drawTabs(panels);
   for (const tab of by("tabs").children) update(tab, {"aria-pressed": tab.id === "tab-" + frontPanel});
   update(document.body, {"data-panels": panels.join(" "), "data-front": frontPanel, "data-view": step ? step.view : ""});
 }

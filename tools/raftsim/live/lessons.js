@@ -1,10 +1,13 @@
 // ---- tours, planted mistakes, free play and links ----
-/* global STAGED, drawGuess, drawStruckLine, experimentOf, primerFailure */
-/* global CATALOG, TOKEN, add, by, changed, choose, draw, drawLayout, enqueue, fetchCode, inspect, move, needsCode, noticed,
-   order, play, post, seek, showView, state, update */
-/* global chosen:writable */
-/* exported brokenProperty, drawLesson, followLesson, hasStopped, isGuided, lessonPace, noteChange, openPage, wireLessons */
+/* eslint-disable require-atomic-updates */ // `act` runs one task at a time
+/* global STAGED, drawGuess, drawStruckLine, experimentOf, isGuessing, primerFailure */
+/* global CATALOG, act, add, by, changed, chosenServer, currentStep, drawLayout, first, isGuided, isStepOver, lookAt, noticed,
+   play, request, showsCode, state, tell, update, writeAddress */
+/* global isNewPage:writable, where:writable */
+/* exported brokenProperty, drawLesson, isNewPage, lessonPace, openLesson, openPage, wireLessons */
 const STEP_MS_MAX = 5000; // of real time; a long step plays faster than the chosen speed
+const CLOSE_UP_SLOWDOWN = 4; // for the first tour's first step, and for syncs
+const FREE_PLAY_HINT = "Click a server to choose it, a link to cut it, or a message to drop or delay it.";
 // The first tour introduces these one at a time, and the page hides each until then.
 const CONCEPTS = ["servers", "log", "majority", "leader", "timer", "term"];
 const inOrder = lessons => [...lessons].sort((one, other) => one.position - other.position);
@@ -16,20 +19,19 @@ const LESSONS = [...toursIn("beginning", [FIRST_TOUR, ...inOrder(CATALOG.primerT
     const [mistake, design = "per-state"] = each.name.split(".");
     return {...each, group: "mistakes", link: {mistake, design}};
   })];
-let lesson = null; // one of LESSONS, or null in free play
 let bookmark = LESSONS[0].link; // where the user left the lessons
-let showsCode = false, hasChosenCode = false; // until the user chooses, each step decides
 
-const isGuided = () => lesson !== null;
-const hasStopped = () => state.stopped ?? state.failed; // a mistake plays on after the check that it fails
-const nextStep = () => isGuided() && !hasStopped() && lesson.steps.find(step => step.at > state.now);
-const currentStep = () => !hasStopped() && lesson.steps.find(step => step.at >= state.now) || lesson.steps.at(-1);
-const followingLesson = () => LESSONS[LESSONS.findIndex(each => each.name === lesson.name) + 1 || LESSONS.findIndex(each => each.link.strike)];
+const followingLesson = () =>
+  LESSONS[LESSONS.findIndex(each => each.name === where.lesson.name) + 1 || LESSONS.findIndex(each => each.link.strike)];
+const stepStart = (step = where.step) => where.lesson.steps[step - 1]?.at ?? where.lesson.start ?? 0;
+const isLastStep = () => where.step === where.lesson.steps.length - 1;
+const isBasics = () => where.lesson?.name === FIRST_TOUR.name;
 const prefersStill = () => matchMedia("(prefers-reduced-motion: reduce)").matches;
 
 // What has failed, in words. Asterisks enclose the name of the property.
 function brokenProperty() {
-  if (!state.failed) return "";
+  const {lesson} = where;
+  if (!state.failed || isGuessing()) return "";
   if (state.primer) return lesson?.broken || primerFailure();
   const planted = lesson || state.property === "expectation" && LESSONS.find(each => each.link.mistake === state.mistake);
   return planted?.broken || `The check *${state.property}* has failed: ${state.failure.replace(/^\w+:\d+: (after 0ms )?/, "")}`;
@@ -37,27 +39,9 @@ function brokenProperty() {
 
 // Adjusts the virtual time of one frame, so that playing reaches the next caption soon and does not pass it.
 function lessonPace(ns, frameMs) {
-  const next = nextStep();
-  if (!next) return ns;
-  const previous = lesson.steps[lesson.steps.indexOf(next) - 1] || {at: lesson.start || 0};
-  return Math.min(next.at - state.now, Math.max(ns, (next.at - previous.at) * frameMs / STEP_MS_MAX));
-}
-
-// Called when time has passed by playing.
-function followLesson() {
-  if (isGuided() && currentStep().at === state.now) play(false);
-}
-
-function setLink(fields) {
-  const fragment = [TOKEN, String(new URLSearchParams(fields))].filter(Boolean).join("&");
-  history.replaceState(null, "", "#" + fragment);
-}
-
-// Called after each successful request. A change to the run ends its lesson.
-function noteChange(path) {
-  if (!["open", "order", "undo"].includes(path)) return;
-  lesson = null;
-  setLink({play: "free"});
+  if (!isGuided()) return ns;
+  const {at, view} = currentStep(), slowdown = view === "mailbox" || view === CONCEPTS[0] ? CLOSE_UP_SLOWDOWN : 1;
+  return Math.min(at - state.now, Math.max(ns / slowdown, (at - stepStart()) * frameMs / STEP_MS_MAX / Math.sqrt(slowdown)));
 }
 
 function setEmphasized(element, text) {
@@ -67,103 +51,139 @@ function setEmphasized(element, text) {
 }
 
 function drawLesson() {
-  const step = isGuided() && currentStep(), number = step ? lesson.steps.indexOf(step) + 1 : 0;
-  const unknown = step ? lesson.steps.slice(number).map(later => later.view).filter(view => CONCEPTS.includes(view)) : [];
-  update(document.body, {"data-mode": step ? "lesson" : "free", "data-code": showsCode, "data-primer": state.primer, "data-unknown": unknown.join(" "),
-    "data-basics": Boolean(step && CONCEPTS.includes(lesson.steps[0].view))});
-  by("ring").classList.toggle("passive", isGuided() && !showsCode);
-  for (const server of by("servers").children) update(server, isGuided() && !showsCode ? {role: "img", tabindex: -1} : {role: "button", tabindex: 0});
-  update(by("toggle-code"), {}, showsCode ? "Hide the code" : "Show the code");
+  const {lesson} = where, step = currentStep(), isPassive = isGuided() && !showsCode();
+  const unknown = step ? lesson.steps.slice(where.step + 1).map(later => later.view).filter(view => CONCEPTS.includes(view)) : [];
+  update(document.body, {"data-mode": step ? "lesson" : "free", "data-code": showsCode(), "data-primer": state.primer,
+    "data-unknown": unknown.join(" "), "data-basics": isBasics()});
+  by("ring").classList.toggle("passive", isPassive);
+  update(by("toggle-code"), {}, showsCode() ? "Hide the code" : "Show the code");
   update(by("toggle-free"), {}, step ? "Free play" : "Back to the lesson");
-  by("failure").hidden = !state.failed;
-  setEmphasized(by("failure"), brokenProperty());
-  by("noticed").hidden = !noticed();
-  setEmphasized(by("noticed"), noticed());
-  drawLayout(step, showsCode, hasChosenCode);
+  for (const [id, text] of [["failure", brokenProperty()], ["noticed", noticed()]]) {
+    by(id).hidden = !text;
+    setEmphasized(by(id), text);
+  }
+  drawLayout(step);
   drawStruckLine();
   drawGuess();
   if (!step) return;
   update(by("lesson"), {class: state.mistake || state.struck ? "broken" : ""});
   update(by("topic"), {}, lesson.title);
-  update(by("progress"), {}, `${number} of ${lesson.steps.length}`);
-  setEmphasized(by("caption"), state.failed && lesson.place && !lesson.outcome ? "Without this line, the run goes wrong. Restore the line to see what should have happened." : step.text);
-  by("previous").hidden = number < 2;
-  update(by("continue"), {}, number < lesson.steps.length ? "Continue" : followingLesson() ? "Next lesson" : "Free play");
+  update(by("progress"), {}, `${where.step + 1} of ${lesson.steps.length}`);
+  setEmphasized(by("caption"), step.text);
+  by("previous").hidden = where.step === 0;
+  by("replay").hidden = step.at === stepStart();
+  update(by("continue"), {}, !isLastStep() ? "Continue" : followingLesson() ? "Next lesson" : "Free play");
 }
 
-function turnTo(step) {
-  bookmark = {...lesson.link, step: lesson.steps.indexOf(step) + 1};
-  setLink(bookmark);
-  showView(step.view);
-  if (!hasChosenCode) showsCode = needsCode(step);
+// ---- tasks for `act` ----
+
+// Shows the end of a step, or plays it from its start.
+async function showStep(step, plays) {
+  await request("seek", (plays ? stepStart(step) : where.lesson.steps[step].at) + "ns");
+  const {lesson, code, guess} = where;
+  where = {lesson, step, code, guess};
+  bookmark = {...lesson.link, step: step + 1, guess};
+  play(plays);
 }
 
-async function jumpTo(step) {
-  chosen = step.server;
-  turnTo(step);
-  await seek(step.at);
-}
-
-// A step that is still playing is finished at once.
-async function advance() {
-  if (!isGuided()) return;
-  const step = currentStep(), next = lesson.steps[lesson.steps.indexOf(step) + 1];
-  if (!next && (hasStopped() || step.at === state.now)) return followingLesson() ? openLesson(followingLesson().link) : playFreely();
-  if (!next || prefersStill()) return jumpTo(next || step);
-  await seek(step.at + 1);
-  turnTo(next);
-  choose(next.server);
-  play(true);
-}
-
-async function openLesson({tour, mistake, strike, restored, design = "per-state", step}) {
+async function findLesson({tour, mistake, strike, restored, guess, design = "per-state"}) {
   const kind = tour ? "tour" : strike ? "line" : "mistake", named = name => LESSONS.find(each => each.link[kind] && each.name === name);
-  const found = strike ? experimentOf(strike, restored) : named(`${mistake}.${design}`) || named(tour || mistake);
-  if (!found) {
-    await openLesson(LESSONS[0].link);
-    by("note").textContent = `There is no ${kind} named “${tour || strike || mistake}”. Choose one under Lessons.`;
-    return;
-  }
-  if (design === "dispatch-mailbox" && /^primer$/m.test(found.scenario)) design = "dispatch"; // the primer's only handler
-  if (!await move("open", `design ${found.design ?? design}\n` + found.scenario, () => {
-    lesson = {...found, link: mistake ? {mistake, design} : found.link};
-    hasChosenCode = false;
-    turnTo(found.steps[step - 1] || found.steps[0]);
-  })) return;
-  const shown = lesson.steps[step - 1] || lesson.steps[0];
-  if (shown !== lesson.steps[0] || !lesson.start || prefersStill()) return jumpTo(shown);
-  await seek(lesson.start);
-  play(true);
+  const found = strike ? await experimentOf(strike, restored, guess) : named(`${mistake}.${design}`) || named(tour || mistake);
+  if (!found) throw `There is no ${kind} named “${tour || strike || mistake}”. Choose one under Lessons.`;
+  if (strike) return found;
+  const own = design === "dispatch-mailbox" && /^primer$/m.test(found.scenario) ? "dispatch" : design; // the primer's only handler
+  return {...found, design: own, link: mistake ? {mistake, design} : design === "per-state" ? {tour} : {tour, design}};
+}
+
+// The first step plays by itself if it has a start, unless the link names that step.
+async function showLesson(fields) {
+  const lesson = await findLesson(fields), step = Math.max(1, Math.min(lesson.steps.length, parseInt(fields.step) || 1)) - 1;
+  await request("open", `design ${lesson.design}\n` + lesson.scenario);
+  where = {lesson, step, guess: fields.guess};
+  await showStep(step, !fields.step && Boolean(lesson.start) && !prefersStill());
+}
+
+async function openRun(script) {
+  const code = showsCode() ? "yes" : "no";
+  await request("open", script);
+  where = {lesson: null, code};
+  play(false);
 }
 
 // The user takes over the run. Any order drops the rest of the script.
 async function playFreely() {
-  showView("");
-  if (state.primer && state.property === "expectation") await move("undo");
-  if (state.failed) noteChange("order");
-  else await order("timers on");
-  draw();
+  if (state.primer && state.property === "expectation") await request("undo");
+  if (!state.failed) await request("order", "timers on");
+  where = {lesson: null, code: showsCode() ? "yes" : "no", server: chosenServer().id, view: currentStep().view === "mailbox" ? "mailbox" : undefined};
+  tell(FREE_PLAY_HINT);
 }
 
-// Opens what the fields of the address name. Otherwise a new visitor gets the first lesson.
-async function openPage(fields) {
-  if (fields.tour || fields.mistake || fields.strike) return openLesson(fields);
-  if (fields.run && await move("open", fields.run)) {
-    chosen = +fields.server || chosen;
-    showsCode = fields.code !== "no";
-    setLink(fields);
-    return move("seek", fields.at || "0");
+// Opens what the fields of an address name. Otherwise a new visitor gets the first lesson.
+async function showAddress(fields) {
+  if (fields.tour || fields.mistake || fields.strike) {
+    await showLesson(fields);
+    const at = parseInt(fields.at);
+    if (at >= stepStart() && at < currentStep().at) await request("seek", at + "ns");
+  } else if (fields.run) {
+    await openRun(fields.run);
+    where.code = "yes";
+    await request("seek", fields.at || "0");
+    play(fields.play === "yes" && !prefersStill());
+  } else if (fields.play || first.chosen) {
+    await openRun(first.script);
+    play(!prefersStill());
+    tell(FREE_PLAY_HINT);
+  } else {
+    await showLesson(LESSONS[0].link);
   }
-  if (fields.run || state.now > 0) return;
-  return fields.play || state.chosen ? play(!prefersStill()) : openLesson(LESSONS[0].link);
+  lookAt(fields);
 }
 
-async function copyLink() {
-  const run = (await post("save")).replace(/^(#.*|expect .*|)\n/gm, "");
-  setLink({run, at: state.now + "ns", server: chosen, ...showsCode ? {} : {code: "no"}});
-  inspect("The address bar now has a link to this run.");
-  if (navigator.clipboard) // if the browser refuses, the address bar still has the link
-    navigator.clipboard.writeText(location.href).then(() => inspect("Copied a link to this run."), () => {});
+async function openPage(fields) {
+  try {
+    await showAddress(fields);
+  } catch (problem) {
+    if (!fields.run) await showLesson(LESSONS[0].link);
+    throw problem;
+  }
+}
+
+// ---- what the user does ----
+
+// Leaves the lesson or the run for another. The browser's history keeps it.
+async function leavePage(task) {
+  const hadActions = !isGuided() && state.orders > 0;
+  play(false);
+  writeAddress();
+  if (hadActions) tell("Your free play is kept: the browser's Back button returns to it.");
+  await task();
+  isNewPage = true;
+}
+
+const turnPage = task => act(() => leavePage(task));
+const openLesson = link => turnPage(() => showLesson(link));
+const actInLesson = task => act(() => { if (!isGuided()) throw "That works only in a lesson."; return task(); });
+
+// A step that is still playing is skipped, or finished at once if it is the last.
+function advance() {
+  if (!isLastStep()) return showStep(where.step + 1, !prefersStill());
+  if (!isStepOver()) return showStep(where.step, false);
+  return leavePage(() => followingLesson() ? showLesson(followingLesson().link) : playFreely());
+}
+
+// The first tour runs the full server, but a beginner's code is the primer.
+function toggleCode() {
+  if (isBasics() && !showsCode()) return leavePage(() => showLesson(LESSONS[1].link));
+  where.code = showsCode() ? "no" : "yes";
+  where.panel = undefined;
+}
+
+function copyLink() {
+  play(false);
+  writeAddress();
+  tell("The address bar has a link to this run.");
+  // If the browser refuses, the address bar still has the link.
+  navigator.clipboard?.writeText(location.href).then(() => tell("Copied a link to this run."), () => {});
 }
 
 function wireLessons() {
@@ -175,13 +195,16 @@ function wireLessons() {
       openLesson(link);
     };
   }
-  by("continue").onclick = advance;
-  by("previous").onclick = () => {
-    if (!isGuided() || by("previous").hidden) return;
-    const earlier = lesson.steps.slice(0, lesson.steps.indexOf(currentStep())); // a struck line can end the run in any step
-    jumpTo(earlier.findLast(step => step.at < state.now) ?? earlier[0]);
-  };
-  by("toggle-free").onclick = () => isGuided() ? playFreely() : openLesson(bookmark);
-  by("toggle-code").onclick = () => { showsCode = !showsCode; hasChosenCode = true; draw(); enqueue(fetchCode); };
-  by("share").onclick = () => enqueue(copyLink);
+  by("continue").onclick = () => actInLesson(advance);
+  by("previous").onclick = () => actInLesson(() => {
+    if (where.step === 0) throw "This is the first step.";
+    return showStep(where.step - 1, false);
+  });
+  by("replay").onclick = () => actInLesson(() => {
+    if (currentStep().at === stepStart()) throw "No time passes in this step.";
+    return showStep(where.step, true);
+  });
+  by("toggle-free").onclick = () => turnPage(() => isGuided() ? playFreely() : showLesson(bookmark));
+  by("toggle-code").onclick = () => act(toggleCode);
+  by("share").onclick = () => act(copyLink);
 }

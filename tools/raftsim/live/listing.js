@@ -107,7 +107,7 @@ function shownText(excerpt, row) {
 }
 
 function drawStatement(listing, excerpt, row, ran) {
-  const classes = [excerpt.lit.has(row) && "lit", ran.includes(row.line) && "ran"];
+  const classes = [excerpt.lit.has(row) && "lit", ran.includes(row.line) && "ran", /^(for|while|do) /.test(row.text) && "loop"];
   const line = add(listing, {"+": "ins", "-": "del"}[row.mark] || "div",
     {class: classes.filter(Boolean).join(" "), "data-line": row.line || "", style: `--depth: ${row.depth}`});
   const body = add(line, "code");

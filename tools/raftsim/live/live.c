@@ -6,9 +6,9 @@
 
 #include "common/process.h"
 #include "common/quantity.h"
-#include "tools/raftsim/live/requests.h"
+#include "tools/raftsim/live/tabs.h"
 
-enum { SCENARIO_BYTES_MAX = 512 * 1024, SERVERS_SHOWN_MAX = 9 };
+enum { SCENARIO_BYTES_MAX = 512 * 1024, SERVERS_SHOWN_MAX = 9, USUAL_PORT = 7238 };
 
 /* The linker makes these of the assembled page. */
 extern const char _binary_tools_raftsim_live_page_html_start[];
@@ -17,7 +17,7 @@ extern const char _binary_tools_raftsim_live_page_html_end[];
 struct arguments {
     u64 port;
     struct session_setup setup;
-    bool head_given;
+    bool head_given, port_given;
     const char *file, *trace;
 };
 
@@ -26,7 +26,8 @@ static const struct argp_option options[] = {
     {"servers", 'n', "N", 0, "number of servers, 1 to 9 (default: 5)", 0},
     {"seed", 's', "N", 0, "random seed (default: 1)", 0},
     {"paper", 'P', NULL, 0, "run Raft as in the paper, without pre-vote or session entries", 0},
-    {"port", 'p', "PORT", 0, "port on 127.0.0.1 (default: any free port)", 0},
+    {"port", 'p', "PORT", 0, "port on 127.0.0.1 (default: 7238, or any free port if that is taken)",
+     0},
     {"trace", 't', "FILE", 0, "write the session's event trace to FILE", 0},
     {0}};
 
@@ -52,6 +53,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
             argp_error(state, "--seed %s: expected a number", value);
         return 0;
     case 'p':
+        arguments->port_given = true;
         if (!quantity_parse_u64(value, &arguments->port) || arguments->port > UINT16_MAX)
             argp_error(state, "--port %s: expected 0 to 65535", value);
         return 0;
@@ -97,6 +99,27 @@ static enum error_code keep_trace(struct live_session *session, const char *path
                                   : error_set_errno(error, ERROR_IO, errno, "write %s", path);
 }
 
+/* The usual port keeps the page's links valid after a restart. */
+static void serve(const struct arguments *arguments, struct tabs *tabs, struct error *error)
+{
+    struct site site = {
+        .port = arguments->port_given ? (u16)arguments->port : USUAL_PORT,
+        .page = _binary_tools_raftsim_live_page_html_start,
+        .page_end = _binary_tools_raftsim_live_page_html_end,
+        .takes_orders = true,
+        .order_size_max = (size_t)2 * SCENARIO_BYTES_MAX, /* a tab's script, and a file to open */
+        .refusal = "Open the whole address that raftsim live has printed, including the part "
+                   "after #. This page then works again.\n",
+        .answer = tabs_respond,
+        .context = tabs};
+    live_begin(&tabs->live);
+    if (site_serve(&site, error) != ERROR_SYSTEM || arguments->port_given)
+        return;
+    site.port = 0;
+    error_clear(error);
+    (void)site_serve(&site, error);
+}
+
 int live_main(int argc, char **argv)
 {
     static const struct argp parser = {
@@ -111,29 +134,19 @@ int live_main(int argc, char **argv)
                "  $ raftsim live --servers 3 --design mixed\n\n"
                "Exit status: 64 usage error; 65 invalid FILE; 66 missing FILE; 71 port in use."};
     static char name[] = "raftsim live";
-    static struct live live; /* large */
+    static struct tabs tabs; /* large */
+    struct live_session *session = &tabs.live.session;
     struct arguments arguments = {.setup = {.servers = 5, .seed = 1}};
     struct error error = {0};
     argv[0] = name;
     check_tell(probe_assertion_failed);
     (void)argp_parse(&parser, argc, argv, 0, NULL, &arguments);
-    live.is_chosen = arguments.head_given || arguments.file != NULL;
-    const struct site site = {
-        .port = (u16)arguments.port,
-        .page = _binary_tools_raftsim_live_page_html_start,
-        .page_end = _binary_tools_raftsim_live_page_html_end,
-        .takes_orders = true,
-        .order_size_max = SCENARIO_BYTES_MAX,
-        .refusal =
-            "Open the whole address that raftsim live has printed, including the part after #.\n",
-        .answer = live_respond,
-        .context = &live};
-    if ((arguments.trace == NULL ||
-         keep_trace(&live.session, arguments.trace, &error) == ERROR_NONE) &&
-        open_first(&arguments, &live.session, &error) == ERROR_NONE)
-        (void)site_serve(&site, &error);
-    if (live.session.trace != NULL)
-        (void)fclose(live.session.trace);
+    tabs.live.is_chosen = arguments.head_given || arguments.file != NULL;
+    if ((arguments.trace == NULL || keep_trace(session, arguments.trace, &error) == ERROR_NONE) &&
+        open_first(&arguments, session, &error) == ERROR_NONE)
+        serve(&arguments, &tabs, &error);
+    if (session->trace != NULL)
+        (void)fclose(session->trace);
     error_print(name, &error);
     return error_exit_code(error.code);
 }

@@ -28,8 +28,8 @@ $(B)/variants/catalog.js: $(LIVE_GENERATOR) $(LIVE_DESIGN_INPUTS) $(LIVE_RULE_IN
 $(LIVE_VARIANTS:.c=.o): %.o: %.c $(B)/flags | $(B)/proto/raft.pb.h
 	$(Q)$(CC) $(COMPILE_GENERATED) -w -O0 -MMD -MP -c $< -o $@
 $(B)/$(LIVE)/page.html: tools/page/assemble tools/page/colours.css $(B)/variants/catalog.js $(addprefix $(LIVE)/, \
-		page.html page.css code.css ring.js clients.js panels.js layout.js rules.js listing.js decisions.js table.js \
-		primer_code.js code.js strikes.js lessons.js control.js)
+		page.html page.css code.css threads.css simulation.js where.js ring.js clients.js panels.js layout.js \
+		rules.js listing.js decisions.js table.js threads.js primer_code.js code.js strikes.js lessons.js control.js)
 	@mkdir -p $(@D)
 	$(Q)$< $(filter %.html,$^) $(filter %.css %.js,$^) >$@
 $(B)/raftsim: $(LIVE_VARIANTS:.c=.o) $(LIVE_PRIMER) $(call object,$(wildcard $(LIVE)/*.c)) $(B)/$(LIVE)/page.o

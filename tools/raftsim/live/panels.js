@@ -1,11 +1,12 @@
 // ---- beside the ring: the logs, the story, and answers to "why" ----
 const ms = ns => (ns / 1e6).toFixed(1) + " ms";
 
-const COLUMNS_MIN = 4;
+const COLUMNS_MIN = 4, KEYS_SHOWN = 4;
 
 function drawLogs() {
-  const box = by("logs"), keys = shownKeys(), {view} = document.body.dataset;
-  if (!changed("logs", state.servers.map(server => ({...server, deadline: 0})), box.clientWidth, isGuided(), chosen, view, keys)) return;
+  const box = by("logs"), {view} = document.body.dataset, chosen = chosenServer().id;
+  const keys = heldKeys().slice(0, KEYS_SHOWN).sort(), otherKeys = heldKeys().slice(KEYS_SHOWN);
+  if (!changed("logs", state.servers.map(server => ({...server, deadline: 0})), box.clientWidth, isGuided(), chosen, view, keys, otherKeys, state.first)) return;
   const longest = Math.max(...state.servers.map(server => server.log.length));
   const showsProgress = !isGuided() || ["progress", "check", "commit"].includes(view);
   const leader = showsProgress && (state.servers.find(server => server.id === chosen && server.peers) ??
@@ -16,7 +17,8 @@ function drawLogs() {
   const table = add(box, "table"), head = add(table, "tr");
   add(head, "th");
   for (let i = 0; i < columns; i++) add(head, "th", {class: state.servers.some(server => server.commands?.[i]) ? "wide-entry" : ""}, state.first + i);
-  if (keys.length) add(head, "th", {class: "held"}, keys.join(", "));
+  for (const key of keys) add(head, "th", {class: "held"}, key);
+  if (otherKeys.length) add(head, "th", {class: "held more", title: "Read a key to see it: " + otherKeys.join(", ")}, `+${otherKeys.length} more`);
   for (const server of state.servers) {
     const row = add(table, "tr", {class: server.state}), peer = leader?.peers?.find(each => each.id === server.id);
     add(add(row, "th"), "span", {class: "tag " + server.state}, "S" + server.id);
@@ -24,21 +26,19 @@ function drawLogs() {
       const cell = addEntry(row, server, index);
       for (const mark of ["match", "next"]) if (peer?.[mark] === index) add(cell, "i", {class: "progress " + mark, title: `${mark}Index ${index}`});
     }
-    if (keys.length) addValues(add(row, "th", {class: "held"}), server, keys);
+    for (const key of keys) addHeldValue(add(row, "th", {class: "held"}), server, key);
   }
   // The width in ems, from which a lesson chooses the font size.
   const wide = head.querySelectorAll(".wide-entry").length;
   box.style.setProperty("--ems", 3 + 1.9 * (columns - wide) + 6.3 * wide + 4.6 * keys.length);
+  box.classList.toggle("several-keys", keys.length > 1);
   box.scrollLeft = box.scrollWidth;
 }
 
-function addValues(cell, server, keys) {
-  if (!server.values) return add(cell, "small", {}, "down");
-  for (const key of keys) {
-    const pair = server.values.find(each => each.key === key);
-    if (pair) addValue(cell, pair.value).title = `S${server.id} has ${key} = ${pair.value}`;
-    else add(cell, "small", {}, "unset");
-  }
+function addHeldValue(cell, server, key) {
+  const pair = server.values?.find(each => each.key === key);
+  if (pair) addValue(cell, pair.value).title = `S${server.id} has ${key} = ${pair.value}`;
+  else add(cell, "small", {}, server.values ? "unset" : "down");
 }
 
 function addEntry(row, server, index) {
@@ -50,7 +50,7 @@ function addEntry(row, server, index) {
     title: `entry ${index} (${content}), term ${term}: ${kind}`});
   add(cell, "span", {class: "of-term"}, term);
   if (command) {
-    const words = command.split(" "), value = words.length > 2 ? words.pop() : "", text = add(cell, "span", {class: "entry"});
+    const words = wordsOf(command), value = words.length > 2 ? words.pop() : "", text = add(cell, "span", {class: "entry"});
     add(text, "span", {class: "verb"}, words.join(" ") + " ");
     if (value) addValue(text, value);
   }

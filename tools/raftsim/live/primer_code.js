@@ -1,15 +1,15 @@
 // ---- the primer's code: which of its lines to show, and which of them a click strikes out ----
-/* global CATALOG, Excerpt, TABLE, add, by, changed, drawListing, lesson, openLesson, state, update */
+/* global CATALOG, Excerpt, TABLE, act, add, by, changed, drawListing, openLesson, state, update, where */
 /* exported PRIMER_LISTINGS, drawPrimerSource, fitTableToProgram, offerStrike, primerFile, primerFiles, primerRuleOf */
 const PRIMER_LISTINGS = {"per-state": primerLoopOf, dispatch: primerHandlerOf};
 const PRIMER_TITLES = {"per_state.c": "Loops", "dispatch.c": "Handler", "rules.c": "Rules", "server.c": "Flush"};
 const SERVER_COMMANDS = TABLE.COMMANDS;
 const REFUSAL = ["refuse", "", "Only a leader appends commands, so tell the client to try another server."];
-let openFile = "per_state.c";
 
 const fileName = file => file.path.split("/").pop();
 const primerFile = name => CATALOG.primerCode.find(file => fileName(file) === name);
-const placeInFocus = () => state.struck || lesson?.place || "";
+const placeInFocus = () => state.struck || where.lesson?.place || "";
+const openFile = () => Object.hasOwn(PRIMER_TITLES, where.file) ? where.file : "per_state.c";
 
 // The full server forwards commands, and the primer refuses them.
 function fitTableToProgram() {
@@ -26,7 +26,10 @@ function withBreaks(file, row) {
 const primerFiles = () => CATALOG.primerCode.map(file => ({...file, rows: file.rows.map(row =>
   ({...row, text: withBreaks(file, row), mark: state.struck === `${fileName(file)}:${row.line}` ? "-" : ""}))}));
 
-function primerLoopOf(files, {state: role, input}, hasWon) {
+// Whether the turn has adopted a newer term before it reached this cell.
+const hasAdopted = (turn, role, input) => role === "follower" && input === "REQUEST_VOTE" && turn?.cells[0]?.input === "NEWER_TERM";
+
+function primerLoopOf(files, {state: role, input}, hasWon, turn) {
   const loop = new Excerpt(files, "per_state.c"), scope = new RegExp(`^static enum state ${role}\\(`), timeout = /^if \(clock_ms/;
   loop.label(scope, /^server_flush/, "persist, reply");
   loop.label(scope, /^mailbox_collect/, "wait");
@@ -34,16 +37,18 @@ function primerLoopOf(files, {state: role, input}, hasWon) {
   loop.label(scope, timeout, "timeout");
   loop.unfold(loop.find(scope, timeout)[0]);
   if (role === "candidate") loop.find(scope, /^struct votes|^return LEADER/).forEach(row => loop.reveal(row));
+  if (hasAdopted(turn, role, input)) loop.light(scope, /^case INPUT_NEWER_TERM/);
   if (hasWon) loop.light(scope, /^return LEADER/);
   return [input ? loop.light(scope, input === "TIMEOUT" ? timeout : new RegExp(`case INPUT_${input.replace("COMMANDS", "COMMAND")}:`)) : loop];
 }
 
-function primerHandlerOf(files, {state: role, input}, hasWon) {
+function primerHandlerOf(files, {state: role, input}, hasWon, turn) {
   const handler = new Excerpt(files, "dispatch.c"), scope = /^static void handle_message/;
   if (input === "COMMANDS") return [handler.light(/^static void handle_command/, /^(if|else)/)];
   if (input === "TIMEOUT" && role !== "leader") handler.light(/^static void become/, /^(state =|case CANDIDATE)/);
   if (input === "TIMEOUT") return [handler.light(/^static void handle_timeout/, /^(if \(state|} else)/)];
   if (hasWon) handler.light(/^static struct votes/, /votes/);
+  if (hasAdopted(turn, role, input)) handler.light(scope, /^if \(message->term >/);
   handler.reveal(handler.find(scope, /^switch/)[0]);
   const pattern = {NEWER_TERM: /^if \(message->term >/, STALE_TERM: /^if \(message->term </}[input] || new RegExp(`^case ${input}:`);
   return [handler.light(scope, pattern)];
@@ -56,14 +61,16 @@ function primerRuleOf(files, decision) {
   return [rule(/ answer_request_vote\(/, /^(bool|if)/), rule(/^static bool is_up_to_date/, /^(uint64_t|if|return)/)];
 }
 
-// Makes a line of a listing clickable, if it has a switch. A line with a staged run also gets a button.
-function offerStrike(element, file, line) {
+// A line with a staged run gets a button. In a whole file, a click on any line with a switch strikes it out, unless it selects text.
+function offerStrike(element, file, line, isWhole = false) {
   if (!file.strikable?.includes(line)) return;
   const place = `${fileName(file)}:${line}`, isStruck = place === state.struck;
-  element.classList.add("strikable");
-  element.title = isStruck ? "Restore this line" : "Strike out this line";
-  element.onclick = () => openLesson({strike: place, restored: isStruck});
-  if (!isStruck && CATALOG.strike.some(each => each.place === place)) add(element, "button", {class: "scissors", "aria-label": element.title}, "✂");
+  const title = isStruck ? "Restore this line" : "Strike out this line";
+  const strike = event => { event.stopPropagation(); openLesson({strike: place, restored: isStruck}); };
+  if (!isStruck && CATALOG.strike.some(each => each.place === place))
+    add(element, "button", {class: "scissors", title, "aria-label": title}, "✂").onclick = strike;
+  if (!isWhole) return;
+  update(element, {class: "strikable", title}).onclick = event => { if (getSelection().isCollapsed) strike(event); };
 }
 
 // The function around one line. Of a switch, it shows only the case that has the line.
@@ -84,7 +91,7 @@ function drawWholeFile(listing, file) {
     const line = add(listing, "div", {"data-line": at + 1, style: "--depth: " + Math.max(0, text.search(/\S/)) / 4}), body = add(line, "code");
     const parts = !code.has(at + 1) && /^\s*\* /.test(text) ? ["", text.trim()] : text.trim().split(/(\/\*.*?(?:\*\/|$))/);
     parts.forEach((part, index) => add(body, "span", {class: index % 2 ? "comment" : ""}, part));
-    offerStrike(line, file, at + 1);
+    offerStrike(line, file, at + 1, true);
   });
 }
 
@@ -97,12 +104,10 @@ function drawFileTabs() {
   const listing = by("source").querySelector(".listing");
   by("files").replaceChildren();
   for (const [name, title] of Object.entries(PRIMER_TITLES)) {
-    add(by("files"), "button", {id: "file-" + title, class: "tab", "aria-pressed": name === openFile, title: name}, title).onclick = () => {
-      openFile = name;
-      drawFileTabs();
-    };
+    add(by("files"), "button", {id: "file-" + title, class: "tab", "aria-pressed": name === openFile(), title: name}, title).onclick =
+      () => act(() => { where.file = name; });
   }
-  drawWholeFile(listing, primerFile(openFile));
+  drawWholeFile(listing, primerFile(openFile()));
   const first = listing.querySelector(".scissors");
   if (first) bringIntoView(first);
 }
@@ -114,7 +119,7 @@ function drawPrimerSource(isWhole, turns) {
   listing.classList.toggle("whole", isWhole);
   update(by("source").querySelector("h3 span"), {}, isWhole ? "The primer" : PRIMER_TITLES[place.split(":")[0]]);
   update(by("source").querySelector("h3 small"), {}, isWhole ? "" : `line ${place.split(":")[1]} is ${state.struck ? "struck out" : "restored"}`);
-  if (!changed("source", isWhole, place, state.struck, state.runs) && isWhole) return;
+  if (!changed("source", isWhole, place, state.struck, openFile()) && isWhole) return;
   if (isWhole) return drawFileTabs();
   const excerpt = surroundingsOf(place), [row] = excerpt.lit;
   const reaches = turn => turn.lines.some(([file, line]) => file === excerpt.position && line === row.line);

@@ -37,10 +37,12 @@ static void write_side(const struct live_session *session, server_id id, struct 
 {
     trace_object_begin(to, NULL);
     write_outcome(session, to);
-    if (session->driver != NULL)
+    if (session->driver != NULL) {
         driver_write_turns(session->driver, id, to);
-    else
+        driver_write_threads(session->driver, id, to);
+    } else {
         probe_write(session->cluster, id, to);
+    }
     trace_object_end(to);
 }
 
@@ -68,9 +70,26 @@ static enum error_code write_code(struct live *live, const char *text, struct bu
     return ERROR_NONE;
 }
 
-static void write_state(const struct live *live, struct buffer *to)
+static void write_script(const struct live_session *session, struct trace_line *to)
 {
-    const struct live_session *session = &live->session;
+    struct buffer script;
+    buffer_init(&script);
+    session_write_script(session, &script);
+    buffer_append(&script, "", 1);
+    trace_string(to, "script", (const char *)script.data);
+    buffer_deinit(&script);
+}
+
+static void write_first(const struct live *live, struct buffer *to)
+{
+    json_write(JSON_FIELDS({"script", json_text((const char *)live->first.data)},
+                           {"chosen", json_boolean(live->is_chosen)},
+                           {"settings", json_text(SESSION_NEW_SETTINGS)}),
+               to);
+}
+
+static void write_state(const struct live_session *session, struct buffer *to)
+{
     const struct scenario *scenario = session->scenario;
     struct trace sink = {.write = append_line, .context = to};
     struct trace_line line;
@@ -79,13 +98,14 @@ static void write_state(const struct live *live, struct buffer *to)
     trace_u64(&line, "now", session_now_ns(session));
     trace_u64(&line, "end", session->script.end_ns);
     trace_u64(&line, "runs", session->runs);
-    trace_bool(&line, "chosen", live->is_chosen);
+    trace_u64(&line, "highestId", session_server_count(session));
     trace_u64(&line, "told", session->told);
     trace_u64(&line, "orders", session->done);
     trace_bool(&line, "stopped", session_has_stopped(session));
     trace_bool(&line, "full", session_is_full(session));
     write_outcome(session, &line);
     trace_string(&line, "head", session->script.head);
+    write_script(session, &line);
     trace_bool(&line, "paper", scenario->paper);
     trace_u64(&line, "latencyMin", scenario->latency.min_ns);
     trace_u64(&line, "latencyMax", scenario->latency.max_ns);
@@ -125,6 +145,7 @@ static enum error_code write_why(struct live_session *session, const char *text,
                          "expected a question such as: leader, vote 2 3, index 7, lag 3, leader in "
                          "term 2, vote 2 3 in term 2");
     why_answer(session->cluster, &session->past, &question, &reasons);
+    why_omit_operations(session->cluster, &reasons);
     json_write(why_json(&reasons, cluster_is_paper(session->cluster)), to);
     return ERROR_NONE;
 }
@@ -162,6 +183,12 @@ static enum error_code change(struct live_session *session, const char *path, co
     return error_set(error, ERROR_MISSING, "there is no such request");
 }
 
+void live_begin(struct live *live)
+{
+    session_write_script(&live->session, &live->first);
+    buffer_append(&live->first, "", 1);
+}
+
 void live_respond(void *context, const char *path, const char *text, struct site_answer *answer)
 {
     struct live *live = context;
@@ -173,6 +200,8 @@ void live_respond(void *context, const char *path, const char *text, struct site
     } else if (strcmp(path, "/save") == 0) {
         answer->type = "text/plain; charset=utf-8";
         session_save(session, &answer->text);
+    } else if (strcmp(path, "/first") == 0) {
+        write_first(live, &answer->text);
     } else if (strcmp(path, "/story") == 0) {
         write_story(session, &answer->text);
     } else if (strcmp(path, "/code") == 0) {
@@ -180,7 +209,7 @@ void live_respond(void *context, const char *path, const char *text, struct site
     } else if (strcmp(path, "/why") == 0) {
         (void)write_why(session, text, &answer->text, &error);
     } else if (change(session, path, text, &error) == ERROR_NONE) {
-        write_state(live, &answer->text);
+        write_state(session, &answer->text);
     }
     if (session->trace != NULL && fflush(session->trace) != 0) {
         perror("raftsim live: the trace ends here");

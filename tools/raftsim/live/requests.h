@@ -8,10 +8,14 @@
 
 /* Large. Begins all zero. */
 struct live {
-    struct live_session session; /* must be open before the first request */
-    struct live_session twin;    /* the same actions in the other design */
-    bool is_chosen;              /* the user described the first cluster, so no lesson opens */
+    struct live_session session;
+    struct live_session twin; /* the same actions in the other design */
+    struct buffer first;      /* the script with which a new tab starts */
+    bool is_chosen;           /* the user described the first cluster, so no lesson opens */
 };
+
+/* Call this once, when the session is open, before the first request. */
+void live_begin(struct live *live);
 
 /* The `answer` of struct site. `context` is a struct live. */
 void live_respond(void *context, const char *path, const char *text, struct site_answer *answer);

@@ -1,8 +1,6 @@
 // ---- the ring: servers with their election timers, the links between them, and messages in flight ----
 const by = id => document.getElementById(id);
 let state = null; // the simulator's latest answer
-let chosen = 1; // the server that the buttons act on
-let pickedMessage = 0; // the number of a message in flight; 0: none
 
 function add(parent, tag, attributes = {}, text = "") {
   const element = document.createElementNS(parent.namespaceURI, tag);
@@ -40,7 +38,7 @@ function buildRing() {
   by("links").replaceChildren();
   for (const {id} of state.servers) {
     const [x1, y1] = placeOf(id);
-    const group = add(by("servers"), "g", {id: "server" + id, role: "button", tabindex: 0, transform: `translate(${x1} ${y1}) scale(${serverScale()})`});
+    const group = add(by("servers"), "g", {id: "server" + id, transform: `translate(${x1} ${y1}) scale(${serverScale()})`});
     for (const [name, r] of [["halo", 57], ["track", 49], ["body", 44]]) add(group, "circle", {class: name, r});
     add(group, "circle", {class: "timer", r: 49, pathLength: 1});
     add(group, "text", {class: "name", y: -20}, "S" + id);
@@ -67,7 +65,8 @@ function drawServer(server) {
   const group = by("server" + server.id), part = name => group.querySelector("." + name);
   const role = server.paused ? "paused" : server.state, mixed = state.servers.some(other => other.design !== server.design);
   const left = Math.max(0, Math.min(1, ((server.deadline ?? 0) - state.now) / state.timeout));
-  update(group, {class: `server ${server.state} ${role} ${server.id === chosen ? "chosen" : ""}`, "aria-label": `server ${server.id}, ${role}`});
+  update(group, {class: `server ${server.state} ${role} ${server === chosenServer() ? "chosen" : ""}`, "aria-label": `server ${server.id}, ${role}`,
+    ...isGuided() && !showsCode() ? {role: "img", tabindex: -1} : {role: "button", tabindex: 0}});
   update(part("timer"), {"stroke-dasharray": left + " 1", class: left < .15 ? "timer soon" : "timer"});
   update(part("role"), {}, role);
   update(part("term"), {}, server.term ? "term " + server.term : "");
@@ -105,7 +104,7 @@ function drawMessage(message) {
   const [x1, y1] = placeOf(message.from), [x2, y2] = placeOf(message.to), angle = Math.atan2(y2 - y1, x2 - x1);
   const rim = 57 * serverScale(), part = (state.now - message.sent) / Math.max(1, message.arrives - message.sent);
   const way = rim + part * (Math.hypot(x2 - x1, y2 - y1) - 2 * rim), cos = Math.cos(angle), sin = Math.sin(angle);
-  group.classList.toggle("picked", message.number === pickedMessage);
+  group.classList.toggle("picked", message.number === messageInHand()?.number);
   update(group.firstChild, {transform: `rotate(${angle * 180 / Math.PI})`});
   return update(group, {transform: `translate(${x1 + way * cos - 9 * sin} ${y1 + way * sin + 9 * cos})`});
 }

@@ -13,7 +13,7 @@
 #include "tools/raftsim/world/variants.h"
 #include "tools/raftsim/world/world.h"
 
-enum { LOAD_PER_SECOND_MAX = 1000, WORD_SIZE_MAX = 100, SPARES = 2 };
+enum { LOAD_PER_SECOND_MAX = 1000, WORD_SIZE_MAX = 100 };
 
 #define SEE_PLAY " (live opens saved sessions; raftsim play --html shows any scenario)"
 
@@ -151,14 +151,16 @@ static bool is_long(const char *word)
 }
 
 /* Why the statement cannot be an order; NULL: it can. */
-static const char *objection_to(const struct statement *statement)
+static const char *objection_to(const struct statement *statement, bool is_primer)
 {
     const struct scenario_command *command = &statement->command;
     if (strlen(statement->text) >= SESSION_ORDER_SIZE || is_long(command->key) ||
         is_long(command->value) || is_long(command->old))
         return "too long, expected keys and values of at most 100 bytes, in a short line";
     if (statement->kind == STATEMENT_AFTER && statement->time_ns == 0)
-        return statement->inner->kind == STATEMENT_EXPECT ? NULL : objection_to(statement->inner);
+        return statement->inner->kind == STATEMENT_EXPECT
+                   ? NULL
+                   : objection_to(statement->inner, is_primer);
     switch ((int)statement->kind) {
     case STATEMENT_RUN:
     case STATEMENT_AT:
@@ -172,26 +174,33 @@ static const char *objection_to(const struct statement *statement)
         return "waits and expectations are not allowed, expected a fault or a command";
     case STATEMENT_EXHAUST: /* questions to a server use its memory, and would change the run */
         return "not available in a live session";
-    case STATEMENT_LOAD:
-        return statement->per_second > LOAD_PER_SECOND_MAX ? "too fast, expected at most 1000/s"
-                                                           : NULL;
+    case STATEMENT_LOAD: /* the primer's driver limits the number of commands instead */
+        return !is_primer && statement->per_second > LOAD_PER_SECOND_MAX
+                   ? "too fast, expected at most 1000/s"
+                   : NULL;
     default:
         return NULL;
     }
+}
+
+/* An error in a single order has no use for its place, "FILE:2: ". */
+static const char *without_place(const struct error *error)
+{
+    static const char line[] = ":2: ";
+    const char *place = strstr(error->text, line);
+    return place != NULL ? place + strlen(line) : error->text;
 }
 
 /* Reads one statement for a cluster of this size. Ownership: the caller destroys. */
 static enum error_code parse_order(const struct live_session *session, const char *text,
                                    struct scenario **parsed, struct error *error)
 {
-    static const char place[] = "order:2: ";
     char whole[SESSION_ORDER_SIZE + 64];
     struct error inner;
     (void)snprintf(whole, sizeof(whole), "cluster %u\n%s\n", session_server_count(session), text);
     if (scenario_parse(whole, strlen(whole), "order", parsed, &inner) == ERROR_NONE)
         return ERROR_NONE;
-    bool placed = strncmp(inner.text, place, strlen(place)) == 0;
-    return error_set(error, ERROR_FORMAT, "%s", inner.text + (placed ? strlen(place) : 0));
+    return error_set(error, ERROR_FORMAT, "%s", without_place(&inner));
 }
 
 static void carry_out(struct live_session *session, const struct live_order *order)
@@ -208,7 +217,12 @@ static void carry_out(struct live_session *session, const struct live_order *ord
         player_play(session->player, statement);
     }
     if (statement->kind == STATEMENT_AFTER)
-        finish_instant(session); /* while the statement exists */
+        finish_instant(session);                  /* while the statement exists */
+    if (session->play_error.code != ERROR_NONE) { /* the player would ignore all later orders */
+        cluster_fail(session->cluster, "action", 0, "%s: %s", order->text,
+                     without_place(&session->play_error));
+        error_clear(&session->play_error);
+    }
     scenario_destroy(parsed);
 }
 
@@ -352,24 +366,26 @@ bool session_mirror(struct live_session *twin, const struct live_session *sessio
     return true;
 }
 
-/* Puts what was typed in the form that does not wait: a command gets a client of its own. */
-static enum error_code word_order(const struct live_session *session, const char *text,
+/* Puts one typed line in the form that does not wait: a command gets the client of that number. */
+static enum error_code word_order(const struct live_session *session, const char *line, u32 number,
                                   struct live_order *order, struct error *error)
 {
     enum { PREFIX_SIZE = 20 };
-    char prefix[PREFIX_SIZE] = "";
+    char prefix[PREFIX_SIZE] = "", text[SESSION_ORDER_SIZE - PREFIX_SIZE];
     struct scenario *parsed;
-    if (strlen(text) >= SESSION_ORDER_SIZE - PREFIX_SIZE || strpbrk(text, "\r\n") != NULL)
-        return error_set(error, ERROR_FORMAT, "expected one line of less than %d bytes",
-                         SESSION_ORDER_SIZE - PREFIX_SIZE);
+    size_t size = strcspn(line, "\n");
+    if (size >= sizeof(text) || memchr(line, '\r', size) != NULL)
+        return error_set(error, ERROR_FORMAT, "expected one line of less than %zu bytes",
+                         sizeof(text));
+    (void)snprintf(text, sizeof(text), "%.*s", (int)size, line);
     if (parse_order(session, text, &parsed, error) != ERROR_NONE)
         return error->code;
     const struct statement *statement = parsed->first;
-    const char *objection = statement != NULL ? objection_to(statement)
+    const char *objection = statement != NULL ? objection_to(statement, session->driver != NULL)
                                               : "expected a fault or a command, such as kill 2";
     if (statement != NULL && objection == NULL) {
         if (statement->kind == STATEMENT_COMMAND)
-            (void)snprintf(prefix, sizeof(prefix), "async c%u ", session->done + 1);
+            (void)snprintf(prefix, sizeof(prefix), "async c%u ", number);
         else if (awaits_answer(statement))
             (void)snprintf(prefix, sizeof(prefix), "after 0ms ");
         (void)snprintf(order->text, sizeof(order->text), "%s%s", prefix, statement->text);
@@ -381,28 +397,43 @@ static enum error_code word_order(const struct live_session *session, const char
 
 enum error_code session_order(struct live_session *session, const char *text, struct error *error)
 {
-    struct live_order order = {.time_ns = session_now_ns(session), .after_run = true};
+    struct live_order orders[SESSION_ACTION_LINES];
+    u64 now_ns = session_now_ns(session);
+    u32 count = 0;
     if (session_failure(session) != NULL || session_is_full(session) ||
-        session->done == SESSION_ORDERS_MAX)
+        session->done + SESSION_ACTION_LINES > SESSION_ORDERS_MAX)
         return error_set(error, ERROR_FORMAT,
                          "this session has reached its end: go back, or start a new one");
-    if (word_order(session, text, &order, error) != ERROR_NONE)
-        return error->code;
+    for (const char *line = text; line != NULL; count++) {
+        if (count == SESSION_ACTION_LINES)
+            return error_set(error, ERROR_FORMAT, "expected at most %d lines",
+                             SESSION_ACTION_LINES);
+        orders[count] = (struct live_order){.time_ns = now_ns, .after_run = count == 0};
+        if (word_order(session, line, session->done + count + 1, &orders[count], error) !=
+            ERROR_NONE)
+            return error->code;
+        line = strchr(line, '\n') != NULL ? strchr(line, '\n') + 1 : NULL;
+    }
     play_on(session, 0);
-    carry_out(session, &order);
+    const struct live_order *last = orders;
+    for (u32 i = 0; i < count && session_failure(session) == NULL; i++) {
+        last = &orders[i];
+        carry_out(session, last);
+    }
     finish_instant(session);
     const struct cluster_failure *failure = session_failure(session);
     if (failure != NULL &&
         strcmp(failure->property, "action") == 0) { /* "kill leader" without one */
-        const char *why = strstr(failure->text, order.text);
+        const char *why = strstr(failure->text, last->text);
         (void)error_set(error, ERROR_FORMAT, "%s%s", text,
-                        why != NULL ? why + strlen(order.text) : "");
-        replay_to(session, order.time_ns);
+                        why != NULL ? why + strlen(last->text) : "");
+        replay_to(session, now_ns);
         return error->code;
     }
-    session->script.orders[session->done++] = order;
+    memcpy(&session->script.orders[session->done], orders, count * sizeof(orders[0]));
+    session->done += count;
     session->script.count = session->done;
-    session->script.end_ns = order.time_ns;
+    session->script.end_ns = now_ns;
     return ERROR_NONE;
 }
 
@@ -412,6 +443,8 @@ void session_undo(struct live_session *session)
     if (session->done == 0)
         return;
     script->count = session->done - 1;
+    while (script->count > 0 && !script->orders[script->count].after_run)
+        script->count--;
     script->end_ns = script->orders[script->count].time_ns;
     replay_to(session, script->end_ns);
 }
@@ -463,7 +496,7 @@ static enum error_code read_orders(const struct scenario *scenario, struct scrip
         }
         const char *objection = script->count == SESSION_ORDERS_MAX ? "too many statements"
                                 : awaits_answer(next)               ? "waiting for a reply"
-                                                                    : objection_to(next);
+                                                      : objection_to(next, scenario->is_primer);
         if (objection != NULL)
             return error_set(error, ERROR_FORMAT, "%s:%u: %.60s: %s" SEE_PLAY, scenario->file,
                              next->line, next->text, objection);
@@ -480,9 +513,8 @@ enum error_code session_open_new(struct live_session *session, const struct sess
 {
     char text[SESSION_HEAD_SIZE];
     (void)snprintf(text, sizeof(text),
-                   "cluster %" PRIu64 "\nspares %d\ndesign %s\nseed %" PRIu64
-                   "\nlatency 10ms..15ms\nclient-latency 5ms\ndisk-sync 1ms..3ms\n%s",
-                   setup->servers, SPARES, scenario_design_word(setup->design), setup->seed,
+                   "cluster %" PRIu64 "\ndesign %s\nseed %" PRIu64 "\n%s" SESSION_NEW_SETTINGS,
+                   setup->servers, scenario_design_word(setup->design), setup->seed,
                    setup->paper ? "paper strict\n" : "");
     return session_open(session, text, "live", error);
 }
@@ -525,25 +557,41 @@ static void save_run(u64 duration_ns, struct buffer *to)
     buffer_append_string(to, "ms\n");
 }
 
+/* Appends the orders from `first` to before `end`, and the time from `from_ns` to `until_ns`. */
+static void save_part(const struct script *script, u32 first, u32 end, u64 from_ns, u64 until_ns,
+                      struct buffer *to)
+{
+    for (u32 i = first; i < end; i++) {
+        const struct live_order *order = &script->orders[i];
+        if (order->after_run)
+            save_run(order->time_ns - from_ns, to);
+        buffer_append_format(to, "%s\n", order->text);
+        from_ns = order->time_ns;
+    }
+    save_run(until_ns - from_ns, to);
+}
+
+void session_write_script(const struct live_session *session, struct buffer *to)
+{
+    const struct script *script = &session->script;
+    buffer_append_string(to, script->head);
+    save_part(script, 0, script->count, 0, script->end_ns, to);
+}
+
 void session_save(const struct live_session *session, struct buffer *to)
 {
     const struct cluster *cluster = session->cluster;
-    u64 time_ns = 0;
+    const struct script *script = &session->script;
+    u64 now_ns = session_now_ns(session);
     buffer_append_format(to, "# A saved session: %sraftsim live FILE shows it again.\n%s\n",
-                         cluster != NULL ? "raftsim play FILE repeats it, and " : "",
-                         session->script.head);
-    for (u32 i = 0; i < session->done; i++) {
-        const struct live_order *order = &session->script.orders[i];
-        if (order->after_run)
-            save_run(order->time_ns - time_ns, to);
-        buffer_append_format(to, "%s\n", order->text);
-        time_ns = order->time_ns;
-    }
-    save_run(session_now_ns(session) - time_ns, to);
+                         cluster != NULL ? "raftsim play FILE repeats it, and " : "", script->head);
+    save_part(script, 0, session->done, 0, now_ns, to);
     for (server_id id = 1; cluster != NULL && id <= cluster_server_count(cluster); id++) {
         if (cluster_is_live(cluster, id) && cluster_state(cluster, id) != RAFT_STOPPED)
             buffer_append_format(to, "expect state %u %s\nexpect commit on %u = %" PRIu64 "\n", id,
                                  raft_state_word(cluster_state(cluster, id)), id,
                                  cluster_commit_index(cluster, id));
     }
+    if (session->done < script->count || now_ns < script->end_ns)
+        save_part(script, session->done, script->count, now_ns, script->end_ns, to);
 }

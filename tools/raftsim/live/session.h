@@ -21,6 +21,7 @@ enum {
     SESSION_STEPS_MAX = 500000, /* bounds memory, and the time that going back takes */
     SESSION_HEAD_SIZE = 4096,
     SESSION_ORDER_SIZE = 200,
+    SESSION_ACTION_LINES = 4, /* statements that are carried out, and undone, together */
     SESSION_STORY_LINES = 100,
     SESSION_LINE_SIZE = 2048
 };
@@ -69,7 +70,11 @@ struct session_setup {
     bool paper;
 };
 
-/* session_open with a new cluster, whose network is slow enough to watch. */
+/* A new cluster's header ends with these lines. Its network is slow enough to watch. */
+#define SESSION_NEW_SETTINGS \
+    "spares 2\nlatency 10ms..15ms\nclient-latency 5ms\ndisk-sync 1ms..3ms\n"
+
+/* session_open with a new cluster. */
 WARN_UNUSED enum error_code session_open_new(struct live_session *session,
                                              const struct session_setup *setup,
                                              struct error *error);
@@ -93,11 +98,12 @@ bool session_has_stopped(const struct live_session *session);
 /* Whether it has taken all the steps that it may: time then stands still. */
 bool session_is_full(const struct live_session *session);
 
-/* Carries out a fault or command of the scenario language now, without waiting for an answer, and
- * drops the orders that lay in the future. Errors: ERROR_FORMAT; the session is then as it was. */
+/* Carries out an action now, without waiting for a reply, and drops the orders that lay in the
+ * future. An action is a fault or command of the scenario language, or a few on separate lines.
+ * Errors: ERROR_FORMAT; the session is then as it was. */
 WARN_UNUSED enum error_code session_order(struct live_session *session, const char *text,
                                           struct error *error);
-/* Goes back to the time of the last order, and drops it. */
+/* Goes back to the time of the last action, and drops it. */
 void session_undo(struct live_session *session);
 
 /* Brings `twin` to the session's time, with the same seed, orders and planted mistake. The
@@ -106,7 +112,9 @@ void session_undo(struct live_session *session);
  * Nothing else may change the twin, which borrows the session's scenario. */
 bool session_mirror(struct live_session *twin, const struct live_session *session);
 
-/* Appends the session up to now, as a scenario that ends by expecting the present state. */
+/* Appends the whole session as a scenario, including the orders that lie in the future. */
+void session_write_script(const struct live_session *session, struct buffer *to);
+/* The same as a file, which also expects the present state at the present time. */
 void session_save(const struct live_session *session, struct buffer *to);
 
 #endif

@@ -1,5 +1,5 @@
 // ---- the chosen server's mail, and the table of inputs against states ----
-/* global CATALOG, DECISIONS, STATES, TABLE, add, bringToFront, by, isMisjudged, ms, pick, simulator, state, update */
+/* global CATALOG, DECISIONS, STATES, TABLE, add, by, isMisjudged, ms, pick, simulator, state, update */
 /* exported addPrimerLink, cellsOf, drawPile, drawTable, keyOf, wireTable */
 const MAIL_NAMES = {vote: "RequestVote", "vote-reply": "Vote", "pre-vote": "Pre-vote", "pre-vote-reply": "Pre-vote",
   append: "AppendEntries", "append-reply": "Append", commands: "Command", timer: "Timeout"};
@@ -103,7 +103,7 @@ function wireTable() {
       add(box, "button", {id: `${role}-${input}`}, summary).onclick = () => pick({cell});
       if (!decision) continue;
       add(box, "button", {id: "open-" + decision, class: "opener", title: DECISIONS[decision].title}, "rule")
-        .onclick = () => { pick({cell, view: decision}); bringToFront("code"); };
+        .onclick = () => pick({cell, view: decision, panel: "code"});
     }
   }
 }

@@ -119,9 +119,21 @@ static void write_server(const struct cluster *cluster, server_id id, u64 first,
     trace_object_end(to);
 }
 
+static bool is_slow(const struct link *link)
+{
+    return link->latency.max_ns > link->cluster->config.latency.max_ns;
+}
+
+bool scene_is_far_from_leader(const struct cluster *cluster, server_id id)
+{
+    server_id leader = cluster_leader(cluster);
+    return leader != SERVER_NONE && (is_slow(cluster_link(cluster, id, leader)) ||
+                                     is_slow(cluster_link(cluster, leader, id)));
+}
+
 static void write_link(const struct link *link, struct trace_line *to)
 {
-    bool slow = link->latency.max_ns > link->cluster->config.latency.max_ns;
+    bool slow = is_slow(link);
     bool lossy = (link->loss_ppm | link->full_ppm | link->duplicate_ppm | link->reorder_ppm |
                   link->corrupt_ppm | link->held_kinds) != 0;
     if (!link->cut && !slow && !lossy)

@@ -19,4 +19,7 @@ void scene_write(const struct cluster *cluster, struct trace_line *to);
 /* A reply's kind, as the scene names it. */
 const char *scene_answer_word(enum client_answer_kind kind);
 
+/* Whether a link between this server and the leader is slower than the header says. */
+bool scene_is_far_from_leader(const struct cluster *cluster, server_id id);
+
 #endif

@@ -19,12 +19,12 @@ void scene_notes_follow(struct client *client)
     client->is_noted = true;
 }
 
-static void add_word(char text[SCENE_TEXT_SIZE], const void *word, size_t size)
+void scene_add_word(char text[SCENE_TEXT_SIZE], const void *word, size_t size)
 {
     size_t used = strlen(text);
-    if (size > 0)
-        (void)snprintf(text + used, SCENE_TEXT_SIZE - used, "%s%.*s", used > 0 ? " " : "",
-                       (int)u64_min(size, SCENE_TEXT_SIZE), (const char *)word);
+    const char *quote = size == 0 || memchr(word, ' ', size) != NULL ? "\"" : "";
+    (void)snprintf(text + used, SCENE_TEXT_SIZE - used, "%s%s%.*s%s", used > 0 ? " " : "", quote,
+                   (int)u64_min(size, SCENE_TEXT_SIZE), size > 0 ? (const char *)word : "", quote);
 }
 
 /* ---- clients ---- */
@@ -40,11 +40,14 @@ static const char *verb_of(enum client_op op)
     return (size_t)op < ARRAY_LENGTH(verbs) ? verbs[op] : NULL;
 }
 
-static void note_key(struct scene_notes *notes, const char *key)
+/* A key that is only read or deleted has no value, and takes no other key's place. */
+static void note_key(struct scene_notes *notes, const char *key, bool is_written)
 {
     u32 position = 0;
     while (position < notes->key_count && strcmp(notes->keys[position], key) != 0)
         position++;
+    if (position == notes->key_count && !is_written)
+        return;
     if (position == SCENE_KEYS)
         position--;
     else if (position == notes->key_count)
@@ -66,9 +69,13 @@ void scene_note_request(const struct flight *flight, server_id to, u64 arrives_n
                                 .sent_ns = flight->sent_ns,
                                 .arrives_ns = arrives_ns};
     const char *words[] = {verb_of(request->op), request->key, request->old, request->value};
-    for (size_t i = 0; i < ARRAY_LENGTH(words); i++)
-        add_word(call->command, words[i], strlen(words[i]));
-    note_key(notes, request->key);
+    const bool is_used[] = {true, true, request->op == CLIENT_CAS,
+                            request->op == CLIENT_CAS || request->op == CLIENT_SET};
+    for (size_t i = 0; i < ARRAY_LENGTH(words); i++) {
+        if (is_used[i])
+            scene_add_word(call->command, words[i], strlen(words[i]));
+    }
+    note_key(notes, request->key, request->op != CLIENT_GET && request->op != CLIENT_DEL);
 }
 
 void scene_note_reply(const struct flight *flight, u64 returns_ns)
@@ -82,8 +89,8 @@ void scene_note_reply(const struct flight *flight, u64 returns_ns)
         if (call->kind != ANSWER_NONE && call->kind == flight->incoming.kind)
             return;
         call->kind = flight->incoming.kind;
-        call->reply[0] = '\0';
-        add_word(call->reply, flight->incoming.text, strlen(flight->incoming.text));
+        (void)snprintf(call->reply, sizeof(call->reply), "%.*s", SCENE_TEXT_SIZE - 1,
+                       flight->incoming.text);
         call->replied_ns = cluster->world.now_ns;
         call->returns_ns = returns_ns;
     }
@@ -102,9 +109,9 @@ static void describe_entry(const struct entry *entry, char text[SCENE_TEXT_SIZE]
     if (count < 0)
         return;
     const char *name = kv_command_info(command)->name;
-    add_word(text, name, strlen(name));
+    scene_add_word(text, name, strlen(name));
     for (int i = 0; i < count; i++)
-        add_word(text, arguments[i].data, arguments[i].size);
+        scene_add_word(text, arguments[i].data, arguments[i].size);
 }
 
 void scene_note_log(const struct sim_server *server)

@@ -13,7 +13,7 @@ struct sim_server;
 enum {
     SCENE_ENTRIES = 40,
     SCENE_CALLS = 12,
-    SCENE_KEYS = 2,
+    SCENE_KEYS = 16,
     SCENE_TEXT_SIZE = 208 /* fits any command of a live session; longer texts are cut */
 };
 
@@ -41,7 +41,7 @@ struct noted_log {
 struct scene_notes {
     struct noted_call calls[SCENE_CALLS]; /* a ring */
     u64 call_count;
-    char keys[SCENE_KEYS][SCENE_TEXT_SIZE]; /* those that calls have named last, newest first */
+    char keys[SCENE_KEYS][SCENE_TEXT_SIZE]; /* those that calls have written, latest use first */
     u32 key_count;
     struct noted_log logs[CLUSTER_SERVERS_MAX + 1];
 };
@@ -56,6 +56,9 @@ void scene_note_request(const struct flight *flight, server_id to, u64 arrives_n
 /* The reply in flight->incoming leaves now. Only the first call for a flight counts. */
 void scene_note_reply(const struct flight *flight, u64 returns_ns);
 void scene_note_log(const struct sim_server *server);
+
+/* Appends a word to a command, in quotes if it is empty or has a space. */
+void scene_add_word(char text[SCENE_TEXT_SIZE], const void *word, size_t size);
 
 /* Returns NULL if the server's log does not have that entry, or had it only in a snapshot. */
 const struct noted_entry *scene_noted_entry(const struct noted_log *log, u64 index);

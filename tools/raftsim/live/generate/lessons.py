@@ -7,7 +7,7 @@ from . import switches
 
 VIEWS = ("servers", "log", "majority", "leader", "timer", "term",
          "vote", "check", "commit", "change", "progress", "NEWER_TERM", "REQUEST_VOTE", "APPEND_REPLY",
-         "VOTE_REPLY", "APPEND_ENTRIES", "COMMANDS", "TIMEOUT", "source")
+         "VOTE_REPLY", "APPEND_ENTRIES", "COMMANDS", "TIMEOUT", "source", "mailbox")
 OUTCOMES = ("data", "stall", "stop")
 PANELS = ("ring", "logs", "table", "code")
 

@@ -80,6 +80,8 @@ def switched(name: str) -> str:
             line = f"{switch}; {line}"
         if started := re.search(r"(\w+) = start_leading\(.*;", each.text):
             line += f" seam_progress(&{started[1]});"
+        if collected := re.match(r"mailbox_collect\(&\w+, (\w+),", each.text):
+            line += f" seam_collected({collected[1]});"
         if function == "server_announce" and before.indent == 0:
             line = "seam_announce(state); " + line
         lines[each.line - 1] = line

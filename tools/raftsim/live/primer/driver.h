@@ -34,5 +34,7 @@ void driver_play(struct driver *driver, const struct statement *statement);
 /* The same fields as scene_write and probe_write. */
 void driver_write_scene(const struct driver *driver, struct trace_line *to);
 void driver_write_turns(const struct driver *driver, server_id id, struct trace_line *to);
+/* What that server's threads wait for, and the last second of the whole cluster. */
+void driver_write_threads(const struct driver *driver, server_id id, struct trace_line *to);
 
 #endif

@@ -54,7 +54,8 @@ static void heal(struct driver *driver)
     for (u32 from = 1; from <= driver->count; from++) {
         for (u32 to = 1; to <= driver->count; to++) {
             struct route *route = &driver->nodes[from].routes[to];
-            *route = (struct route){.latency = driver->latency, .rng = route->rng};
+            *route = (struct route){
+                .packet_count = route->packet_count, .latency = driver->latency, .rng = route->rng};
         }
     }
 }
@@ -202,8 +203,12 @@ static void act_on_server(struct driver *driver, const struct statement *stateme
 {
     struct node *node = &driver->nodes[id];
     struct process_state *process = node->process;
+    if (statement->kind == STATEMENT_RESUME && process->is_paused)
+        process->resumed_ns = driver->status.now_ns;
     if (statement->kind == STATEMENT_RESTART)
         driver_boot(driver, id);
+    else if (statement->kind == STATEMENT_DISK)
+        node->sync_ns = statement->disk == DISK_SLOW ? statement->time_ns : 0;
     else if (statement->kind == STATEMENT_PAUSE || statement->kind == STATEMENT_RESUME)
         process->is_paused = process->is_up && statement->kind == STATEMENT_PAUSE;
     else if (statement->kind != STATEMENT_TIMEOUT)
@@ -233,6 +238,26 @@ static void send_command(struct driver *driver, const struct statement *statemen
     (void)snprintf(call->name, sizeof(call->name), "%s", statement->client);
     (void)snprintf(own->key, sizeof(own->key), "%s", command->key);
     (void)snprintf(own->value, sizeof(own->value), "%s", is_set ? command->value : "");
+}
+
+/* Each command has a client of its own, and goes to the server that leads now. */
+static void send_load(struct driver *driver, const struct statement *statement)
+{
+    u32 leader = driver_leader(driver);
+    u64 gap_ns = NS_PER_S / statement->per_second;
+    u64 count = (statement->time_ns + gap_ns - 1) / gap_ns;
+    if (leader == NOBODY)
+        reject(driver, statement, "there is no leader");
+    if (count > CALLS_MAX - driver->call_count)
+        reject(driver, statement, "a run of the primer has at most 200 commands");
+    for (u64 i = 0; i < count && driver->status.failure.property == NULL; i++) {
+        struct call *call = &driver->calls[driver->call_count++];
+        *call = (struct call){.client.command = {.operation = SET, .key = "n"},
+                              .to = leader,
+                              .sent_ns = driver->status.now_ns + i * gap_ns};
+        (void)snprintf(call->client.command.value, sizeof(call->client.command.value), "%u",
+                       (unsigned)i + 1);
+    }
 }
 
 static bool is_answered(const struct driver *driver, const struct expectation *expected)
@@ -291,7 +316,15 @@ void driver_play(struct driver *driver, const struct statement *statement)
     if (statement->kind == STATEMENT_AFTER) /* by 0 ms: a session allows no other */
         statement = statement->inner;
     u32 who = resolve(driver, statement, statement->who);
+    if (statement->kind == STATEMENT_DISK && statement->disk != DISK_SLOW &&
+        statement->disk != DISK_HEAL) {
+        reject(driver, statement, "with the primer, expected slow=TIME or heal");
+        return;
+    }
     switch ((int)statement->kind) {
+    case STATEMENT_LOAD:
+        send_load(driver, statement);
+        break;
     case STATEMENT_EXPECT:
         expect(driver, statement);
         break;
@@ -320,6 +353,7 @@ void driver_play(struct driver *driver, const struct statement *statement)
         act_on_routes(driver, statement, resolve(driver, statement, statement->links.from),
                       resolve(driver, statement, statement->links.to));
         break;
+    case STATEMENT_DISK:
     case STATEMENT_CRASH:
     case STATEMENT_KILL:
     case STATEMENT_RESTART:

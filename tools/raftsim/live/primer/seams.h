@@ -19,6 +19,7 @@ extern const struct primer_static {
 bool seam_line(unsigned file, unsigned line);
 void seam_announce(enum state state);
 void seam_progress(const struct progress *progress);
+void seam_collected(const struct pile *pile);
 void seam_signal(void);
 long seam_random(void);
 void *seam_malloc(void);

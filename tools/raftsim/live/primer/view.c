@@ -3,9 +3,9 @@
 
 #include "tools/raftsim/live/primer/inside.h"
 
-enum { ENTRIES_SHOWN = 40, CALLS_SHOWN = 12, COMMAND_SIZE = sizeof(Command) + 8 };
+enum { ENTRIES_SHOWN = 40, CALLS_SHOWN = 12 };
 
-static const char *const kinds[] = {"vote", "vote-reply", "append", "append-reply"};
+const char *const primer_message_words[] = {"vote", "vote-reply", "append", "append-reply"};
 
 void view_tell(struct driver *driver, const char *name, u32 id, const char *format, ...)
 {
@@ -30,8 +30,8 @@ void view_tell(struct driver *driver, const char *name, u32 id, const char *form
 /* As story_message_words has them. */
 void view_words(const Message *message, char words[WORDS_SIZE])
 {
-    int used = snprintf(words, WORDS_SIZE, "%s to %u t%u ", kinds[message->type], message->to,
-                        (unsigned)message->term);
+    int used = snprintf(words, WORDS_SIZE, "%s to %u t%u ", primer_message_words[message->type],
+                        message->to, (unsigned)message->term);
     size_t left = WORDS_SIZE - (size_t)used;
     if (message->type == REQUEST_VOTE)
         words[used - 1] = '\0';
@@ -54,16 +54,16 @@ static void note_rule(struct primer_turn *turn, const char *rule, const struct f
     memcpy(turn->facts, facts, sizeof(turn->facts));
 }
 
-void view_begin_turn(struct process_state *process, u64 now_ns)
+void view_begin_turn(struct process_state *process, const Message *message, bool is_command,
+                     u64 now_ns)
 {
     static const char *const inputs[] = {"REQUEST_VOTE", "VOTE_REPLY", "APPEND_ENTRIES",
                                          "APPEND_REPLY"};
     const struct storage *own = &process->server.storage;
-    const Message *message = process->message;
     process->turn_count++;
     struct primer_turn *turn = turn_of(process);
     *turn = (struct primer_turn){.at_ns = now_ns, .before = process->state, .words = "timer"};
-    if (process->call != NULL) {
+    if (is_command) {
         turn->input = "COMMANDS";
         (void)snprintf(turn->words, WORDS_SIZE, "commands");
     }
@@ -100,10 +100,8 @@ void view_end_turn(struct process_state *process)
     const struct server *server = &process->server;
     struct primer_turn *turn = turn_of(process);
     turn->after = process->state;
-    if (turn->rule == NULL || strcmp(turn->rule, "commit") != 0) {
-        turn->rule = turn->is_answered ? turn->rule : NULL;
+    if (turn->rule == NULL || strcmp(turn->rule, "commit") != 0)
         return;
-    }
     memcpy(turn->stored, process->progress.match_index, sizeof(turn->stored));
     turn->stored[server->id] = server->storage.last_index;
     u64 index = server->storage.last_index; /* becomes the last one that a majority has */
@@ -157,7 +155,7 @@ static void write_turn(const struct primer_turn *turn, u32 count, struct trace_l
             write_pair(i / LINES_MAX, i % LINES_MAX, to);
     }
     trace_array_end(to);
-    if (turn->rule == NULL)
+    if (turn->rule == NULL || (!turn->is_answered && strcmp(turn->rule, "commit") != 0))
         return;
     trace_object_begin(to, turn->rule);
     trace_bool(to, "yes", turn->is_yes);
@@ -184,7 +182,7 @@ static void write_packets(const struct driver *driver, u32 waiting_for, struct t
         trace_u64(to, "number", packet->number);
         trace_u64(to, "from", message->from);
         trace_u64(to, "to", message->to);
-        trace_string(to, "kind", kinds[message->type]);
+        trace_string(to, "kind", primer_message_words[message->type]);
         trace_u64(to, "entries", message->entries_count);
         trace_u64(to, "sent", packet->sent_ns);
         trace_u64(to, "arrives", packet->arrives_ns);
@@ -197,7 +195,8 @@ void driver_write_turns(const struct driver *driver, server_id id, struct trace_
 {
     const struct process_state *process = driver->nodes[id].process;
     trace_array_begin(to, "turns");
-    for (u64 i = u64_max(process->turn_count, TURNS) - TURNS + 1; i <= process->turn_count; i++) {
+    for (u64 i = u64_max(process->turn_count + 1, TURNS) - TURNS + 1; i <= process->turn_count;
+         i++) {
         trace_object_begin(to, NULL);
         write_turn(&process->turns[i % TURNS], driver->count, to);
         trace_object_end(to);
@@ -212,10 +211,11 @@ void driver_write_turns(const struct driver *driver, server_id id, struct trace_
 
 static void write_command(const Command *command, const char *name, struct trace_line *to)
 {
-    char text[COMMAND_SIZE];
-    bool is_set = command->operation == SET;
-    (void)snprintf(text, sizeof(text), "%s %s%s%s", is_set ? "set" : "get", command->key,
-                   is_set ? " " : "", command->value);
+    char text[SCENE_TEXT_SIZE];
+    (void)snprintf(text, sizeof(text), "%s", command->operation == SET ? "set" : "get");
+    scene_add_word(text, command->key, strlen(command->key));
+    if (command->operation == SET)
+        scene_add_word(text, command->value, strlen(command->value));
     trace_string(to, name, text);
 }
 
@@ -313,6 +313,23 @@ static void write_link(const struct driver *driver, u32 from, u32 peer, struct t
     trace_object_end(to);
 }
 
+/* The clients of `load` would crowd out the others. */
+static void write_calls(const struct driver *driver, struct trace_line *to)
+{
+    u32 first = driver->call_count;
+    for (u32 shown = 0; first > 0 && shown < CALLS_SHOWN; first--)
+        shown += driver->calls[first - 1].name[0] != '\0';
+    trace_array_begin(to, "calls");
+    for (u32 i = first; i < driver->call_count; i++) {
+        if (driver->calls[i].name[0] == '\0')
+            continue;
+        trace_object_begin(to, NULL);
+        write_call(&driver->calls[i], to);
+        trace_object_end(to);
+    }
+    trace_array_end(to);
+}
+
 void driver_write_scene(const struct driver *driver, struct trace_line *to)
 {
     u64 last = ENTRIES_SHOWN;
@@ -338,12 +355,5 @@ void driver_write_scene(const struct driver *driver, struct trace_line *to)
     trace_array_begin(to, "messages");
     write_packets(driver, NOBODY, to);
     trace_array_end(to);
-    trace_array_begin(to, "calls");
-    for (u64 i = u64_max(driver->call_count, CALLS_SHOWN) - CALLS_SHOWN; i < driver->call_count;
-         i++) {
-        trace_object_begin(to, NULL);
-        write_call(&driver->calls[i], to);
-        trace_object_end(to);
-    }
-    trace_array_end(to);
+    write_calls(driver, to);
 }

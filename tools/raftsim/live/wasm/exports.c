@@ -15,6 +15,7 @@ void playground_request(const char *path, const char *text)
         const struct session_setup setup = {.servers = 5, .seed = 1, .paper = true};
         check_tell(probe_assertion_failed);
         ASSERT(session_open_new(&live.session, &setup, &(struct error){0}) == ERROR_NONE);
+        live_begin(&live);
     }
     buffer_clear(&answer.text);
     live_respond(&live, path, text, &answer);
