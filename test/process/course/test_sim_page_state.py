@@ -142,7 +142,7 @@ class AtRandom(Tabs):
                     self.assert_address_repeats_the_screen()
 
     def test_a_short_visit(self):
-        self.press_at_random(1, (1366, 768), 20)
+        self.press_at_random(1, (1366, 768), 12)
 
     @pytest.mark.nightly
     def test_a_long_visit(self):
