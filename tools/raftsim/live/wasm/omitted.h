@@ -4,7 +4,7 @@
 
 #include <stddef.h>
 
-/* Only scripts use it. */
+/* Only scripts and SORT use it, and a live session has neither. */
 void qsort_r(void *base, size_t count, size_t size,
              int (*compare)(const void *, const void *, void *), void *context);
 

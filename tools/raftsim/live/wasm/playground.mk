@@ -51,7 +51,7 @@ $(W)/%.o: %.c $(W)/sources/fetched | $(B)/proto/raft.pb.h
 	$(Q)$(WASM_CC) $(WASM_COMPILE) -MMD -MP -c $< -o $@
 
 $(call wasm_object,$(LIVE_DRIVER) $(B)/proto/primer_switched.c): | $(B)/proto/primer_renamed.h $(B)/proto/primer.pb.h
-$(W)/server/kv/kv_script_keys.o: private WASM_COMPILE += -include $(LIVE)/wasm/omitted.h
+$(W)/server/kv/kv_script_keys.o $(W)/server/kv/commands/kv_execute_sort.o: private WASM_COMPILE += -include $(LIVE)/wasm/omitted.h
 
 # The store needs memory aligned to 16 bytes. Emscripten's prebuilt malloc aligns to 8.
 $(W)/libraries.o: $(W)/sources/fetched
