@@ -153,6 +153,7 @@ class AtRandom(Tabs):
         self.press_at_random(3, (390, 664), 100)
 
 
+@pytest.mark.nightly
 class Faults(Tabs):
     def test_lessons(self):
         self.visit("tour=flows")
