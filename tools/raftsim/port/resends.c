@@ -13,8 +13,8 @@
 /* After an election: for how long the old master tries to finish, and its peers wait for that. */
 #define FINISH_NS (1200 * NS_PER_MS)
 #define AWAIT_NS  (1500 * NS_PER_MS)
-/* For the outcome of a pop, with a margin for fast clocks. */
-#define POP_WAIT_NS (59 * NS_PER_S)
+/* For the outcome of a pop, or of a write while a balancer polls; with a margin for fast clocks. */
+#define OUTCOME_WAIT_NS (59 * NS_PER_S)
 
 /* ---- tokens ---- */
 
@@ -111,8 +111,8 @@ static enum port_excuse excuse_for_close(const struct copy *copy)
     if (connection->client.socket.port->is_draining &&
         (connection->is_beyond_stop || copy->has_pause))
         return EXCUSE_SLOW_PIPELINE;
-    bool has_waited = connection->parted_ns >= copy->sent_ns + POP_WAIT_NS;
-    return connection->app->is_worker && has_waited ? EXCUSE_POP_BOUND : EXCUSE_NONE;
+    bool has_waited = connection->parted_ns >= copy->sent_ns + OUTCOME_WAIT_NS;
+    return has_waited ? EXCUSE_WAIT_BOUND : EXCUSE_NONE;
 }
 
 static enum port_excuse excuse_of(const struct copy *copy)

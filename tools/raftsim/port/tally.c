@@ -16,7 +16,7 @@ void port_tally_print(const struct port_tally *tally, FILE *to)
     static const char *const names[EXCUSE_NONE] = {
         [EXCUSE_TIMEOUT_REPLY] = "-TIMEOUT",        [EXCUSE_SERVER_FAILED] = "crash or freeze",
         [EXCUSE_CLIENT_TIMEOUT] = "client timeout", [EXCUSE_SENTINEL_BOUND] = "Sentinel's limit",
-        [EXCUSE_POP_BOUND] = "a pop's limit",       [EXCUSE_SLOW_PIPELINE] = "slow pipeline",
+        [EXCUSE_WAIT_BOUND] = "a minute's wait",    [EXCUSE_SLOW_PIPELINE] = "slow pipeline",
         [EXCUSE_MISSED_SWITCH] = "missed switch"};
     if (tally->resent == 0)
         return;
