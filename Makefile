@@ -194,8 +194,7 @@ $(B)/raftctl $(B)/raftsim: $(PAGE)
 
 # What raftctl web and raftsim live show; where libmicrohttpd is missing they say so.
 $(B)/raftctl $(B)/raftsim: $(B)/tools/page/$(if $(MICROHTTPD),site,site_absent).o
-$(B)/tools/raftctl/embedded.o: $(addprefix tools/raftctl/,web/live.html deploy/install deploy/steps deploy/prometheus.yml) \
-		$(addprefix tools/raftctl/deploy/,restore-steps adopt-read) \
+$(B)/tools/raftctl/embedded.o: $(addprefix tools/raftctl/,web/live.html deploy/install deploy/agent deploy/prometheus.yml) \
 		$(addprefix tools/package/prometheus/,mailraft.rules.yml mailraft-backup.rules.yml)
 	@mkdir -p $(@D)
 	$(Q)ld -r -b binary -z noexecstack $^ -o $@

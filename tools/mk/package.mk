@@ -19,12 +19,24 @@ binaries-test: binaries ## test it in fresh Debian 12 and 13 roots, and on glibc
 	@test/platforms/old-glibc $(BINARY_ARCHIVE)
 	@test/platforms/binaries $(BINARY_ARCHIVE)
 
+# The planners and runs of raftctl deploy contact no host themselves, so a model can stand in for the hosts.
+DEPLOY_PLANNERS := $(addprefix tools/raftctl/deploy/,$(addsuffix .c,hosts journal losses needs package_releases plan \
+	refusals restoration restoration_plan rollout run setting_lines step survey user_lines))
+$(B)/test/unit/check_deploy_model: $(call object,$(DEPLOY_PLANNERS) $(wildcard test/unit/deploy/model*.c))
+$(B)/deploy_verbs: $(call object,$(addprefix test/unit/deploy/,deploy_verbs.c model_host.c)) $(B)/tools/raftctl/embedded.o \
+		$(B)/libraftctl.a $(addprefix $(B)/lib,$(addsuffix .a,explain history rooms world))
+	@echo "  LINK  $@"
+	$(Q)$(CC) $(LINK) $(filter %.o,$^) $(call GROUP,$(filter %.a,$^)) $(LIBS) $(LIBS_raftctl) -o $@
+$(B)/libraftctl.a: $(call object,$(filter-out %/main.c,$(wildcard tools/raftctl/*.c tools/raftctl/*/*.c)))
+
 .PHONY: package-test trial reproducible
 # The packages from which the tests upgrade.
-build/package/previous:
+OLD_PACKAGE_previous = $(LATEST) $(LATEST_VERSION)
+OLD_PACKAGE_0.5.0    = 4f9ea514 0.5.0
+build/package/previous build/package/0.5.0: build/package/%:
 	rm -rf $@.new && mkdir -p $@.new/source
-	git archive $(LATEST) | tar -x -C $@.new/source
-	env -u CFLAGS -u MAKEFLAGS DEB_BUILD_OPTIONS=noopt $@.new/source/tools/package/dist $(CURDIR)/$@.new $(LATEST_VERSION) deb
+	git archive $(firstword $(OLD_PACKAGE_$*)) | tar -x -C $@.new/source
+	env -u CFLAGS -u MAKEFLAGS DEB_BUILD_OPTIONS=noopt $@.new/source/tools/package/dist $(CURDIR)/$@.new $(lastword $(OLD_PACKAGE_$*)) deb
 	rm -r $@.new/source && mv $@.new $@
 # Only the containers install these, so that this machine gets no SSH server.
 build/package/hosts:
@@ -32,10 +44,10 @@ build/package/hosts:
 	cd $@.new && apt-get -qq download prometheus-node-exporter
 	cd $@.new/ssh && apt-get -qq download openssh-client openssh-server openssh-sftp-server libwrap0 runit-helper
 	mv $@.new $@
-package-test: deb build/package/previous build/package/hosts ## test the packages, the guide and the runbooks in containers (root; tools/setup nightly)
+package-test: deb build/package/previous build/package/0.5.0 build/package/hosts $(B)/deploy_verbs ## test the packages, the guide and the runbooks in containers (root; tools/setup nightly)
 	lintian --fail-on error,warning build/package/*.changes
 	@PACKAGES=$(CURDIR)/build/package test/run-process -j 1 $(B) test_package test_guide test_host_install test_runbooks \
-	    test_apply test_balancer_hosts test_installed_advice test_deploy_restore test_deploy_adopt
+	    test_apply test_balancer_hosts test_installed_advice test_deploy_restore test_deploy_adopt test_deploy_faults
 trial: deb ## test the packages through an upgrade, full disk, lost host, restore and CA rotation (root; tools/setup nightly)
 	@PACKAGES=$(CURDIR)/build/package test/run-process -v -j 1 $(B) test_trial
 reproducible: deb ## build the packages again elsewhere, and compare every byte

@@ -332,3 +332,8 @@ struct machine *kv_create_verifier(void)
     self->value_state = (void *)(self->state_space + padding);
     return &self->machine;
 }
+
+struct kv_users *kv_verifier_users(const struct machine *machine)
+{
+    return ((const struct verifier *)machine)->kv->users;
+}

@@ -16,4 +16,7 @@ struct machine *kv_create_verifier(void);
 /* The number of keys that a verifier has seen. */
 u64 kv_verifier_key_count(const struct machine *machine);
 
+/* The users that it has seen, borrowed. NULL: the snapshot has none. */
+struct kv_users *kv_verifier_users(const struct machine *machine);
+
 #endif

@@ -86,7 +86,7 @@ class Apply(packaged_hosts.Hosts):
         leader = re.search(r"server (\d) leads", self.admin("cp ../good.conf cluster.conf; raftctl status"))[1]
         with self.load():
             output = self.admin("echo 'http-bind 0.0.0.0:9001' >>cluster.conf; " + APPLY)
-        restarted = re.findall(r"server-(\d).*restart \(.*http-bind\): done", output)
+        restarted = re.findall(r"server-(\d).*restart \(.*http-bind.*\): done", output)
         self.assertEqual((sorted(restarted), restarted[-1]), (["1", "2", "3"], leader))
         self.wait_for_metric('sum(up{job="mailraft",instance=~".*:9001"})', 3)
 

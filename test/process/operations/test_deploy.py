@@ -129,6 +129,7 @@ class Deploy(Case):
                 ("restore prod missing.snap", 66, "missing.snap"), ("restore prod prod", 64, "backup --from"),
                 ("restore prod --before 14:30", 64, "with a zone"), ("restore prod --subtract-age 5", 64, "duration"),
                 ("restore prod prod/token --through 7", 64, "not to a file"), ("restore prod --dry-run", 64, "apply"),
+                ("restore prod --keep-users config", 64, "newest or backup"), ("apply prod --abandon", 64, "restore"),
                 ("apply prod --fenced 10.0.0.1", 64, "only for restore"), ("adopt new", 64, "host of a server"),
                 ("adopt 10.0.0.1 10.0.0.2", 64, "a directory"), ("adopt prod 10.0.0.1", 73, "not empty")):
             before = self.files()

@@ -8,6 +8,7 @@ import random
 import re
 import subprocess
 import time
+from pathlib import Path
 
 import pytest
 
@@ -19,7 +20,7 @@ from packaged_hosts import ARCHIVE, BALANCER, MONITOR, shell, wait_for
 
 pytestmark = [pytest.mark.separate, pytest.mark.timeout(120 * PATIENCE)]
 ADVICE = r"(?i)repeat th(is|e) command|--skip|--fenced|name a reachable host|run raftctl|see raftctl|\.md#"
-CALLS = "/root/ssh-calls"
+OUTPUT = "/root/output"
 
 
 class RandomOrder(operated_hosts.Operated):
@@ -30,17 +31,15 @@ class RandomOrder(operated_hosts.Operated):
         self.start()
         self.servers = {1: 1, 2: 2, 3: 3}  # the host of each ID
         self.next_id = 4
-        shell(self.workstation, f"echo 'Match exec \"echo >>{CALLS}\"' >>.ssh/config")
 
     def test_a_restore_is_interrupted_at_one_step_after_another(self):
         self.start_with_a_seed()
         outputs = ""
-        for call in range(8, 40, 2):
-            process = self.launch(RESTORE, call, first=call)
+        for line in ("Lost:", ": stopped", "Restoring:", ": restored", "ready to copy", ": started", "Applying:"):
+            process = self.launch(RESTORE, 0)
+            self.await_output(process, lambda text, line=line: line in text)
             self.workstation.run("sh", "-c", "kill -KILL -$(cat /root/pid)")
             outputs += self.finish(process)[1]
-            if "the old archive is in" in outputs:
-                break
             host = self.hosts[self.random.choice([1, 2, 3, MONITOR])]
             host.reboot()
             wait_for(self.workstation, f"ssh {host.address} true")
@@ -74,41 +73,45 @@ class RandomOrder(operated_hosts.Operated):
 
     # ---- disturbances ----
 
-    def launch(self, command, calls, first=1):
-        """Returns at a random moment after the command's call of ssh between `first` and `calls`, or at its end."""
-        shell(self.workstation, f": >{CALLS}")
-        script = f"echo $$ >/root/pid; cd /root/prod; exec {command}"
-        process = subprocess.Popen(
-            self.workstation.words("setsid", "--wait", "sh", "-c", script),
-            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-            preexec_fn=die_with_parent)
+    def output(self):
+        return Path(f"/proc/{self.workstation.init}/root{OUTPUT}").read_text()
+
+    def await_output(self, process, is_enough):
+        wait_until("the command gets that far", lambda: process.poll() is not None or is_enough(self.output()),
+                   10 * PATIENCE)
+
+    def launch(self, command, lines):
+        """Returns at a random moment before the command has printed about that many lines, or at its end."""
+        shell(self.workstation, f": >{OUTPUT}")
+        script = f"echo $$ >/root/pid; cd /root/prod; exec {command} >>{OUTPUT} 2>&1"
+        process = subprocess.Popen(self.workstation.words("setsid", "--wait", "sh", "-c", script),
+                                   stdin=subprocess.DEVNULL, preexec_fn=die_with_parent)
         self.addCleanup(process.kill)
-        wanted, delay = self.random.randint(first, max(calls, 1)), self.random.uniform(0, 1.5)
-        if calls:
-            wait_until("the command gets that far", lambda: process.poll() is not None or os.path.getsize(
-                f"/proc/{self.workstation.init}/root{CALLS}") >= wanted, 10 * PATIENCE)
+        wanted, delay = self.random.randint(0, lines), self.random.uniform(0.2, 1.5)
+        if lines:
+            self.await_output(process, lambda text: text.count("\n") >= wanted)
             time.sleep(delay)
         return process
 
     def finish(self, process):
-        output = process.communicate(timeout=10 * PATIENCE)[0]
-        print(f"{output}status {process.returncode}", flush=True)
-        return process.returncode, output
+        process.wait(timeout=10 * PATIENCE)
+        print(f"{self.output()}status {process.returncode}", flush=True)
+        return process.returncode, self.output()
 
-    def interrupted(self, command, calls):
+    def interrupted(self, command, lines):
         signal = self.random.choice(["INT", "KILL"])
         print(f"-- {command}: SIG{signal}")
-        process = self.launch(command, calls)
+        process = self.launch(command, lines)
         self.workstation.run("sh", "-c", f"kill -{signal} -$(cat /root/pid)")
         return self.finish(process)[0] == 0
 
-    def with_a_fault(self, command, calls):
+    def with_a_fault(self, command, lines):
         host = self.hosts[self.random.choice([*self.servers.values(), BALANCER, MONITOR])]
         fault = self.random.choice(["is down", "goes down", "reboots", "reboots"])
         print(f"-- {command}: host {host.number} {fault}")
         if fault == "is down":
             host.power_off()
-        process = self.launch(command, 0 if fault == "is down" else calls)
+        process = self.launch(command, 0 if fault == "is down" else lines)
         host.power_off()
         if fault == "reboots":
             host.power_on()
@@ -122,15 +125,15 @@ class RandomOrder(operated_hosts.Operated):
         self.repeats = APPLY if "only the final apply failed" in output else self.repeats
         return status == 0
 
-    def operate(self, command, calls, once=False):
-        """`calls`: about how often it calls ssh. `once`: a user would not repeat it after a success."""
+    def operate(self, command, lines, once=False):
+        """`lines`: about how many it prints. `once`: a user would not repeat it after a success."""
         disturbances = [self.interrupted, self.with_a_fault]
         self.random.shuffle(disturbances)
         self.repeats = command
         for disturb in disturbances:
-            if disturb(self.repeats, calls) and once:
+            if disturb(self.repeats, lines) and once:
                 return
-            calls = max(calls * 2 // 3, 1)
+            lines = max(lines * 2 // 3, 1)
         print(f"-- {self.repeats}")
         status, output = self.finish(self.launch(self.repeats, 0))
         self.assertTrue(status == 0 or (once and "not empty" in output), output)

@@ -301,6 +301,27 @@ static enum error_code write_in(const struct backup_job *job, const char *scratc
     return code;
 }
 
+static enum error_code make_scratch(const struct backup_job *job, char scratch[PATH_MAX],
+                                    struct error *error)
+{
+    if (snprintf(scratch, PATH_MAX, "%s.part.XXXXXX", job->file) >= PATH_MAX)
+        return error_set(error, ERROR_USAGE, "the file's name is too long");
+    if (mkdtemp(scratch) == NULL)
+        return error_set_errno(error, vfs_error_code(errno), errno, "%s", job->file);
+    return ERROR_NONE;
+}
+
+enum error_code recover_write(const struct backup_job *job, const struct salvage *state,
+                              u64 date_ms, struct error *error)
+{
+    char scratch[PATH_MAX];
+    if (make_scratch(job, scratch, error) != ERROR_NONE)
+        return error->code;
+    enum error_code code = write_in(job, scratch, state, date_ms, error);
+    (void)rmdir(scratch);
+    return code;
+}
+
 static enum error_code recover(const struct backup_job *job, const char *scratch,
                                struct error *error)
 {
@@ -326,12 +347,9 @@ enum error_code recover_run(struct backup_job *job, struct error *error)
     char scratch[PATH_MAX];
     if (backup_is_streamed(job->file))
         return error_set(error, ERROR_USAGE, "--from cannot write to standard output: name a file");
-    if (backup_check_free(job, error) != ERROR_NONE)
+    if (backup_check_free(job, error) != ERROR_NONE ||
+        make_scratch(job, scratch, error) != ERROR_NONE)
         return error->code;
-    if (snprintf(scratch, sizeof(scratch), "%s.part.XXXXXX", job->file) >= (int)sizeof(scratch))
-        return error_set(error, ERROR_USAGE, "the file's name is too long");
-    if (mkdtemp(scratch) == NULL)
-        return error_set_errno(error, vfs_error_code(errno), errno, "%s", job->file);
     enum error_code code = recover(job, scratch, error);
     (void)rmdir(scratch);
     return code == ERROR_NONE ? code : error_add(error, "backup --from");

@@ -26,6 +26,11 @@ u64 recover_date_ms(struct log_source *source, const struct snapshot_head *head)
 WARN_UNUSED enum error_code recover_check_lua(const struct quota *quota, u64 incarnation,
                                               struct error *error);
 
+/* Writes a state that is in memory to job->file. `date_ms`: 0 if unknown. Errors: ERROR_EXISTS,
+ * ERROR_IO, ERROR_NO_SPACE. Blocks. */
+WARN_UNUSED enum error_code recover_write(const struct backup_job *job, const struct salvage *state,
+                                          u64 date_ms, struct error *error);
+
 /* Writes job->file from job->from, as of job->point or else the last entry. Errors:
  * ERROR_MISSING (the source does not cover that point), ERROR_CORRUPT (because it is corrupt),
  * ERROR_EXISTS, ERROR_LOCKED, ERROR_MISMATCH, ERROR_IO, ERROR_NO_SPACE. Blocks. */

@@ -15,6 +15,8 @@ struct restore_options {
     const char *point_option; /* "--before" or "--through" */
     const char *age;          /* NULL: none is subtracted */
     struct hosts fenced;
+    bool keeps_users; /* those of the restored state */
+    bool abandons;
 };
 
 struct deploy_options {
@@ -30,6 +32,7 @@ struct deploy_options {
     const char *skipped[NODES_MAX]; /* hosts, or names of bundles */
     u32 skipped_count;
     bool dry_run;
+    bool checks; /* a dry run whose exit status shows pending changes */
     bool force;
     bool retires_password;
     struct restore_options restore;

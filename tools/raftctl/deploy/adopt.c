@@ -10,6 +10,7 @@
 #include "server/settings/overrides.h"
 #include "tools/raftctl/deploy/adopt_host.h"
 #include "tools/raftctl/deploy/login.h"
+#include "tools/raftctl/deploy/setting_lines.h"
 
 enum { FOUND_MAX = 3 * SERVERS_MAX + 1 };
 
@@ -18,6 +19,7 @@ struct adoption {
     struct deployment *deployment;
     struct found found[FOUND_MAX];
     u32 count;
+    struct ssh_pool *pool;
     const struct found *best; /* has the newest files */
     struct buffer notes;      /* printed at the end */
 };
@@ -30,12 +32,6 @@ static bool was_read(const struct found *found)
 static bool is_deployed(const struct found *found)
 {
     return found->parts[FOUND_ID].size > 0;
-}
-
-static bool is_same(const struct buffer *one, const struct buffer *other)
-{
-    return one->size == other->size &&
-           (one->size == 0 || memcmp(one->data, other->data, one->size) == 0);
 }
 
 static struct found *find_server(struct adoption *adoption, server_id id)
@@ -52,7 +48,7 @@ static struct found *read_host(struct adoption *adoption, const struct host *hos
     ASSERT(adoption->count < FOUND_MAX);
     struct found *found = &adoption->found[adoption->count++];
     *found = (struct found){.host = *host, .id = id};
-    (void)found_read(found, &adoption->options->roles);
+    (void)found_read(found, adoption->pool);
     return found;
 }
 
@@ -119,7 +115,7 @@ static enum error_code read_servers(struct adoption *adoption, struct error *err
         if (!was_read(found))
             continue;
         if (is_deployed(found) && is_deployed(adoption->best) &&
-            !is_same(&found->parts[FOUND_ID], &adoption->best->parts[FOUND_ID]))
+            !buffers_equal(&found->parts[FOUND_ID], &adoption->best->parts[FOUND_ID]))
             return error_set(error, ERROR_MISMATCH,
                              "%s and %s belong to different deployments. Correct the server lines",
                              host.text, adoption->best->host.text);
@@ -401,6 +397,7 @@ enum error_code adopt_run(const struct deploy_options *options, struct deploymen
     struct adoption *adoption = memory_alloc_zero(1, sizeof(*adoption));
     adoption->options = options;
     adoption->deployment = deployment;
+    adoption->pool = ssh_pool_create(options->roles.ssh);
     bool done = read_first(adoption, error) == ERROR_NONE &&
                 read_servers(adoption, error) == ERROR_NONE &&
                 compare_servers(adoption, error) == ERROR_NONE &&
@@ -413,6 +410,7 @@ enum error_code adopt_run(const struct deploy_options *options, struct deploymen
         (void)!files_remove(".", &ignored);
     for (u32 i = 0; i < adoption->count; i++)
         found_deinit(&adoption->found[i]);
+    ssh_pool_destroy(adoption->pool);
     buffer_deinit(&adoption->notes);
     memory_free(adoption);
     return done ? ERROR_NONE : error->code;

@@ -3,9 +3,9 @@
 #ifndef MAILRAFT_TOOLS_RAFTCTL_DEPLOY_ADOPT_HOST_H
 #define MAILRAFT_TOOLS_RAFTCTL_DEPLOY_ADOPT_HOST_H
 
-#include "tools/raftctl/deploy/remote.h"
+#include "tools/raftctl/deploy/session.h"
 
-/* The parts that the script adopt-read prints. One that the host lacks is empty. */
+/* A part that the host lacks is empty. */
 enum found_part {
     FOUND_CONFIG,
     FOUND_ID, /* empty: the host was set up by hand */
@@ -30,7 +30,7 @@ struct found {
 };
 
 /* Sets `parts` or `failure`, and returns whether the host was read. Blocks. */
-bool found_read(struct found *found, const struct roles *roles);
+bool found_read(struct found *found, struct ssh_pool *pool);
 void found_deinit(struct found *found);
 
 /* The first line of a part. */

@@ -9,7 +9,7 @@
 #include "server/settings/endpoints.h"
 #include "server/settings/overrides.h"
 #include "tools/raftctl/deploy/haproxy.h"
-#include "tools/raftctl/deploy/remote.h"
+#include "tools/raftctl/deploy/local.h"
 
 #define ETC             "etc/mailraft/"
 #define SERVER_PEM      ETC "tls/server.pem"
@@ -40,7 +40,9 @@ static struct buffer *add_installer(const struct deployment *deployment, const c
     buffer_append_format(text, "bundle=%s\ndeployment=%s\nchecksum=", bundle, deployment->id);
     for (size_t i = 0; i < sizeof(digest); i++)
         buffer_append_format(text, "%02x", digest[i]);
-    buffer_append_string(text, "\n");
+    buffer_append_format(text, "\ncluster=%s\nholds_level=%s\n",
+                         deployment->settings.values.cluster_id,
+                         deployment->settings.values.server.holds_feature_level ? "yes" : "");
     return text;
 }
 
@@ -113,7 +115,8 @@ static enum error_code add_certificate(struct deployment *deployment,
             (void)files_add(files, server->name, ADOPTED_NAMES);
         if (deployment->ca.key.size == 0 &&
             config_read("ca.key", &deployment->ca.key, error) != ERROR_NONE)
-            code = error_add(error, "that needs the CA's key (if it is lost, see "
+            code = error_add(error, "that needs the CA's key, which git does not hold: copy ca.key "
+                                    "from a colleague (if it is lost, see "
                                     "runbooks.md#the-cas-key-is-lost)");
         if (code == ERROR_NONE)
             code = ca_issue(&deployment->ca, server->name, text,
@@ -162,7 +165,8 @@ static void add_server(const struct deployment *deployment, const struct server_
     buffer_append_string(parameters, "'\n");
 }
 
-static void add_balancer(const struct deployment *deployment, u32 index, struct files *files)
+static void add_balancer(const struct deployment *deployment, u32 index,
+                         const struct server_bundle *servers, struct files *files)
 {
     const struct hosts *names = &deployment->roles.balancers[index];
     const struct host *own = &names->items[0];
@@ -179,6 +183,9 @@ static void add_balancer(const struct deployment *deployment, u32 index, struct 
     buffer_append_format(parameters, "address=%s\nserver_names='",
                          has_one_address ? own->text : "");
     (void)haproxy_write_names(&haproxy, parameters);
+    buffer_append_format(parameters, "'\ncheck_port=%s\nserver_hosts='", haproxy.check_port);
+    for (u32 i = 0; i < haproxy.values->configuration.count; i++)
+        buffer_append_format(parameters, " %s", servers[i].client.text);
     buffer_append_string(parameters, "'\n");
 }
 
@@ -246,7 +253,7 @@ enum error_code bundles_compose(struct deployment *deployment, bool renew, struc
         add_server(deployment, server, files);
     }
     for (u32 i = 0; i == 0 || i < deployment->roles.balancer_count; i++)
-        add_balancer(deployment, i, files);
+        add_balancer(deployment, i, servers, files);
     add_prometheus(deployment, servers, files);
     (void)add_client_files(deployment, "archiver", files);
     (void)add_installer(deployment, "archiver", files);

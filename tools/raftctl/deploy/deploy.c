@@ -29,6 +29,7 @@ enum {
     OPTION_REPLACE,
     OPTION_LEARNER,
     OPTION_DRY_RUN,
+    OPTION_CHECK,
     OPTION_SKIP,
     OPTION_FORCE,
     OPTION_RETIRE_PASSWORD,
@@ -323,9 +324,11 @@ static void check_arguments(const struct argp_state *state)
         argp_error(state, "--name is only for create: a cluster cannot be renamed");
     else if (action != ADD && (options.replaces || options.learner))
         argp_error(state, "--replace and --learner are only for add");
-    else if (action != APPLY && (options.dry_run || options.skipped_count > 0 || options.force ||
-                                 options.retires_password))
-        argp_error(state, "--dry-run, --skip, --force and --retire-password are only for apply");
+    else if (action != APPLY &&
+             (options.dry_run || options.skipped_count > 0 || options.retires_password))
+        argp_error(state, "--dry-run, --check, --skip and --retire-password are only for apply");
+    else if (action != APPLY && action != RESTORE && options.force)
+        argp_error(state, "--force is only for apply and restore");
     else if (options.retires_password && options.skipped_count > 0)
         argp_error(state, "--retire-password excludes --skip: a skipped host may need the old one");
     else if (options.replaces && options.learner)
@@ -337,6 +340,9 @@ static void check_arguments(const struct argp_state *state)
 static error_t parse_apply_option(int key, char *value, const struct argp_state *state)
 {
     switch (key) {
+    case OPTION_CHECK:
+        options.checks = options.dry_run = true;
+        return 0;
     case OPTION_DRY_RUN:
         options.dry_run = true;
         return 0;
@@ -428,12 +434,14 @@ static const struct argp_option option_table[] = {
     {"replace", OPTION_REPLACE, "N", 0, "add: take the place of server N", 0},
     {"learner", OPTION_LEARNER, NULL, 0, "add: join without a vote", 0},
     {"dry-run", OPTION_DRY_RUN, NULL, 0, "apply: show the plan, and change nothing", 0},
+    {"check", OPTION_CHECK, NULL, 0, "apply: the same, but exit with 1 if changes are pending", 0},
     {"skip", OPTION_SKIP, "HOST,...", 0,
      "apply: leave out these hosts, or roles such as server-2 or balancer", 0},
-    {"force", OPTION_FORCE, NULL, 0, "apply: overwrite what another copy of DIR has installed", 0},
+    {"force", OPTION_FORCE, NULL, 0,
+     "overwrite what another copy of DIR has installed, or an unfinished restore", 0},
     {"retire-password", OPTION_RETIRE_PASSWORD, NULL, 0,
      "apply: make DIR/password the only password of the user default", 0},
-    {"yes", OPTION_YES, NULL, 0, "do not ask for confirmation", 0},
+    {"yes", OPTION_YES, NULL, 0, "confirm the printed plan", 0},
     {0}};
 
 const struct subcommand deploy_command = {
@@ -467,9 +475,11 @@ const struct subcommand deploy_command = {
             "  $ raftctl deploy create prod 10.0.0.1 10.0.0.2 10.0.0.3\n"
             "  $ raftctl deploy apply prod mailraft_*.deb --ssh \"-l root\"\n"
             "  $ raftctl deploy add prod 10.0.0.4 --replace 3\n\n"
-            "Exit status: 0 success; 64 usage error, or not confirmed; 65 corrupt backup; 66 "
+            "Exit status: 0 success; 1 changes are pending; 64 usage error, or not confirmed; 65 "
+            "corrupt backup; 66 "
             "missing file or data; 69 "
             "a host or the cluster is unavailable; 73 DIR is not empty or is an older copy, or a "
-            "host is in other use; 74 cannot write; 75 DIR is in use, a restore is unfinished, or "
+            "host is in other use; 74 cannot write; 75 DIR or a host is in use, a restore is "
+            "unfinished, or "
             "a server is still "
             "catching up; 78 invalid configuration or CA."}};

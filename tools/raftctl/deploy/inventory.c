@@ -131,10 +131,10 @@ enum error_code inventory_list(const struct configuration *members, const struct
     const struct host *archiver =
         strcmp(roles->archiver.text, "localhost") == 0 ? &roles->prometheus : &roles->archiver;
     if (archiver->text[0] != '\0')
-        nodes[(*count)++] = (struct node){NODE_ARCHIVER, SERVER_NONE, "archiver", *archiver, NULL};
+        nodes[(*count)++] = (struct node){NODE_ARCHIVER, SERVER_NONE, "archiver", *archiver};
     if (roles->prometheus.text[0] != '\0')
         nodes[(*count)++] =
-            (struct node){NODE_PROMETHEUS, SERVER_NONE, "prometheus", roles->prometheus, NULL};
+            (struct node){NODE_PROMETHEUS, SERVER_NONE, "prometheus", roles->prometheus};
     return ERROR_NONE;
 }
 

@@ -32,8 +32,7 @@ struct node {
     enum node_role role;
     server_id id; /* 0: not a server */
     char bundle[BUNDLE_NAME_SIZE];
-    struct host host;   /* the SSH destination */
-    const char *parent; /* the directory that holds the bundle; NULL: the working directory */
+    struct host host; /* the SSH destination */
 };
 
 /* `names` is a comma-separated list. Errors: ERROR_USAGE. */

@@ -16,7 +16,7 @@
 #define CONNECT_NS (2 * NS_PER_S)
 #define REPLY_NS   (10 * NS_PER_S)
 
-enum { RETRY_MS = 100, LEADER_WAIT_S = 60, SERVER_WAIT_S = 120, BALANCER_WAIT_S = 30 };
+enum { RETRY_MS = 100, LEADER_WAIT_S = 60, SERVER_WAIT_S = 120, FULL_WAIT_S = 3 };
 
 enum error_code live_init(struct live *live, const struct deployment *deployment,
                           struct error *error)
@@ -178,15 +178,6 @@ bool live_is_voter(const struct live *live, server_id id)
     return live->leader != NULL && member_field(live->leader, id, "voter=", value)[0] == '1';
 }
 
-u32 live_voter_count(const struct live *live)
-{
-    u32 count = 0;
-    const char *at = live->leader != NULL ? live->leader->info : "";
-    for (; (at = strstr(at, ",voter=1")) != NULL; at++)
-        count++;
-    return count;
-}
-
 static bool may_retry(u64 start_ns, u64 limit_s)
 {
     (void)poll(NULL, 0, RETRY_MS);
@@ -245,6 +236,16 @@ enum error_code live_await_server(struct live *live, u32 position, struct error 
                      live->view.targets[position].id, SERVER_WAIT_S);
 }
 
+enum error_code live_ask_leader(struct live *live, const char *const *words, struct error *error)
+{
+    struct answer *reply = NULL;
+    enum error_code code = live_await_leader(live, error);
+    if (code == ERROR_NONE)
+        code = ask_at(live, live->leader->address, REPLY_NS, words, &reply, error);
+    answer_free(reply);
+    return code;
+}
+
 enum error_code live_set_password(struct live *live, bool alone, struct error *error)
 {
     const struct deployment *deployment = live->deployment;
@@ -252,12 +253,7 @@ enum error_code live_set_password(struct live *live, bool alone, struct error *e
     (void)snprintf(rule, sizeof(rule), ">%s", deployment->password);
     const char *const words[] = {
         "ACL", "SETUSER", "default", alone ? "resetpass" : rule, alone ? rule : NULL, NULL};
-    struct answer *reply = NULL;
-    enum error_code code = live_await_leader(live, error);
-    if (code == ERROR_NONE)
-        code = ask_at(live, live->leader->address, REPLY_NS, words, &reply, error);
-    answer_free(reply);
-    if (code != ERROR_NONE)
+    if (live_ask_leader(live, words, error) != ERROR_NONE)
         return error_add(error, "set the password");
     live_use_password(live, deployment->password);
     return ERROR_NONE;
@@ -279,22 +275,32 @@ u32 live_password_count(const struct live *live)
     return count;
 }
 
+/* An empty store accepts one write under any memory limit, so this makes two. */
 static enum error_code write_and_read(struct caller *connection, struct error *error)
 {
     char key[80];
     (void)snprintf(key, sizeof(key), "mailraft:deploy-probe:%" PRIx64 "-%x", clock_wall_ns(),
                    (unsigned)getpid());
     const char *const set[] = {"SET", key, key, "NX", "EX", "60", NULL};
+    char second[sizeof(key) + 2];
+    (void)snprintf(second, sizeof(second), "%s-2", key);
+    const char *const set_second[] = {"SET", second, key, "NX", "EX", "60", NULL};
     const char *const get[] = {"GET", key, NULL};
-    const char *const delete[] = {"DEL", key, NULL};
+    const char *const delete[] = {"DEL", key, second, NULL};
     struct answer *reply = NULL;
+    struct error later;
     enum error_code code = ask(connection, set, &reply, error);
+    bool has_written = code == ERROR_NONE;
+    if (code == ERROR_NONE)
+        code = ask(connection, set_second, &reply, error);
     if (code == ERROR_NONE)
         code = ask(connection, get, &reply, error);
     if (code == ERROR_NONE && strcmp(reply->text, key) != 0)
         code = error_set(error, ERROR_UNAVAILABLE, "a read did not return what was written");
     if (code == ERROR_NONE)
         code = ask(connection, delete, &reply, error);
+    else if (has_written && reply != NULL)
+        (void)ask(connection, delete, &reply, &later);
     answer_free(reply);
     return code;
 }
@@ -325,7 +331,7 @@ static enum error_code probe_once(const struct live *live, const char *address, 
     return code;
 }
 
-enum error_code live_probe(const struct live *live, const char *address, server_id id,
+enum error_code live_probe(const struct live *live, const char *address, server_id id, u64 wait_s,
                            struct error *error)
 {
     u64 start_ns = clock_monotonic_ns();
@@ -337,7 +343,10 @@ enum error_code live_probe(const struct live *live, const char *address, server_
             error_clear(error);
             return code;
         }
-    } while (may_retry(start_ns, BALANCER_WAIT_S));
+        /* Clients are refused meanwhile, and only a new limit that is on its way can help. */
+        if (strncmp(error->text, "OOM", 3) == 0)
+            wait_s = u64_min(wait_s, FULL_WAIT_S);
+    } while (may_retry(start_ns, wait_s));
     error->code = ERROR_UNAVAILABLE;
     return error_add(error, "%s", address);
 }

@@ -33,9 +33,8 @@ void live_refresh(struct live *live);
 /* Whether a server rejected the password in the last refresh, and none accepted it. */
 bool live_rejects_password(const struct live *live);
 
-/* Whether the leader lists the server as a voter, and how many it lists. */
+/* Whether the leader lists the server as a voter. */
 bool live_is_voter(const struct live *live, server_id id);
-u32 live_voter_count(const struct live *live);
 
 /* Waits for a leader. Errors: ERROR_UNAVAILABLE. */
 WARN_UNUSED enum error_code live_await_leader(struct live *live, struct error *error);
@@ -44,15 +43,19 @@ WARN_UNUSED enum error_code live_await_leader(struct live *live, struct error *e
  * voter. Errors: ERROR_BUSY. */
 WARN_UNUSED enum error_code live_await_server(struct live *live, u32 position, struct error *error);
 
+/* Sends a command, which ends with NULL, to the leader. Errors: ERROR_UNAVAILABLE. */
+WARN_UNUSED enum error_code live_ask_leader(struct live *live, const char *const *words,
+                                            struct error *error);
+
 /* Gives the user default the deployment's password: as well as its others, or `alone`. */
 WARN_UNUSED enum error_code live_set_password(struct live *live, bool alone, struct error *error);
 /* How many passwords the user default has; 0: unknown. */
 u32 live_password_count(const struct live *live);
 
 /* Waits until a connection to `address`, such as a balancer, reaches that server, or any for
- * SERVER_NONE. Then writes, reads and deletes a key with a random name. Errors: ERROR_UNAVAILABLE.
+ * SERVER_NONE. Then writes, reads and deletes keys with random names. Errors: ERROR_UNAVAILABLE.
  */
 WARN_UNUSED enum error_code live_probe(const struct live *live, const char *address, server_id id,
-                                       struct error *error);
+                                       u64 wait_s, struct error *error);
 
 #endif

@@ -1,13 +1,13 @@
 /* package.c - see package.h. */
 #include "tools/raftctl/deploy/package.h"
 
+#include <dirent.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "common/feature.h"
-#include "server/include/mailraft.h"
 #include "server/settings/overrides.h"
-#include "tools/raftctl/deploy/remote.h"
+#include "tools/raftctl/deploy/local.h"
 
 /* The package's raftctl may not run on this machine. Only status 78 is a verdict. */
 static const char check_config[] =
@@ -22,7 +22,7 @@ enum error_code package_inspect(const char *path, char version[PACKAGE_VERSION_S
     char name[64] = "";
     const char *const show[] = {"dpkg-deb", "--show", "--showformat=${Package} ${Version}", path,
                                 NULL};
-    enum error_code code = local_run(show, &(struct run_io){.output = &output}, error);
+    enum error_code code = local_run(show, &output, error);
     if (code == ERROR_NONE &&
         (sscanf(overrides_text(&output), "%63s %63[-+.:~0-9A-Za-z]", name, version) != 2 ||
          strcmp(name, "mailraft") != 0))
@@ -39,27 +39,23 @@ enum error_code package_inspect(const char *path, char version[PACKAGE_VERSION_S
     return code;
 }
 
-bool package_supports_level(const char *version, u64 level)
+bool package_find_tools(const char *path, const char *version, char found[PATH_MAX])
 {
-    _Static_assert(FEATURE_NEWEST == FEATURE_DUE_KEYS, "name the new level's release");
-    if (level > FEATURE_NEWEST)
-        return package_is_later_release(version);
-    return level < FEATURE_DUE_KEYS || strverscmp(version, "0.7") >= 0;
-}
-
-bool package_refuses_old_peers(const char *version)
-{
-    return strverscmp(version, "0.7") >= 0;
-}
-
-bool package_is_too_old(const char *version)
-{
-    return strverscmp(version, "0.5") < 0;
-}
-
-bool package_is_later_release(const char *version)
-{
-    char release[PACKAGE_VERSION_SIZE];
-    (void)snprintf(release, sizeof(release), "%.*s", (int)strspn(version, "0123456789."), version);
-    return strverscmp(release, MAILRAFT_VERSION) > 0;
+    char directory[PATH_MAX];
+    char start[PACKAGE_VERSION_SIZE + 32];
+    bool exists = false;
+    (void)snprintf(directory, sizeof(directory), "%s", path);
+    (void)snprintf(start, sizeof(start), "mailraft-tools_%s_", version);
+    const char *parent = dirname(directory);
+    DIR *listing = opendir(parent);
+    for (const struct dirent *entry;
+         listing != NULL && !exists && (entry = readdir(listing)) != NULL;) {
+        const char *ending = strrchr(entry->d_name, '.');
+        exists = strncmp(entry->d_name, start, strlen(start)) == 0 && ending != NULL &&
+                 strcmp(ending, ".deb") == 0 &&
+                 snprintf(found, PATH_MAX, "%s/%s", parent, entry->d_name) < PATH_MAX;
+    }
+    if (listing != NULL)
+        (void)closedir(listing);
+    return exists;
 }

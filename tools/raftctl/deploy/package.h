@@ -2,6 +2,8 @@
 #ifndef MAILRAFT_TOOLS_RAFTCTL_DEPLOY_PACKAGE_H
 #define MAILRAFT_TOOLS_RAFTCTL_DEPLOY_PACKAGE_H
 
+#include <limits.h>
+
 #include "common/error.h"
 #include "common/types.h"
 
@@ -11,6 +13,9 @@ enum { PACKAGE_VERSION_SIZE = 64 };
  * the cluster.conf of the working directory. Errors: ERROR_USAGE, ERROR_CONFIG. Blocks. */
 WARN_UNUSED enum error_code package_inspect(const char *path, char version[PACKAGE_VERSION_SIZE],
                                             struct error *error);
+
+/* Finds the package mailraft-tools of that version in the directory of `path`. Blocks. */
+bool package_find_tools(const char *path, const char *version, char found[PATH_MAX]);
 
 /* Whether servers of that version can run at this feature level. */
 bool package_supports_level(const char *version, u64 level);

@@ -1,271 +1,456 @@
 /* plan.c - see plan.h. */
 #include "tools/raftctl/deploy/plan.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-#include <string.h>
-#include <unistd.h>
-
+#include "common/config_edit.h"
+#include "common/memory.h"
 #include "server/settings/overrides.h"
-#include "tools/raftctl/deploy/remote.h"
+#include "tools/raftctl/deploy/user_lines.h"
 
-EMBEDDED(steps, "raftctl_deploy_steps");
+struct planner {
+    const struct survey *survey;
+    struct steps *steps;
+    struct needs needs[TASKS_MAX];
+};
 
-/* Finds the next line KEY=VALUE from `*at` on, and advances that. */
-static bool next_fact(const char **at, const char *key, char value[CONFIG_LINE_SIZE])
+static const struct needs *needs_at(const struct planner *planner, const struct task *task)
 {
-    char start[32];
-    int size = snprintf(start, sizeof(start), "\n%s=", key);
-    const char *found = *at != NULL ? strstr(*at, start) : NULL;
-    value[0] = '\0';
-    if (found == NULL)
-        return false;
-    *at = found + size;
-    (void)snprintf(value, CONFIG_LINE_SIZE, "%.*s", (int)strcspn(*at, "\r\n"), *at);
-    return true;
+    return &planner->needs[task - planner->survey->tasks];
 }
 
-const char *task_fact(const struct task *task, const char *key, char value[CONFIG_LINE_SIZE])
+static bool is_done(const struct planner *planner, enum step_kind kind, const struct task *task)
 {
-    const char *at = (const char *)task->facts.data;
-    (void)next_fact(&at, key, value);
-    return value;
+    return ((task != NULL ? task->done : planner->survey->done) & STEP_BIT(kind)) != 0;
 }
 
-bool task_has(const struct task *task, const char *key)
+static struct step *add(struct planner *planner, enum step_kind kind, const struct task *task)
 {
-    char value[CONFIG_LINE_SIZE];
-    return task_fact(task, key, value)[0] != '\0';
+    return steps_add(planner->steps, kind, task);
 }
 
-bool task_changes_package(const struct task *task)
+static void add_once(struct planner *planner, enum step_kind kind, const struct task *task)
 {
-    return strcmp(task->order, "same") != 0;
+    if (!is_done(planner, kind, task))
+        (void)add(planner, kind, task);
 }
 
-static void add_reason(struct task *task, const char *reason)
+static void end_group(struct planner *planner)
 {
-    const char *known = overrides_text(&task->reasons);
-    size_t size = strlen(reason);
-    for (const char *at = known; (at = strstr(at, reason)) != NULL; at++) {
-        if ((at == known || at[-1] == ' ') && (at[size] == '\0' || at[size] == ','))
-            return;
-    }
-    buffer_append_format(&task->reasons, "%s%s", task->reasons.size > 0 ? ", " : "", reason);
-    (void)overrides_text(&task->reasons);
+    if (planner->steps->count > 0)
+        planner->steps->items[planner->steps->count - 1].ends_group = true;
 }
 
-static void need_restart(struct task *task, const char *reason)
+/* A check that failed before the run is left for its end: a cure may need every host. */
+static void add_check(struct planner *planner, enum step_kind kind, const struct task *task,
+                      server_id server)
 {
-    add_reason(task, reason);
-    task->work = WORK_RESTART;
-    task->changes_checks |= strncmp(reason, "http-b", 6) == 0 || strcmp(reason, "server") == 0;
+    if (((task != NULL ? task->passed : planner->survey->passed) & STEP_BIT(kind)) != 0)
+        add(planner, kind, task)->server = server;
 }
 
-/* What the server itself reports. That includes changes that an earlier install left pending. */
-static void note_pending(struct task *task, const char *facts)
+static void end_task(struct planner *planner, const struct task *task)
 {
-    char value[CONFIG_LINE_SIZE];
-    while (next_fact(&facts, "pending", value)) {
-        char *rest = value;
-        for (const char *name; (name = strsep(&rest, ",")) != NULL;)
-            need_restart(task, name + strspn(name, " "));
+    add_check(planner, STEP_CHECK_WRITE, NULL, SERVER_NONE);
+    (void)add(planner, STEP_REPORT, task);
+    end_group(planner);
+}
+
+/* ---- before the servers ---- */
+
+/* Also on hosts whose files stay as they are, so that each refuses an older copy. */
+static void record_revisions(struct planner *planner)
+{
+    FOR_TASKS (task, planner->survey) {
+        if (task->standing == STANDING_CURRENT && needs_at(planner, task)->work == WORK_NONE &&
+            !task->unit.shares_files &&
+            !buffers_equal(&task->revisions, &task->records[RECORD_REVISIONS]))
+            add_once(planner, STEP_RECORD, task);
     }
 }
 
-/* The lines of other servers and of users are not run-time settings, but a restart would not apply
- * them either. */
-static bool setting_needs_restart(const char *name)
+/* The hosts forget the old password, but a cluster that is down has yet to learn the new one. */
+static void add_password(struct planner *planner)
 {
-    const struct config_key *key = config_find(settings_table(), name);
-    return key != NULL && (key->flags & CONFIG_RUNTIME) == 0 && strcmp(name, "server") != 0 &&
-           strcmp(name, "user") != 0;
-}
-
-static void decide(struct task *task)
-{
-    char value[CONFIG_LINE_SIZE];
-    bool is_server = task->node.role == NODE_SERVER;
-    if (task_has(task, "order"))
-        task->order = strcmp(task_fact(task, "order", value), "older") == 0 ? "older" : "newer";
-    if (!task_has(task, "active") || task_has(task, "waits")) {
-        task->work = WORK_START;
-        return;
-    }
-    if (task_has(task, "changed") || !task_has(task, "enabled") || task_changes_package(task))
-        task->work = is_server && task_changes_package(task) ? WORK_RESTART : WORK_RELOAD;
-    const char *const facts = (const char *)task->facts.data;
-    for (const char *at = facts; next_fact(&at, "changed", value);) {
-        if ((task->node.role == NODE_PROMETHEUS || task->node.role == NODE_BALANCER) &&
-            !task_has(task, "installed"))
+    const struct survey *survey = planner->survey;
+    FOR_TASKS (task, survey) {
+        const struct task_file *file = task_file(task, PASSWORD_PATH);
+        if (task_is_server(task) && task->has_record[RECORD_OWNER] && file != NULL &&
+            file->found.size > 0 && !buffers_equal(&file->found, &file->wanted)) {
+            add_once(planner, STEP_KEEP_PASSWORD, task);
             break;
-        if (is_server && (strcmp(value, "password") == 0 || strcmp(value, "token") == 0))
-            need_restart(task, value[0] == 'p' ? "requirepass" : "http-token-file");
-        else if (strcmp(value, "cluster.conf") != 0 || !task_has(task, "setting"))
-            add_reason(task, value);
+        }
     }
-    for (const char *at = facts; next_fact(&at, "setting", value);)
-        (setting_needs_restart(value) ? need_restart : add_reason)(task, value);
-    if (task_has(task, "moves"))
-        need_restart(task, "server");
-    note_pending(task, facts);
+    if (survey->cluster.lacks_password && survey->cluster.leader != SERVER_NONE)
+        add_once(planner, STEP_ADD_PASSWORD, NULL);
 }
 
-static enum error_code run_step(const struct plan *plan, const struct task *task, const char *step,
-                                struct run_io *io, struct error *error)
+/* An older archiver cannot save what newer servers write. */
+static void begin_upgrade(struct planner *planner)
 {
-    struct buffer script = {0};
-    APPEND_EMBEDDED(&script, steps);
-    buffer_append_format(&script, "%sstep %s", plan->options->force ? ": >force\n" : "", step);
-    buffer_append_string(io->output, "\n");
-    enum error_code code = remote_run_in_bundle(&plan->deployment->roles, &task->node,
-                                                overrides_text(&script), io, error);
-    (void)overrides_text(io->output);
-    buffer_deinit(&script);
-    return code;
+    const struct task *archiver = survey_archiver(planner->survey);
+    archiver = archiver != NULL && archiver->unit.is_active ? archiver : NULL;
+    if (planner->survey->backs_up && !is_done(planner, STEP_BACK_UP, NULL))
+        (void)add(planner, STEP_BACK_UP, archiver);
+    if (archiver != NULL && needs_at(planner, archiver)->changes_package &&
+        archiver->unit.gets_newer && !is_done(planner, STEP_UPGRADE, archiver)) {
+        (void)add(planner, STEP_PREPARE, archiver);
+        add(planner, STEP_UPGRADE, archiver)->with_package = true;
+        (void)add(planner, STEP_REPORT, archiver);
+    }
+    end_group(planner);
 }
 
-enum error_code task_run(const struct plan *plan, struct task *task, struct error *error,
-                         const char *format, ...)
+/* ---- servers ---- */
+
+static struct step *add_with_package(struct planner *planner, enum step_kind kind,
+                                     const struct task *task)
 {
-    char step[CONFIG_LINE_SIZE];
-    struct buffer output = {0};
-    struct buffer errors = {0};
-    struct run_io io = {.output = &output, .errors = &errors};
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(step, sizeof(step), format, arguments);
-    va_end(arguments);
-    enum error_code code = run_step(plan, task, step, &io, error);
-    if (errors.size > 0 && io.status != SSH_FAILED)
-        (void)fprintf(stderr, "%s", overrides_text(&errors));
-    if (code == ERROR_NONE)
-        note_pending(task, overrides_text(&output));
-    else if (io.status == SSH_FAILED)
-        (void)error_add(error, "repeat this command once %s is reachable", task->node.bundle);
-    else if (errors.size > 0) /* they were printed in full */
-        (void)error_set(error, code, "stopped at %s on %s", task->node.bundle,
-                        task->node.host.text);
-    buffer_deinit(&output);
-    buffer_deinit(&errors);
-    return code;
+    struct step *step = add(planner, kind, task);
+    step->with_package = needs_at(planner, task)->changes_package;
+    return step;
 }
 
-enum error_code task_send_package(const struct plan *plan, struct task *task, struct error *error)
+static void prepare(struct planner *planner, const struct task *task)
 {
-    static const char receive[] = "exec 9>/run/mailraft-deploy.lock; flock 9; umask 022\n"
-                                  "cat >/var/cache/mailraft-deploy.deb";
-    if (!task_changes_package(task))
-        return ERROR_NONE;
-    struct run_io io = {.input_path = plan->options->package};
-    if (remote_run(&plan->deployment->roles, &task->node.host, receive, &io, error) != ERROR_NONE)
-        return error_add(error, "cannot copy the package; correct that, and repeat this command");
-    return task_run(plan, task, error, "prepare_package");
+    if (needs_at(planner, task)->changes_package)
+        add_once(planner, STEP_PREPARE, task);
 }
 
-void task_print(const struct plan *plan, const struct task *task)
+static bool succeeds(const struct task *task, const struct task *leaving)
 {
-    static const char *const verbs[] = {"up to date", "skipped", "start", "reload", "restart"};
-    char version[CONFIG_LINE_SIZE];
-    bool restarts = task->node.role == NODE_ARCHIVER && task->work == WORK_RELOAD;
-    printf("  %-11s %-15s ", task->node.bundle, task->node.host.text);
-    if (task_changes_package(task) && task_fact(task, "version", version)[0] == '\0')
-        printf("install %s, ", plan->version);
-    else if (task_changes_package(task))
-        printf("%s %s to %s, ", task->order[0] == 'o' ? "roll back" : "upgrade", version,
-               plan->version);
-    printf("%s", verbs[restarts ? WORK_RESTART : task->work]);
-    if (task->reasons.size > 0)
-        printf(" (%.*s)", (int)task->reasons.size, (const char *)task->reasons.data);
+    return task_is_member(task) && task->joining == JOINS_AS_SUCCESSOR &&
+           leaving->standing == STANDING_LEAVING && leaving->node.id == task->predecessor;
 }
 
-static bool names_node(const char *name, const struct node *node)
+static void start_servers(struct planner *planner)
 {
-    return strcmp(name, node->bundle) == 0 || strcmp(name, node->host.text) == 0;
+    FOR_TASKS (task, planner->survey) {
+        if (!task_is_server(task) || is_done(planner, STEP_START, task))
+            continue;
+        bool starts = needs_at(planner, task)->work == WORK_START;
+        /* A server that this run has changed, and that has stopped since, is a failure. */
+        if (starts && !is_done(planner, STEP_RELOAD, task) &&
+            !is_done(planner, STEP_RESTART, task)) {
+            prepare(planner, task);
+            struct step *step = add_with_package(planner, STEP_START, task);
+            FOR_TASKS (other, planner->survey)
+                step->as_learner |= succeeds(task, other);
+        } else if (starts) {
+            continue;
+        } else if (task->has_first_start && task->joining == JOINS_AS_VOTER) {
+            add_once(planner, STEP_JOIN, task);
+        }
+        if (task->has_first_start)
+            add_once(planner, STEP_END_FIRST_START, task);
+        if (starts)
+            end_task(planner, task);
+    }
 }
 
-static enum error_code mark_skipped(struct plan *plan, struct error *error)
+static void reload_servers(struct planner *planner)
 {
-    for (u32 i = 0; i < plan->options->skipped_count; i++) {
-        const char *name = plan->options->skipped[i];
-        bool is_known = false;
-        for (u32 j = 0; j < plan->count; j++) {
-            if (names_node(name, &plan->tasks[j].node)) {
-                plan->tasks[j].work = WORK_SKIP;
-                is_known = true;
+    FOR_TASKS (task, planner->survey) {
+        if (task_is_server(task) && needs_at(planner, task)->work == WORK_RELOAD &&
+            !is_done(planner, STEP_RELOAD, task)) {
+            (void)add(planner, STEP_RELOAD, task);
+            end_task(planner, task);
+        }
+    }
+}
+
+static void remove_members(struct planner *planner)
+{
+    const struct survey *survey = planner->survey;
+    FOR_TASKS (task, survey) {
+        if (task->standing != STANDING_LEAVING || is_done(planner, STEP_END_DEPARTURE, task))
+            continue;
+        if (survey_member(survey, task->node.id) != NULL) {
+            struct step *step = add(planner, STEP_REMOVE_MEMBER, task);
+            FOR_TASKS (other, survey) {
+                if (succeeds(other, task) && survey_is_voter(survey, task->node.id) &&
+                    !survey_is_voter(survey, other->node.id))
+                    step->server = other->node.id;
             }
         }
-        if (!is_known)
-            return error_set(error, ERROR_USAGE,
-                             "--skip %s: expected a host of this deployment, or a name such as "
-                             "server-1 or balancer",
-                             name);
-    }
-    return ERROR_NONE;
-}
-
-static void warn_of_alterations(const struct task *task)
-{
-    char value[CONFIG_LINE_SIZE];
-    const char *const facts = (const char *)task->facts.data;
-    for (const char *at = facts; next_fact(&at, "altered", value);) {
-        printf("Warning: %s on %s was changed after its last install, by hand or from an older "
-               "copy of this directory",
-               value, task->node.host.text);
-        const char *settings = strstr(value, "cluster.conf") != NULL ? facts : NULL;
-        for (const char *lead = ". It differs in "; next_fact(&settings, "setting", value);
-             lead = ", ")
-            printf("%s%s", lead, value);
-        printf(".\n");
+        if (task->is_connected && task_record_is(task, RECORD_OWNER, survey->intent.deployment_id))
+            (void)add(planner, STEP_DISABLE_UNIT, task);
+        (void)add(planner, STEP_END_DEPARTURE, task);
+        (void)add(planner, STEP_REPORT, task);
+        (void)add(planner, STEP_AWAIT_LEADER, NULL);
+        end_group(planner);
     }
 }
 
-static enum error_code survey(const struct plan *plan, struct task *task, struct error *error)
+/* ---- restarts ---- */
+
+bool plan_costs_downtime(const struct survey *survey, const struct task *task)
 {
-    char step[PACKAGE_VERSION_SIZE + 16];
-    struct run_io io = {.output = &task->facts};
-    (void)snprintf(step, sizeof(step), "survey '%s'", plan->version);
-    if (run_step(plan, task, step, &io, error) == ERROR_NONE) {
-        decide(task);
-        warn_of_alterations(task);
-        return ERROR_NONE;
-    }
-    (void)fprintf(stderr, "%s\n", error->text);
-    if (io.status == SSH_FAILED || strstr(error->text, "sudo") != NULL)
-        (void)fprintf(stderr,
-                      "  To log in as another user, give --ssh \"-l USER\". If the host is down, "
-                      "give --skip %s.\n",
-                      task->node.host.text);
-    return error->code;
+    u32 voters = 0;
+    for (u32 i = 0; i < survey->cluster.member_count; i++)
+        voters += survey->cluster.members[i].is_voter;
+    return survey_is_voter(survey, task->node.id) && voters < 3;
 }
 
-enum error_code plan_survey(struct plan *plan, const char *parent, struct error *error)
+/* Each balancer follows the restarts, so that it always has the ports on which the servers listen.
+ */
+static void align_balancers(struct planner *planner, bool again)
 {
-    plan_deinit(plan);
-    plan->count = plan->deployment->node_count;
-    for (u32 i = 0; i < plan->count; i++) {
-        plan->tasks[i] = (struct task){.node = plan->deployment->nodes[i], .order = "same"};
-        plan->tasks[i].node.parent = parent;
+    FOR_TASKS (task, planner->survey) {
+        if (balancer_serves(task) && needs_at(planner, task)->work == WORK_RELOAD &&
+            (again || !is_done(planner, STEP_INSTALL, task)))
+            (void)add(planner, STEP_INSTALL, task);
     }
-    if (mark_skipped(plan, error) != ERROR_NONE)
-        return error->code;
-    enum error_code first = ERROR_NONE;
-    for (u32 i = 0; i < plan->count; i++) {
-        struct task *task = &plan->tasks[i];
-        enum error_code code = task->work == WORK_SKIP ? ERROR_NONE : survey(plan, task, error);
-        first = first != ERROR_NONE ? first : code;
-    }
-    if (first != ERROR_NONE)
-        return error_set(error, first,
-                         "no host was changed. Correct that, and repeat this command");
-    return ERROR_NONE;
 }
 
-void plan_deinit(struct plan *plan)
+static void restart(struct planner *planner, const struct task *task)
 {
-    for (u32 i = 0; i < plan->count; i++) {
-        buffer_deinit(&plan->tasks[i].facts);
-        buffer_deinit(&plan->tasks[i].reasons);
+    const struct survey *survey = planner->survey;
+    const struct needs *needs = needs_at(planner, task);
+    prepare(planner, task);
+    if (plan_costs_downtime(survey, task))
+        add_once(planner, STEP_ASK, NULL);
+    else
+        (void)add(planner, STEP_PERMIT, task);
+    struct step *step = add_with_package(planner, STEP_RESTART, task);
+    step->reloads_first = !needs->changes_package && !needs->moves;
+    step->pause_s = needs->changes_checks ? balancers_patience_s(survey) : 0;
+    (void)add(planner, STEP_AWAIT_SERVER, task);
+    if (needs->changes_checks)
+        align_balancers(planner, true);
+    add_check(planner, STEP_CHECK_WRITE, NULL, SERVER_NONE);
+    FOR_TASKS (balancer, survey)
+        add_check(planner, STEP_CHECK_BALANCER, balancer, task->node.id);
+    (void)add(planner, STEP_REPORT, task);
+    end_group(planner);
+}
+
+/* An unhealthy server comes first, because no other may stop. The leader comes last, so that
+ * leadership moves only once. */
+static u32 restart_rank(const struct survey *survey, const struct task *task)
+{
+    const struct member_view *member = survey_member(survey, task->node.id);
+    if (member == NULL || !member->is_healthy)
+        return 0;
+    return member->id == survey->cluster.leader ? 2 : 1;
+}
+
+static void restart_servers(struct planner *planner)
+{
+    bool is_first = true;
+    for (u32 rank = 0; rank <= 2; rank++) {
+        FOR_TASKS (task, planner->survey) {
+            if (needs_at(planner, task)->work != WORK_RESTART ||
+                is_done(planner, STEP_RESTART, task) || restart_rank(planner->survey, task) != rank)
+                continue;
+            if (is_first)
+                align_balancers(planner, false);
+            is_first = false;
+            restart(planner, task);
+        }
     }
-    plan->count = 0;
+}
+
+/* ---- after the servers ---- */
+
+static void install_others(struct planner *planner)
+{
+    FOR_TASKS (task, planner->survey) {
+        enum work work = needs_at(planner, task)->work;
+        if (task->node.role == NODE_SERVER || work == WORK_NONE || work == WORK_SKIP ||
+            (is_done(planner, STEP_INSTALL, task) && is_done(planner, STEP_REPORT, task)))
+            continue;
+        prepare(planner, task);
+        (void)add_with_package(planner, STEP_INSTALL, task);
+        add_check(planner, STEP_CHECK_BALANCER, task, SERVER_NONE);
+        (void)add(planner, STEP_REPORT, task);
+        end_group(planner);
+    }
+}
+
+/* These withdraw credentials, so they come after all that can be put back. */
+static void change_users(struct planner *planner)
+{
+    const struct survey *survey = planner->survey;
+    struct buffer text = {0};
+    user_lines_changed(survey, &text);
+    if (text.size > 0 || survey->intent.retires_password)
+        add_check(planner, STEP_CHECK_WRITE, NULL, SERVER_NONE);
+    if (text.size > 0)
+        (void)add(planner, STEP_SET_USERS, NULL);
+    buffer_clear(&text);
+    user_lines_note(survey, &text);
+    FOR_TASKS (task, survey) {
+        if (task_is_server(task) && !buffers_equal(&text, &task->records[RECORD_USERS]))
+            (void)add(planner, STEP_NOTE_USERS, task);
+    }
+    buffer_deinit(&text);
+    if (survey->intent.retires_password)
+        (void)add(planner, STEP_RETIRE_PASSWORD, NULL);
+    (void)add(planner, STEP_FORGET_PASSWORD, NULL);
+}
+
+void plan_changes(const struct survey *survey, struct steps *steps)
+{
+    if ((survey->done & STEP_BIT(STEP_FORGET_PASSWORD)) != 0)
+        return;
+    struct planner *planner = memory_alloc(sizeof(*planner));
+    planner->survey = survey;
+    planner->steps = steps;
+    FOR_TASKS (task, survey)
+        planner->needs[task - survey->tasks] = needs_of(survey, task);
+    record_revisions(planner);
+    add_password(planner);
+    begin_upgrade(planner);
+    start_servers(planner);
+    reload_servers(planner);
+    add_once(planner, STEP_AWAIT_LEADER, NULL);
+    end_group(planner);
+    remove_members(planner);
+    restart_servers(planner);
+    install_others(planner);
+    change_users(planner);
+    memory_free(planner);
+}
+
+/* ---- checks ---- */
+
+void plan_baseline(const struct survey *survey, struct steps *steps)
+{
+    bool changes_hosts = false;
+    FOR_TASKS (task, survey)
+        changes_hosts |= needs_of(survey, task).work > WORK_SKIP;
+    if (survey->cluster.leader == SERVER_NONE || !changes_hosts)
+        return;
+    steps_add(steps, STEP_CHECK_WRITE, NULL)->is_quick = true;
+    FOR_TASKS (task, survey) {
+        if (task_is_server(task) && task->unit.is_active)
+            steps_add(steps, STEP_CHECK_HEALTH, task)->is_quick = true;
+        else if (balancer_serves(task))
+            steps_add(steps, STEP_CHECK_BALANCER, task)->is_quick = true;
+    }
+}
+
+void plan_checks(const struct survey *survey, struct steps *steps)
+{
+    static const enum step_kind kinds[] = {[NODE_SERVER] = STEP_CHECK_HEALTH,
+                                           [NODE_ARCHIVER] = STEP_CHECK_ARCHIVE,
+                                           [NODE_PROMETHEUS] = STEP_CHECK_METRICS};
+    /* First, so that no other role is blamed for the cluster. */
+    (void)steps_add(steps, STEP_CHECK_WRITE, NULL);
+    FOR_TASKS (task, survey) {
+        if (task->standing != STANDING_CURRENT)
+            continue;
+        if (!task->is_skipped && task->node.role != NODE_BALANCER)
+            (void)steps_add(steps, kinds[task->node.role], task);
+        FOR_TASKS (server, survey) {
+            if (!task->is_skipped && task->node.role == NODE_BALANCER && task_is_server(server))
+                steps_add(steps, STEP_CHECK_BALANCER, task)->server = server->node.id;
+        }
+        (void)steps_add(steps, STEP_REPORT, task);
+    }
+    (void)steps_add(steps, STEP_CHECK_WRITE, NULL);
+}
+
+/* ---- texts ---- */
+
+/* The host's own cluster.conf with the hold, unless it has that already. */
+static void append_held_config(const struct survey *survey, const struct task *task,
+                               struct buffer *to)
+{
+    const struct task_file *file = task_file(task, CONFIG_PATH);
+    if (file == NULL || !task->unit.gets_newer || !task->unit.has_data ||
+        !survey->intent.holds_level)
+        return;
+    buffer_append(to, file->found.data, file->found.size);
+    config_edit(to, "hold-feature-level", "yes");
+    if (file->found.size == 0 || buffers_equal(to, &file->found))
+        buffer_clear(to);
+}
+
+void plan_text(const struct survey *survey, const struct step *step, struct buffer *to)
+{
+    const struct task *task = step->task;
+    if (step->kind == STEP_SET_USERS)
+        user_lines_changed(survey, to);
+    else if (step->kind == STEP_NOTE_USERS)
+        user_lines_note(survey, to);
+    else if (step->kind == STEP_START || step->kind == STEP_RESTART)
+        append_held_config(survey, task, to);
+    else if ((step->kind == STEP_INSTALL || step->kind == STEP_RECORD) &&
+             task->node.role == NODE_BALANCER)
+        balancer_section(survey, task, step->kind == STEP_INSTALL, to);
+    (void)overrides_text(to);
+}
+
+bool plan_upgrades(const struct survey *survey)
+{
+    bool upgrades = false;
+    FOR_TASKS (task, survey)
+        upgrades |= task_is_server(task) && task->unit.gets_newer && task->unit.has_data;
+    return upgrades;
+}
+
+bool plan_has_changes(const struct survey *survey)
+{
+    struct buffer users = {0};
+    user_lines_changed(survey, &users);
+    bool has_changes = users.size > 0 || survey->cluster.lacks_password;
+    buffer_deinit(&users);
+    FOR_TASKS (task, survey)
+        has_changes |=
+            task->standing == STANDING_LEAVING || needs_of(survey, task).work > WORK_SKIP;
+    return has_changes;
+}
+
+static void describe_settings(const struct survey *survey, struct buffer *to)
+{
+    struct buffer changes = {0};
+    FOR_TASKS (task, survey) {
+        const struct task_file *file = task_file(task, CONFIG_PATH);
+        if (task_is_server(task) && task->unit.has_data && file != NULL)
+            settings_describe_changes(&file->found, &file->wanted, &changes);
+    }
+    if (changes.size > 0)
+        buffer_append_string(to, "Settings:\n");
+    for (const char *line = text_of(&changes); *line != '\0'; line += strcspn(line, "\n") + 1)
+        buffer_append_format(to, "  %.*s\n", (int)strcspn(line, "\n"), line);
+    buffer_deinit(&changes);
+}
+
+static void describe_users(const struct buffer *lines, const char *before, const char *after,
+                           struct buffer *to)
+{
+    for (struct setting setting = {0}; setting_next(lines, &setting);) {
+        if (setting.line.count > 2)
+            buffer_append_format(to, "  %s %s%s\n", before, setting.line.words[1], after);
+    }
+}
+
+void plan_describe(const struct survey *survey, struct buffer *to)
+{
+    struct buffer users = {0};
+    buffer_append_format(to, "Plan for cluster %s:\n", survey->intent.cluster_id);
+    if (survey->cluster.lacks_password)
+        buffer_append_string(to, "  add the new password\n");
+    if (survey->backs_up)
+        buffer_append_string(to, "  back up, and hold the feature level\n");
+    FOR_TASKS (task, survey) {
+        if (task->standing == STANDING_FORMER)
+            continue;
+        needs_describe(survey, task, to);
+        FOR_TASKS (other, survey) {
+            if (succeeds(other, task))
+                buffer_append_format(to, " (server %u takes its place)", other->node.id);
+        }
+        buffer_append_string(to, "\n");
+    }
+    user_lines_changed(survey, &users);
+    describe_users(&users, "replace the user", "", to);
+    buffer_clear(&users);
+    user_lines_removed(survey, &users);
+    describe_users(&users, "keep the user", ", whose line is gone (ACL DELUSER deletes it)", to);
+    buffer_deinit(&users);
+    if (survey->intent.retires_password)
+        buffer_append_string(to, "  retire every other password of the user default\n");
+    describe_settings(survey, to);
+    (void)overrides_text(to);
 }

@@ -1,59 +1,45 @@
-/* plan.h - what each host of a deployment lacks, and how apply runs a step there. */
+/* plan.h - the planner of raftctl deploy apply. All is pure.
+ *
+ * Nothing but the survey records progress. The planner is asked again after each group of steps,
+ * and after an interruption a new survey finds what remains. */
 #ifndef MAILRAFT_TOOLS_RAFTCTL_DEPLOY_PLAN_H
 #define MAILRAFT_TOOLS_RAFTCTL_DEPLOY_PLAN_H
 
-#include "tools/raftctl/deploy/action.h"
-#include "tools/raftctl/deploy/package.h"
+#include "tools/raftctl/deploy/needs.h"
+#include "tools/raftctl/deploy/step.h"
 
-enum work {
-    WORK_NONE,
-    WORK_SKIP,
-    WORK_START,  /* the service is stopped, or is a server that still waits for its cluster */
-    WORK_RELOAD, /* installing the files is enough */
-    WORK_RESTART /* a server that is in service must restart */
-};
+/* Adds the changes that remain, in an order that keeps the cluster available. */
+void plan_changes(const struct survey *survey, struct steps *steps);
 
-struct task {
-    struct node node;
-    enum work work;
-    struct buffer facts;   /* the survey's lines, each after a newline */
-    struct buffer reasons; /* for people: "a, b" */
-    /* The package is "newer" or "older" than the host's, or the "same"; also without a package. */
-    const char *order;
-    bool
-        changes_checks; /* a balancer reaches or checks this server differently after its restart */
-};
+/* Adds the checks whose results before the first change decide whether a failure is put back. */
+void plan_baseline(const struct survey *survey, struct steps *steps);
 
-struct plan {
-    const struct deploy_options *options;
-    const struct deployment *deployment;
-    char version[PACKAGE_VERSION_SIZE]; /* of the package; "": none was given */
-    struct task tasks[NODES_MAX];       /* one for each node, in the same order */
-    u32 count;
-};
+/* Adds the checks with which a run ends. */
+void plan_checks(const struct survey *survey, struct steps *steps);
 
-/* Examines every host that is not skipped, and changes none. The bundles are in `parent`, or in the
- * working directory for NULL. Prints each host's failure. Errors: that of the first host. Blocks.
- */
-WARN_UNUSED enum error_code plan_survey(struct plan *plan, const char *parent, struct error *error);
-void plan_deinit(struct plan *plan);
+/* Appends the text that a step of these carries, as of now. */
+void plan_text(const struct survey *survey, const struct step *step, struct buffer *to);
 
-/* Copies the first value of a line of the survey, or "". Returns `value`. */
-const char *task_fact(const struct task *task, const char *key, char value[CONFIG_LINE_SIZE]);
-bool task_has(const struct task *task, const char *key);
-bool task_changes_package(const struct task *task);
+/* Whether a server with data gets a newer package. */
+bool plan_upgrades(const struct survey *survey);
 
-/* Prints the host's line of the plan, without a line ending. */
-void task_print(const struct plan *plan, const struct task *task);
+/* Whether a restart would stop a cluster of one or two voters. */
+bool plan_costs_downtime(const struct survey *survey, const struct task *task);
 
-/* Runs a function of the script "steps" on the task's host, and prints its warnings. If a server
- * then reports a pending restart, the task's work becomes WORK_RESTART. Blocks. */
-WARN_UNUSED enum error_code task_run(const struct plan *plan, struct task *task,
-                                     struct error *error, const char *format, ...)
-    PRINTF_LIKE(4, 5);
+/* Whether the hosts or the cluster differ from the directory. */
+bool plan_has_changes(const struct survey *survey);
 
-/* Copies the package to the host, which fetches its dependencies. Blocks. */
-WARN_UNUSED enum error_code task_send_package(const struct plan *plan, struct task *task,
-                                              struct error *error);
+/* Appends the plan for people. It shows no secret. */
+void plan_describe(const struct survey *survey, struct buffer *to);
+
+/* ---- refusals.c ---- */
+
+/* Refuses what cannot work, before any change. Errors: ERROR_CONFIG, ERROR_MISMATCH, ERROR_MISSING,
+ * ERROR_UNAVAILABLE. */
+WARN_UNUSED enum error_code plan_refuse(const struct survey *survey, struct error *error);
+
+/* A run may stop a server only while it holds most of the servers' hosts, so that no other run can
+ * stop one too. Errors: ERROR_UNAVAILABLE. */
+WARN_UNUSED enum error_code plan_require_majority(const struct survey *survey, struct error *error);
 
 #endif

@@ -8,7 +8,14 @@
 #include "tools/raftctl/backup/log_dates.h"
 #include "tools/raftctl/deploy/restore.h"
 
-enum { OPTION_BEFORE = 512, OPTION_THROUGH, OPTION_AGE, OPTION_FENCED };
+enum {
+    OPTION_BEFORE = 512,
+    OPTION_THROUGH,
+    OPTION_AGE,
+    OPTION_FENCED,
+    OPTION_USERS,
+    OPTION_ABANDON
+};
 
 static const struct argp_option option_table[] = {
     {"before", OPTION_BEFORE, "POINT", 0,
@@ -18,6 +25,9 @@ static const struct argp_option option_table[] = {
      "shorten every TTL by this duration, such as 36h or 0s (default: by the age of the state)", 0},
     {"fenced", OPTION_FENCED, "HOST,...", 0,
      "go on without these unreachable hosts, which you keep off or cut off", 0},
+    {"keep-users", OPTION_USERS, "SOURCE", 0,
+     "take the users from the cluster's 'newest' state (default), or from the 'backup'", 0},
+    {"abandon", OPTION_ABANDON, NULL, 0, "end an unfinished restore that has moved no data", 0},
     {0}};
 
 void restore_set_file(struct restore_options *options, const char *path, struct argp_state *state)
@@ -45,6 +55,20 @@ static void set_point(struct restore_options *options, const char *name, const c
     options->point = text;
 }
 
+static void check_options(const struct deploy_options *deploy, const struct argp_state *state)
+{
+    const struct restore_options *options = &deploy->restore;
+    if (deploy->action != RESTORE &&
+        (options->point != NULL || options->age != NULL || options->fenced.count > 0 ||
+         options->keeps_users || options->abandons))
+        argp_error(state, "--before, --through, --subtract-age, --fenced, --keep-users and "
+                          "--abandon are only for restore");
+    if (options->point != NULL && options->file[0] != '\0')
+        argp_error(state, "%s applies to the archive, not to a file", options->point_option);
+    if (options->abandons && deploy->force)
+        argp_error(state, "--abandon excludes --force");
+}
+
 static error_t parse_option(int key, char *value, struct argp_state *state)
 {
     struct deploy_options *deploy = state->input;
@@ -66,13 +90,16 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         if (hosts_add(&options->fenced, value, &error) != ERROR_NONE)
             argp_error(state, "--fenced: %s", error.text);
         return 0;
+    case OPTION_USERS:
+        options->keeps_users = strcmp(value, "backup") == 0;
+        if (!options->keeps_users && strcmp(value, "newest") != 0)
+            argp_error(state, "--keep-users %s: expected newest or backup", value);
+        return 0;
+    case OPTION_ABANDON:
+        options->abandons = true;
+        return 0;
     case ARGP_KEY_END:
-        if (deploy->action != RESTORE &&
-            (options->point != NULL || options->age != NULL || options->fenced.count > 0))
-            argp_error(state,
-                       "--before, --through, --subtract-age and --fenced are only for restore");
-        if (options->point != NULL && options->file[0] != '\0')
-            argp_error(state, "%s applies to the archive, not to a file", options->point_option);
+        check_options(deploy, state);
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;

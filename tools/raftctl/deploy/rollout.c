@@ -1,463 +1,376 @@
-/* rollout.c - see rollout.h. */
-#include "tools/raftctl/deploy/rollout.h"
-
-#include <inttypes.h>
-#include <limits.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
-#include "common/text_file.h"
+/* rollout.c - carries out the plan of raftctl deploy apply, and puts back a change that does harm;
+ * see run.h. */
+#include "common/memory.h"
 #include "server/settings/overrides.h"
-#include "tools/lib/explain/judge.h"
-#include "tools/raftctl/deploy/remote.h"
+#include "tools/raftctl/deploy/journal.h"
+#include "tools/raftctl/deploy/plan.h"
+#include "tools/raftctl/deploy/run.h"
 
-/* The hosts forget the old password, but a cluster that was down has yet to learn the new one. */
-#define PREVIOUS_PASSWORD "state/previous-password"
+#define UNCHANGED "no host was changed. Correct that, and repeat this command"
 
-static const struct task *end_of(const struct rollout *rollout)
+/* A change that can be put back. */
+struct change {
+    struct change *earlier;
+    struct step step;      /* that undoes it */
+    struct buffer section; /* a balancer's previous one */
+};
+
+struct rollout {
+    struct run *run;
+    struct survey *survey;
+    struct change *last;
+    bool is_final;           /* something was done that is never taken back */
+    bool has_regression;     /* a check that passed before the run has failed */
+    struct buffer described; /* the task of the current group, before its change */
+};
+
+/* ---- the survey ---- */
+
+static enum error_code connect_all(struct run *run, struct error *error)
 {
-    return rollout->plan.tasks + rollout->plan.count;
-}
-
-static void report(const struct rollout *rollout, const struct task *task)
-{
-    task_print(&rollout->plan, task);
-    printf(": done\n");
-}
-
-static u32 position_of(const struct rollout *rollout, const struct task *task)
-{
-    return (u32)(task - rollout->plan.tasks);
-}
-
-static struct task *archiver_of(struct rollout *rollout)
-{
-    for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++) {
-        if (task->node.role == NODE_ARCHIVER && task->work != WORK_SKIP)
-            return task;
-    }
-    return NULL;
-}
-
-/* ---- the password ---- */
-
-static bool tries_password(struct live *live, const char *password)
-{
-    if (password[0] == '\0' || strcmp(password, live->login.password) == 0)
-        return false;
-    live_use_password(live, password);
-    live_refresh(live);
-    return !live_rejects_password(live);
-}
-
-enum error_code rollout_log_in(struct rollout *rollout, bool *is_new, struct error *error)
-{
-    struct live *live = &rollout->live;
-    char password[CONFIG_LINE_SIZE];
-    live_use_password(live, live->deployment->password);
-    live_refresh(live);
-    *is_new = live_rejects_password(live);
-    if (!*is_new)
-        return ERROR_NONE;
-    for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++) {
-        if (tries_password(live, task_fact(task, "password", password)))
-            return ERROR_NONE;
-    }
-    if (text_file_first_line(PREVIOUS_PASSWORD, password, sizeof(password), error) == ERROR_NONE &&
-        tries_password(live, password))
-        return ERROR_NONE;
-    return error_set(error, ERROR_CONFIG,
-                     "the cluster accepts neither this directory's password nor that of its hosts. "
-                     "Write the right one to the file \"password\", or see "
-                     "security.md#lost-administrator-password");
-}
-
-static enum error_code remember_password(struct rollout *rollout, struct error *error)
-{
-    char password[CONFIG_LINE_SIZE];
-    for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++) {
-        if (task_fact(task, "password", password)[0] == '\0' ||
-            strcmp(password, rollout->plan.deployment->password) == 0)
+    enum error_code first = ERROR_NONE;
+    FOR_TASKS (task, &run->survey) {
+        struct error cause;
+        if (task->is_skipped || task->standing == STANDING_FORMER ||
+            run_do(run, STEP_CONNECT, task, &cause) == ERROR_NONE || task->is_optional)
             continue;
-        struct files files = {0};
-        buffer_append_format(files_add(&files, ".", PREVIOUS_PASSWORD), "%s\n", password);
-        enum error_code code = files_write(&files, error);
-        files_deinit(&files);
-        return code;
+        (void)fprintf(run->complaints,
+                      "%s\n  To log in as another user, give --ssh \"-l USER\". If the host is "
+                      "down, give --skip %s.\n",
+                      cause.text, task->node.host.text);
+        first = first != ERROR_NONE ? first : cause.code;
     }
-    return ERROR_NONE;
+    return first != ERROR_NONE ? error_set(error, first, UNCHANGED) : ERROR_NONE;
 }
 
-static enum error_code add_password(struct rollout *rollout, struct error *error)
+static enum error_code check_hosts(struct run *run, struct error *error)
 {
-    bool is_new = false;
-    if (rollout_log_in(rollout, &is_new, error) != ERROR_NONE)
-        return error->code;
-    if (!is_new || rollout->live.leader == NULL)
-        return ERROR_NONE;
-    if (live_set_password(&rollout->live, false, error) != ERROR_NONE)
-        return error->code;
-    printf("  the new password works, and so does the old one\n");
-    return ERROR_NONE;
-}
-
-/* Servers that have just started may accept any password until they have applied the log. */
-static enum error_code find_leader(struct rollout *rollout, struct error *error)
-{
-    struct live *live = &rollout->live;
-    if (live_await_leader(live, error) != ERROR_NONE && !live_rejects_password(live))
-        return error->code;
-    bool is_new = false;
-    if (rollout_log_in(rollout, &is_new, error) != ERROR_NONE ||
-        live_await_leader(live, error) != ERROR_NONE || add_password(rollout, error) != ERROR_NONE)
-        return error->code;
-    error_clear(error);
-    return live_await_leader(live, error);
-}
-
-static enum error_code retire_password(struct rollout *rollout, struct error *error)
-{
-    if (rollout->plan.options->retires_password) {
-        if (live_set_password(&rollout->live, true, error) != ERROR_NONE)
-            return error->code;
-        printf("  only the password of this directory works now\n");
-    }
-    return files_remove(PREVIOUS_PASSWORD, error);
-}
-
-/* ---- before an upgrade ---- */
-
-static enum error_code back_up(struct rollout *rollout, struct error *error)
-{
-    char name[PACKAGE_VERSION_SIZE + 32];
-    char part[sizeof(name) + 8];
-    if (!rollout->backs_up)
-        return ERROR_NONE;
-    (void)snprintf(name, sizeof(name), "before-%s.snap", rollout->plan.version);
-    struct task *archiver = archiver_of(rollout);
-    if (archiver != NULL && task_has(archiver, "active")) {
-        if (task_run(&rollout->plan, archiver, error, "back_up '%s'", name) != ERROR_NONE)
-            return error->code;
-        printf("  backed up to %s:/var/lib/mailraft-archiver/%s\n", archiver->node.host.text, name);
-        return ERROR_NONE;
-    }
-    (void)snprintf(part, sizeof(part), "%s.new", name);
-    (void)unlink(part);
-    const char *const words[] = {"raftctl", "backup", "-c", "cluster.conf", part, NULL};
-    if (local_run(words, NULL, error) != ERROR_NONE || rename(part, name) != 0)
-        return error_add(error, "no server was upgraded, because the backup failed");
-    printf("  backed up to %s/%s\n", rollout->plan.options->directory, name);
-    return ERROR_NONE;
-}
-
-/* On a server's host, the package would restart that server too. */
-static enum error_code change_archiver_package(struct rollout *rollout, struct task *archiver,
-                                               struct error *error)
-{
-    bool is_shared = task_has(archiver, "shared");
-    for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++)
-        is_shared |= task->node.role == NODE_SERVER &&
-                     strcmp(task->node.host.text, archiver->node.host.text) == 0;
-    if (is_shared || !task_changes_package(archiver))
-        return ERROR_NONE;
-    if (task_send_package(&rollout->plan, archiver, error) != ERROR_NONE)
-        return error->code;
-    return task_run(&rollout->plan, archiver, error, "install_package");
-}
-
-/* An older archiver cannot save what newer servers write. */
-static enum error_code upgrade_archiver(struct rollout *rollout, struct error *error)
-{
-    struct task *archiver = archiver_of(rollout);
-    if (archiver == NULL || strcmp(archiver->order, "newer") != 0 ||
-        !task_has(archiver, "active") || task_has(archiver, "shared"))
-        return ERROR_NONE;
-    if (change_archiver_package(rollout, archiver, error) != ERROR_NONE)
-        return error->code;
-    printf("  %-11s %-15s upgrade to %s: done\n", archiver->node.bundle, archiver->node.host.text,
-           rollout->plan.version);
-    archiver->order = "same";
-    return ERROR_NONE;
-}
-
-/* ---- servers ---- */
-
-static enum error_code end_first_start(const struct task *task, struct error *error)
-{
-    char path[BUNDLE_NAME_SIZE + 16];
-    (void)snprintf(path, sizeof(path), "%s/first-start", task->node.bundle);
-    return files_remove(path, error);
-}
-
-/* A successor joins as a learner, so that its predecessor may still be running. */
-static enum error_code start_servers(struct rollout *rollout, struct error *error)
-{
-    for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++) {
-        if (task->node.role != NODE_SERVER || task->work == WORK_SKIP)
+    enum error_code first = ERROR_NONE;
+    FOR_TASKS (task, &run->survey) {
+        struct error cause;
+        const struct step check = {.kind = STEP_CHECK,
+                                   .task = task,
+                                   .with_package = task->unit.gets_newer || task->unit.gets_older};
+        if (task->is_skipped || task->standing != STANDING_CURRENT ||
+            run_step(run, check, &cause) == ERROR_NONE)
             continue;
-        if (task->work == WORK_START) {
-            bool succeeds = false;
-            for (u32 i = 0; i < rollout->departure_count; i++)
-                succeeds |= rollout->departures[i].successor == task->node.id;
-            if (task_send_package(&rollout->plan, task, error) != ERROR_NONE ||
-                task_run(&rollout->plan, task, error, "start_server %s %s", task->order,
-                         succeeds ? "--learner" : "") != ERROR_NONE)
-                return error->code;
-            report(rollout, task);
-            task->work = WORK_NONE;
-            rollout->has_disturbed_scrape = true;
-        } else if (task_has(task, "joins") &&
-                   task_run(&rollout->plan, task, error, "finish_join") != ERROR_NONE) {
-            return error->code;
+        (void)fprintf(run->complaints, "%s\n", cause.text);
+        first = first != ERROR_NONE ? first : cause.code;
+    }
+    return first != ERROR_NONE ? error_set(error, first, UNCHANGED) : ERROR_NONE;
+}
+
+/* An upgrade holds the feature level, so that it can be rolled back. */
+static enum error_code examine(struct run *run, struct error *error)
+{
+    struct survey *survey = &run->survey;
+    if (connect_all(run, error) != ERROR_NONE || run_lock_and_read(run, error) != ERROR_NONE ||
+        (!survey->intent.restores && journal_refuse_apply(survey, error) != ERROR_NONE) ||
+        check_hosts(run, error) != ERROR_NONE ||
+        run_do(run, STEP_VIEW, NULL, error) != ERROR_NONE ||
+        plan_refuse(survey, error) != ERROR_NONE)
+        return error->code;
+    if (!plan_upgrades(survey))
+        return ERROR_NONE;
+    survey->backs_up = true;
+    FOR_TASKS (task, survey) { /* one that has the package shows that the upgrade has begun */
+        if (task_is_server(task) && task->unit.has_data && !needs_of(survey, task).changes_package)
+            survey->backs_up = false;
+    }
+    /* A cluster that is down cannot be backed up, and the package may be the cure. */
+    if (survey->backs_up && survey->cluster.leader == SERVER_NONE) {
+        run_print(run, "Warning: this machine finds no leader, so the upgrade takes no backup.\n");
+        survey->backs_up = false;
+    }
+    if (survey->intent.holds_level)
+        return ERROR_NONE;
+    if (run_do(run, STEP_HOLD_LEVEL, NULL, error) != ERROR_NONE)
+        return error->code;
+    return check_hosts(run, error);
+}
+
+static void print_plan(const struct run *run)
+{
+    struct buffer text = {0};
+    FOR_TASKS (task, &run->survey) {
+        for (u32 i = 0; i < task->file_count; i++) {
+            if (file_was_altered(task, &task->files[i]))
+                run_print(run,
+                          "Warning: %s on %s was changed after its last install, by hand or from "
+                          "an older copy of this directory.\n",
+                          task->files[i].path, task->node.host.text);
         }
-        if (end_first_start(task, error) != ERROR_NONE)
-            return error->code;
+    }
+    plan_describe(&run->survey, &text);
+    run_print(run, "%s", text_of(&text));
+    buffer_deinit(&text);
+}
+
+static enum error_code confirm_downtime(struct run *run, struct error *error)
+{
+    run_print(run,
+              "With fewer than three voters, the cluster is down while one of them restarts.\n");
+    if (run->survey.intent.dry_run)
+        return ERROR_NONE;
+    if (run_ask(run, HARM_DOWNTIME, run->survey.intent.yes, "Continue?", error) != ERROR_NONE)
+        return error_add(error, "to skip the question, give --yes");
+    return ERROR_NONE;
+}
+
+static enum error_code announce(struct run *run, struct error *error)
+{
+    print_plan(run);
+    FOR_TASKS (task, &run->survey) {
+        if (needs_of(&run->survey, task).work == WORK_RESTART &&
+            plan_costs_downtime(&run->survey, task))
+            return confirm_downtime(run, error);
     }
     return ERROR_NONE;
 }
 
-static enum error_code reload_servers(struct rollout *rollout, struct error *error)
+/* A lost host is noticed by the first change. */
+static void take_baseline(struct run *run)
 {
-    for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++) {
-        if (task->node.role != NODE_SERVER || task->work != WORK_RELOAD)
+    struct steps steps = {0};
+    plan_baseline(&run->survey, &steps);
+    for (u32 i = 0; i < steps.count; i++) {
+        const struct step *step = &steps.items[i];
+        struct error ignored;
+        if (run_step(run, *step, &ignored) != ERROR_NONE)
             continue;
-        if (task_run(&rollout->plan, task, error, "install_files") != ERROR_NONE)
-            return error->code;
-        if (task->work == WORK_RELOAD)
-            report(rollout, task);
+        if (step->task == NULL)
+            run->survey.passed |= STEP_BIT(step->kind);
+        else
+            run->survey.tasks[step->task - run->survey.tasks].passed |=
+                STEP_BIT(step->kind) | STEP_BIT(STEP_AWAIT_SERVER);
     }
-    return ERROR_NONE;
+    steps_deinit(&steps);
 }
 
-static enum error_code depart(struct rollout *rollout, const struct departure *departure,
-                              struct error *error)
+/* ---- putting back ---- */
+
+/* A host keeps only a server's files from before the run, so the server has one entry. */
+static void remember_change(struct rollout *rollout, const struct step *step)
 {
-    char id[16];
-    char successor[16];
-    char text[PATH_MAX];
-    (void)snprintf(id, sizeof(id), "%u", departure->id);
-    (void)snprintf(successor, sizeof(successor), "%u", departure->successor);
-    const char *const remove[] = {"raftctl", "-c", "cluster.conf", "member", "remove", id, NULL};
-    const char *const replace[] = {"raftctl", "-c", "cluster.conf", "member",
-                                   "replace", id,   successor,      NULL};
-    if (live_await_leader(&rollout->live, error) != ERROR_NONE)
+    const struct task *task = step->task;
+    enum step_kind kind = step->kind;
+    rollout->is_final |= kind == STEP_UPGRADE || kind == STEP_REMOVE_MEMBER ||
+                         kind == STEP_SET_USERS || kind == STEP_RETIRE_PASSWORD;
+    if (kind != STEP_START && kind != STEP_RELOAD && kind != STEP_RESTART && kind != STEP_INSTALL)
+        return;
+    rollout->is_final |= needs_of(rollout->survey, task).is_final;
+    const struct task_file *section = task_file(task, SECTION_PATH);
+    if (kind == STEP_INSTALL && !balancer_serves(task))
+        return;
+    struct change *change = memory_alloc_zero(1, sizeof(*change));
+    change->step = (struct step){.kind = kind == STEP_INSTALL ? STEP_INSTALL : STEP_REVERT,
+                                 .task = task,
+                                 .text = &change->section,
+                                 .restarts = kind == STEP_START || kind == STEP_RESTART,
+                                 .pause_s = step->pause_s};
+    if (section != NULL)
+        buffer_append(&change->section, section->found.data, section->found.size);
+    change->earlier = rollout->last;
+    rollout->last = change;
+}
+
+/* If the server may not stop, a reload still takes back the settings that need no restart. */
+static enum error_code undo(struct run *run, struct step step, struct error *error)
+{
+    const struct survey *survey = &run->survey;
+    struct error refusal;
+    if (step.kind == STEP_REVERT && (step.task->done & STEP_BIT(STEP_REVERT)) != 0)
+        return ERROR_NONE;
+    bool accepts_downtime =
+        (survey->done & STEP_BIT(STEP_ASK)) != 0 && plan_costs_downtime(survey, step.task);
+    if (step.restarts && step.task->unit.is_active && !accepts_downtime &&
+        (plan_require_majority(survey, &refusal) != ERROR_NONE ||
+         run_do(run, STEP_PERMIT, step.task, &refusal) != ERROR_NONE)) {
+        run_print(run, "  %s gets only a reload: %s\n", step.task->node.bundle, refusal.text);
+        step.restarts = false;
+    }
+    if (run_step(run, step, error) != ERROR_NONE)
         return error->code;
-    bool replaces = departure->successor != SERVER_NONE &&
-                    live_is_voter(&rollout->live, departure->id) &&
-                    !live_is_voter(&rollout->live, departure->successor);
-    if (is_member(rollout->live.leader, departure->id) &&
-        local_run(replaces ? replace : remove, NULL, error) != ERROR_NONE)
-        return error_add(error, "server %s is still a member; correct this, and repeat the command",
-                         id);
-    (void)snprintf(text, sizeof(text),
-                   "[ \"$(cat /etc/mailraft/deployment-id)\" != '%s' ] ||\n"
-                   "systemctl disable --quiet --now mailraft@%s",
-                   rollout->plan.deployment->id, id);
-    struct error failure;
-    bool is_stopped = remote_run(&rollout->plan.deployment->roles, &departure->host, text, NULL,
-                                 &failure) == ERROR_NONE;
-    printf("  server-%-4s %-15s remove: done\n", id, departure->host.text);
-    if (!is_stopped)
-        printf("    If its host returns, run there: systemctl disable --now mailraft@%s\n", id);
-    (void)snprintf(text, sizeof(text), LEAVING_FILE, departure->id);
-    return files_remove(text, error);
-}
-
-static enum error_code change_members(struct rollout *rollout, struct error *error)
-{
-    for (u32 i = 0; i < rollout->departure_count; i++) {
-        if (depart(rollout, &rollout->departures[i], error) != ERROR_NONE)
-            return error->code;
-    }
+    run_print(run, "  %-11s %-15s put back\n", step.task->node.bundle, step.task->node.host.text);
+    if (step.restarts) /* the next one must get its own permission in any case */
+        (void)!run_do(run, STEP_AWAIT_SERVER, step.task, &refusal);
     return ERROR_NONE;
 }
 
-/* ---- restarts ---- */
-
-static bool is_serving_balancer(const struct task *task)
+static bool put_back(struct rollout *rollout)
 {
-    return task->node.role == NODE_BALANCER && task_has(task, "active") &&
-           task_has(task, "installed");
+    struct error failure;
+    run_print(rollout->run,
+              "That check passed before this run. Putting the previous files back:\n");
+    for (const struct change *change = rollout->last; change != NULL; change = change->earlier) {
+        if (undo(rollout->run, change->step, &failure) != ERROR_NONE) {
+            (void)fprintf(rollout->run->complaints, "%s\n", failure.text);
+            return false;
+        }
+    }
+    return true;
 }
 
-/* Each balancer follows the restarts, so that it always has the ports on which the servers listen.
- */
-static enum error_code align_balancers(struct rollout *rollout, struct error *error)
+static void print_hosts(const struct run *run)
 {
-    struct buffer kept = {0};
-    for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++) {
-        if (task->node.role == NODE_SERVER &&
-            (task->work == WORK_SKIP || (task->work == WORK_RESTART && task->changes_checks)))
-            buffer_append_format(&kept, " %u", task->node.id);
+    run_print(run, "The servers' hosts now have:\n");
+    FOR_TASKS (task, &run->survey) {
+        if (!task_is_server(task))
+            continue;
+        bool is_current = true;
+        for (u32 i = 0; i < task->file_count; i++)
+            is_current &= buffers_equal(&task->files[i].found, &task->files[i].wanted);
+        run_print(run, "  %-11s %-15s ", task->node.bundle, task->node.host.text);
+        if (!task->is_connected)
+            run_print(run, "unknown\n");
+        else
+            run_print(run, "package %s, %s files; the server %s\n",
+                      task->unit.version[0] != '\0' ? task->unit.version : "none",
+                      is_current ? "this directory's" : "other",
+                      task->unit.is_active ? "runs" : "is down");
     }
-    enum error_code code = ERROR_NONE;
-    for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++) {
-        if (code == ERROR_NONE && is_serving_balancer(task) && task->work == WORK_RELOAD)
-            code = task_run(&rollout->plan, task, error, "keep_servers%s", overrides_text(&kept));
-    }
-    buffer_deinit(&kept);
+}
+
+static enum error_code fail(struct rollout *rollout, struct error *error)
+{
+    struct run *run = rollout->run;
+    struct error ignored;
+    if (rollout->has_regression && rollout->last != NULL && rollout->is_final)
+        run_print(run, "Nothing is put back, because this run has changed a package, a member, the "
+                       "feature level or a credential.\n");
+    else if (rollout->has_regression && rollout->last != NULL && put_back(rollout))
+        (void)error_add(error, "the change was put back%s. Correct it, and repeat this command",
+                        run_do(run, STEP_CHECK_WRITE, NULL, &ignored) == ERROR_NONE
+                            ? ", and the cluster accepts writes"
+                            : ", but writes still fail: see raftctl why");
+    print_hosts(run);
+    return error->code;
+}
+
+/* ---- the steps ---- */
+
+static enum error_code require_done(const struct survey *survey, const struct task *task,
+                                    struct error *error)
+{
+    const struct needs needs = needs_of(survey, task);
+    if (needs.work <= WORK_SKIP || needs.is_cosmetic)
+        return ERROR_NONE;
+    return error_set(
+        error, ERROR_UNAVAILABLE,
+        "%s on %s %s%s. See raftctl health and its journal, and then repeat this "
+        "command",
+        task->node.bundle, task->node.host.text,
+        needs.work == WORK_START ? "has stopped" : "still has a pending change: ", needs.reasons);
+}
+
+static void report(struct rollout *rollout, const struct task *task)
+{
+    /* After a reload, a server may report that it needs a restart. */
+    if (needs_of(rollout->survey, task).work != WORK_RESTART)
+        run_print(rollout->run, "%s: done\n", text_of(&rollout->described));
+    if (task->standing == STANDING_LEAVING && !task->is_connected)
+        run_print(rollout->run,
+                  "    If its host returns, run there: systemctl disable --now mailraft@%u\n",
+                  task->node.id);
+}
+
+static enum error_code take_step(struct rollout *rollout, struct step step, struct error *error)
+{
+    struct run *run = rollout->run;
+    struct buffer text = {0};
+    if (step.kind == STEP_ASK)
+        return confirm_downtime(run, error);
+    if (step.kind == STEP_RESTART && plan_require_majority(rollout->survey, error) != ERROR_NONE)
+        return error->code;
+    plan_text(rollout->survey, &step, &text);
+    step.text = &text;
+    remember_change(rollout, &step);
+    enum error_code code = run_step(run, step, error);
+    buffer_deinit(&text);
+    u64 passed = step.task != NULL ? step.task->passed : rollout->survey->passed;
+    if (step.kind == STEP_AWAIT_LEADER && (passed & STEP_BIT(STEP_CHECK_WRITE)) != 0)
+        passed |= STEP_BIT(STEP_AWAIT_LEADER);
+    rollout->has_regression = code != ERROR_NONE && (passed & STEP_BIT(step.kind)) != 0;
+    if (code == ERROR_NONE && step.kind == STEP_RESTART)
+        return require_done(rollout->survey, step.task, error);
     return code;
 }
 
-/* How long a balancer takes to give up on a server. If the server returned sooner on another port,
- * the old check would fail afterwards, and disconnect its new clients. */
-static u64 balancer_patience_s(struct rollout *rollout)
+static enum error_code take_group(struct rollout *rollout, const struct steps *steps,
+                                  struct error *error)
 {
-    u64 ms = 0;
-    char value[CONFIG_LINE_SIZE];
-    for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++) {
-        if (is_serving_balancer(task))
-            ms = u64_max(ms, strtoull(task_fact(task, "patience_ms", value), NULL, 10) + 1000);
-    }
-    return ms / 1000;
-}
-
-static bool costs_downtime(const struct rollout *rollout, const struct task *task)
-{
-    return task->work == WORK_RESTART && live_is_voter(&rollout->live, task->node.id) &&
-           live_voter_count(&rollout->live) < 3;
-}
-
-enum error_code rollout_confirm_downtime(struct rollout *rollout, struct error *error)
-{
-    for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++) {
-        if (rollout->accepts_downtime || !costs_downtime(rollout, task))
+    u32 count = 1;
+    while (count < steps->count && !steps->items[count - 1].ends_group)
+        count++;
+    for (u32 i = 0; i < count; i++) {
+        if (steps->items[i].kind != STEP_REPORT)
             continue;
-        printf("With fewer than three voters, the cluster is down while one of them restarts.\n");
-        if (!rollout->plan.options->dry_run &&
-            confirm(rollout->plan.options->yes, "Continue?", error) != ERROR_NONE)
+        buffer_clear(&rollout->described);
+        needs_describe(rollout->survey, steps->items[i].task, &rollout->described);
+    }
+    for (u32 i = 0; i < count; i++) {
+        if (take_step(rollout, steps->items[i], error) != ERROR_NONE)
             return error->code;
-        rollout->accepts_downtime = true;
+        if (steps->items[i].kind == STEP_REPORT)
+            report(rollout, steps->items[i].task);
     }
     return ERROR_NONE;
 }
 
-static enum error_code await_permission(struct rollout *rollout, const struct task *task,
-                                        struct error *error)
+static enum error_code change_hosts(struct rollout *rollout, struct error *error)
 {
-    char id[16];
-    if (costs_downtime(rollout, task))
-        return rollout_confirm_downtime(rollout, error);
-    (void)snprintf(id, sizeof(id), "%u", task->node.id);
-    const char *const words[] = {"raftctl", "-c", "cluster.conf", "ok-to-stop", "--wait=30s",
-                                 id,        NULL};
-    if (local_run(words, NULL, error) == ERROR_NONE)
+    struct steps steps = {0};
+    enum error_code code = ERROR_NONE;
+    run_print(rollout->run, "Applying:\n");
+    do {
+        steps.count = 0;
+        plan_changes(rollout->survey, &steps);
+    } while (steps.count > 0 && (code = take_group(rollout, &steps, error)) == ERROR_NONE);
+    steps_deinit(&steps);
+    FOR_TASKS (task, rollout->survey)
+        code = code != ERROR_NONE ? code : require_done(rollout->survey, task, error);
+    return code;
+}
+
+static enum error_code verify(struct rollout *rollout, struct error *error)
+{
+    static const char *const results[] = {[NODE_SERVER] = "is healthy",
+                                          [NODE_BALANCER] =
+                                              "passes writes and reads to every server",
+                                          [NODE_ARCHIVER] = "has archived every write",
+                                          [NODE_PROMETHEUS] = "scrapes every target"};
+    struct steps steps = {0};
+    enum error_code code = ERROR_NONE;
+    run_print(rollout->run, "Checking:\n");
+    plan_checks(rollout->survey, &steps);
+    for (u32 i = 0; i < steps.count && code == ERROR_NONE; i++) {
+        const struct task *task = steps.items[i].task;
+        code = take_step(rollout, steps.items[i], error);
+        if (steps.items[i].kind == STEP_REPORT)
+            run_print(rollout->run, "  %-11s %-15s %s\n", task->node.bundle, task->node.host.text,
+                      task->is_skipped ? "was skipped" : results[task->node.role]);
+    }
+    steps_deinit(&steps);
+    return code;
+}
+
+enum error_code rollout_run(struct run *run, struct error *error)
+{
+    struct rollout rollout = {.run = run, .survey = &run->survey};
+    if (examine(run, error) != ERROR_NONE || announce(run, error) != ERROR_NONE)
+        return error->code;
+    if (run->survey.intent.dry_run)
         return ERROR_NONE;
-    return error_add(error, "server %s needs a restart. Repeat this command once that is safe", id);
-}
-
-static enum error_code restart(struct rollout *rollout, struct task *task, struct error *error)
-{
-    const struct plan *plan = &rollout->plan;
-    bool reloads = !task_changes_package(task) && !task_has(task, "moves");
-    if (task_send_package(plan, task, error) != ERROR_NONE ||
-        await_permission(rollout, task, error) != ERROR_NONE)
-        return error->code;
-    task->work = WORK_NONE;
-    rollout->has_disturbed_scrape = true;
-    if (task_run(plan, task, error, "restart_server %s %s %" PRIu64, task->order,
-                 reloads ? "yes" : "no",
-                 task->changes_checks ? balancer_patience_s(rollout) : 0) != ERROR_NONE)
-        return error->code;
-    if (task->work != WORK_NONE)
-        return error_set(error, ERROR_UNAVAILABLE,
-                         "server %u still reports a pending restart: see raftctl health",
-                         task->node.id);
-    if (live_await_server(&rollout->live, position_of(rollout, task), error) != ERROR_NONE ||
-        (task->changes_checks && align_balancers(rollout, error) != ERROR_NONE))
-        return error->code;
-    for (struct task *balancer = rollout->plan.tasks; balancer < end_of(rollout); balancer++) {
-        if (is_serving_balancer(balancer) &&
-            rollout_probe(rollout, balancer, task->node.id, error) != ERROR_NONE)
-            return error->code;
+    take_baseline(run);
+    bool succeeds =
+        change_hosts(&rollout, error) == ERROR_NONE && verify(&rollout, error) == ERROR_NONE;
+    enum error_code code = succeeds ? ERROR_NONE : fail(&rollout, error);
+    while (rollout.last != NULL) {
+        struct change *change = rollout.last;
+        rollout.last = change->earlier;
+        buffer_deinit(&change->section);
+        memory_free(change);
     }
-    task->work = WORK_RESTART;
-    report(rollout, task);
-    task->work = WORK_NONE;
-    return ERROR_NONE;
-}
-
-/* An unhealthy server comes first, because no other may stop. The leader comes last, so that
- * leadership moves only once. */
-static u32 restart_rank(const struct rollout *rollout, const struct task *task)
-{
-    const struct target *target = &rollout->live.view.targets[position_of(rollout, task)];
-    const struct target *leader = rollout->live.leader;
-    if (leader == NULL || !target_is_valid(target) || !is_healthy_voter(target, leader))
-        return 0;
-    return target == leader ? 2 : 1;
-}
-
-static struct task *next_to_restart(struct rollout *rollout)
-{
-    struct task *next = NULL;
-    for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++) {
-        if (task->work == WORK_RESTART &&
-            (next == NULL || restart_rank(rollout, task) < restart_rank(rollout, next)))
-            next = task;
-    }
-    return next;
-}
-
-static enum error_code restart_servers(struct rollout *rollout, struct error *error)
-{
-    if (next_to_restart(rollout) != NULL && align_balancers(rollout, error) != ERROR_NONE)
-        return error->code;
-    while (next_to_restart(rollout) != NULL) {
-        if (live_await_leader(&rollout->live, error) != ERROR_NONE)
-            return error->code;
-        struct task *next = next_to_restart(rollout); /* the order depends on the leader */
-        ASSERT(next != NULL);
-        if (restart(rollout, next, error) != ERROR_NONE)
-            return error->code;
-    }
-    return ERROR_NONE;
-}
-
-/* ---- the other hosts ---- */
-
-static enum error_code install_others(struct rollout *rollout, struct error *error)
-{
-    if (align_balancers(rollout, error) != ERROR_NONE)
-        return error->code;
-    for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++) {
-        if (task->node.role == NODE_SERVER || task->work == WORK_SKIP || task->work == WORK_NONE)
-            continue;
-        if (task->node.role == NODE_ARCHIVER &&
-            change_archiver_package(rollout, task, error) != ERROR_NONE)
-            return error->code;
-        bool is_done = is_serving_balancer(task) && task_has(task, "enabled");
-        if (!is_done && task_run(&rollout->plan, task, error, "install_files") != ERROR_NONE)
-            return error->code;
-        rollout->has_disturbed_scrape |= task->node.role == NODE_PROMETHEUS;
-        report(rollout, task);
-    }
-    return ERROR_NONE;
-}
-
-/* Also on hosts whose files stay as they are, so that each refuses an older copy. */
-static enum error_code record_revisions(struct rollout *rollout, struct error *error)
-{
-    for (struct task *task = rollout->plan.tasks; task < end_of(rollout); task++) {
-        if (task->work == WORK_NONE && !task_has(task, "recorded") &&
-            task_run(&rollout->plan, task, error, "record_only") != ERROR_NONE)
-            return error->code;
-    }
-    return ERROR_NONE;
-}
-
-enum error_code rollout_run(struct rollout *rollout, struct error *error)
-{
-    static enum error_code (*const phases[])(struct rollout *, struct error *) = {
-        record_revisions, remember_password, add_password,   back_up,
-        upgrade_archiver, start_servers,     reload_servers, find_leader,
-        change_members,   restart_servers,   install_others, retire_password};
-    for (size_t i = 0; i < ARRAY_LENGTH(phases); i++) {
-        if (phases[i](rollout, error) != ERROR_NONE)
-            return error->code;
-    }
-    return ERROR_NONE;
+    buffer_deinit(&rollout.described);
+    return code;
 }
