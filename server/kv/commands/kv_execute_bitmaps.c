@@ -36,8 +36,8 @@ struct bit_scan {
 };
 
 /* As in GETRANGE, a position before the start means the start. */
-static void scan_open(struct bit_scan *scan, const struct execution *execution,
-                      const struct kv_item *item, const struct bit_range *range)
+static void scan_set_range(struct bit_scan *scan, const struct execution *execution,
+                           const struct kv_item *item, const struct bit_range *range)
 {
     i64 units = (i64)((u64)item->size * 8 / range->unit);
     i64 first = range->given.first < 0 ? range->given.first + units : range->given.first;
@@ -48,7 +48,6 @@ static void scan_open(struct bit_scan *scan, const struct execution *execution,
     scan->paid = scan->first / 8;
     scan->end_offset = scan->first < scan->end ? (scan->end + 7) / 8 : scan->paid;
     scan->is_refused = false;
-    kv_string_reader_open(&scan->reader, item, scan->paid);
 }
 
 static bool scan_next(struct bit_scan *scan)
@@ -65,10 +64,21 @@ static bool scan_next(struct bit_scan *scan)
     return !scan->is_refused;
 }
 
-/* The bits of the part's byte at this position that are in the range. */
-static u8 scan_mask(const struct bit_scan *scan, u64 at)
+/* Pays for the next bytes before `end` as scan_next would, but for many chunks at once. Returns how
+ * many bytes, or 0 after replying with an error. */
+static u64 afford_window(const struct execution *execution, u64 offset, u64 end)
 {
-    u64 offset = scan->offset + at;
+    u64 size = u64_min(end - offset, KV_PROGRESS_WORK);
+    for (u64 paid = 0; paid < size; paid += KV_STRING_CHUNK_SIZE) {
+        if (!kv_afford_bytes(execution, u64_min(size - paid, KV_STRING_CHUNK_SIZE)))
+            return 0;
+    }
+    return size;
+}
+
+/* The bits of the byte at this offset that are in the range. */
+static u8 scan_mask(const struct bit_scan *scan, u64 offset)
+{
     u32 mask = offset == scan->first / 8 ? 0xFFU >> (scan->first % 8) : 0xFFU;
     if (offset + 1 == scan->end_offset)
         mask &= 0xFFU << ((scan->end_offset * 8) - scan->end);
@@ -76,21 +86,33 @@ static u8 scan_mask(const struct bit_scan *scan, u64 at)
 }
 
 /* The bits of that byte that are set, but outside the range. */
-static u64 count_outside(const struct bit_scan *scan, u64 at)
+static u64 count_outside(const struct bit_scan *scan, const struct kv_item *item, u64 offset)
 {
-    u8 bits = scan->part.data[at] & (u8)~scan_mask(scan, at);
-    return bits == 0 ? 0 : kv_bits_count(&bits, 1);
+    u8 outside = (u8)~scan_mask(scan, offset);
+    u8 byte = 0;
+    if (outside != 0)
+        kv_string_read(item, offset, &byte, 1);
+    return (u64)__builtin_popcount(byte & outside);
 }
 
-static u64 count_in_part(const struct bit_scan *scan)
+static void reply_count(const struct execution *execution, const struct kv_item *item,
+                        const struct bit_range *range)
 {
-    const struct kv_string_part part = scan->part;
-    if (part.data == NULL)
-        return 0;
-    u64 ones = kv_bits_count(part.data, part.size);
-    if (scan->offset > scan->first / 8 && scan->offset + part.size < scan->end_offset)
-        return ones;
-    return ones - count_outside(scan, 0) - (part.size > 1 ? count_outside(scan, part.size - 1) : 0);
+    struct bit_scan scan;
+    scan_set_range(&scan, execution, item, range);
+    u64 first = scan.first / 8;
+    u64 ones = 0;
+    for (u64 offset = first, size; offset < scan.end_offset; offset += size) {
+        size = afford_window(execution, offset, scan.end_offset);
+        if (size == 0)
+            return;
+        ones += kv_string_count_bits(item, offset, size);
+    }
+    if (first < scan.end_offset)
+        ones -= count_outside(&scan, item, first);
+    if (first + 1 < scan.end_offset)
+        ones -= count_outside(&scan, item, scan.end_offset - 1);
+    value_integer(execution->answer, (i64)ones);
 }
 
 /* The position of the part's first bit that differs from those of `skipped`, or -1. */
@@ -105,7 +127,8 @@ static i64 find_in_part(const struct bit_scan *scan, u8 skipped)
         while (part.data != NULL && at + 8 < part.size &&
                load_u64(part.data + at) == (skipped == 0 ? 0 : UINT64_MAX))
             at += 8;
-        u32 bits = (u8)((part.data != NULL ? part.data[at] : 0) ^ skipped) & scan_mask(scan, at);
+        u32 bits = (u8)((part.data != NULL ? part.data[at] : 0) ^ skipped) &
+                   scan_mask(scan, scan->offset + at);
         if (bits != 0)
             return (i64)((scan->offset + at) * 8) + __builtin_clz(bits << 24);
     }
@@ -133,14 +156,8 @@ void kv_execute_bitcount(struct execution *execution)
         value_integer(execution->answer, 0);
         return;
     }
-    if (!parse_unit(execution, 3, &range))
-        return;
-    struct bit_scan scan;
-    u64 ones = 0;
-    for (scan_open(&scan, execution, item, &range); scan_next(&scan);)
-        ones += count_in_part(&scan);
-    if (!scan.is_refused)
-        value_integer(execution->answer, (i64)ones);
+    if (parse_unit(execution, 3, &range))
+        reply_count(execution, item, &range);
 }
 
 static bool parse_search_range(const struct execution *execution, struct bit_range *range)
@@ -158,7 +175,9 @@ static void reply_position(const struct execution *execution, const struct kv_it
 {
     struct bit_scan scan;
     i64 position = -1;
-    for (scan_open(&scan, execution, item, range); position < 0 && scan_next(&scan);)
+    scan_set_range(&scan, execution, item, range);
+    kv_string_reader_open(&scan.reader, item, scan.paid);
+    while (position < 0 && scan_next(&scan))
         position = find_in_part(&scan, wants_zero ? 0xFF : 0);
     /* Without an end, the string counts as padded with zeros. */
     if (position < 0 && wants_zero && !range->has_end && scan.first < scan.end)
@@ -200,17 +219,13 @@ static const char *parse_operation(const struct execution *execution,
 static bool combine(const struct execution *execution, enum kv_bit_operation operation,
                     const struct kv_item *source, u8 *result)
 {
-    static const struct bit_range whole = {.given = {0, -1}, .unit = 8};
-    struct bit_scan scan;
-    if (source == NULL)
-        return true;
-    for (scan_open(&scan, execution, source, &whole); scan_next(&scan);) {
-        if (scan.part.data != NULL)
-            kv_bits_combine(operation, result + scan.offset, scan.part.data, scan.part.size);
-        else
-            kv_bits_combine_zeros(operation, result + scan.offset, scan.part.size);
+    for (u64 offset = 0, size; offset < kv_string_size(source); offset += size) {
+        size = afford_window(execution, offset, source->size);
+        if (size == 0)
+            return false;
+        kv_string_combine(source, offset, size, operation, result);
     }
-    return !scan.is_refused;
+    return true;
 }
 
 /* A source counts as padded with zeros. */

@@ -2,60 +2,77 @@
 #include "server/kv/types/kv_bits.h"
 
 #include <string.h>
+#if defined(__x86_64__)
+#include <immintrin.h>
+#endif
 
 #include "common/bytes.h"
 
 #define INLINED static inline __attribute__((always_inline))
 
-enum { WORDS = 32, BLOCK_SIZE = 8 * WORDS };
+enum { BLOCK_SIZE = KV_BITS_BLOCK_SIZE };
 
 /* ---- counting ---- */
 
-INLINED u64 count_ones(const u8 *data, size_t size)
+INLINED u64 count_ones(const struct kv_bit_blocks *blocks)
 {
     u64 ones = 0;
-    for (; size >= BLOCK_SIZE; data += BLOCK_SIZE, size -= BLOCK_SIZE) {
-        for (size_t i = 0; i < WORDS; i++) {
-            u64 word;
-            memcpy(&word, data + (8 * i), sizeof(word));
-            ones += (u64)__builtin_popcountll(word);
-        }
+    for (size_t block = 0; block < blocks->count; block++) {
+#pragma GCC unroll 8
+        for (size_t i = 0; i < BLOCK_SIZE; i += 8)
+            ones +=
+                (u64)__builtin_popcountll(load_u64(blocks->data + (block * blocks->stride) + i));
     }
-    for (; size >= 8; data += 8, size -= 8)
-        ones += (u64)__builtin_popcountll(load_u64(data));
-    for (size_t i = 0; i < size; i++)
-        ones += (u64)__builtin_popcount(data[i]);
     return ones;
 }
 
 #if defined(__x86_64__)
-__attribute__((target("popcnt"))) static u64 count_words(const u8 *data, size_t size)
+__attribute__((target("popcnt"))) static u64 count_words(const struct kv_bit_blocks *blocks)
 {
-    return count_ones(data, size);
+    return count_ones(blocks);
 }
 
-__attribute__((target("popcnt,avx512vpopcntdq"))) static u64 count_vectors(const u8 *data,
-                                                                           size_t size)
+/* The compiler would add up the lanes after each block. */
+__attribute__((target("avx512f,avx512vpopcntdq"))) static u64
+count_vectors(const struct kv_bit_blocks *blocks)
 {
-    return count_ones(data, size);
+    __m512i ones = _mm512_setzero_si512();
+    for (size_t block = 0; block < blocks->count; block++) {
+        const u8 *data = blocks->data + (block * blocks->stride);
+#pragma GCC unroll 4
+        for (size_t i = 0; i < BLOCK_SIZE; i += sizeof(ones))
+            ones = _mm512_add_epi64(ones, _mm512_popcnt_epi64(_mm512_loadu_si512(data + i)));
+    }
+    return (u64)_mm512_reduce_add_epi64(ones);
 }
 #endif
 
-u64 kv_bits_count(const u8 *data, size_t size)
+u64 kv_bits_count_blocks(const struct kv_bit_blocks *blocks)
 {
 #if defined(__x86_64__)
     if (__builtin_cpu_supports("avx512vpopcntdq"))
-        return count_vectors(data, size);
+        return count_vectors(blocks);
     if (__builtin_cpu_supports("popcnt"))
-        return count_words(data, size);
+        return count_words(blocks);
 #endif
-    return count_ones(data, size);
+    return count_ones(blocks);
+}
+
+u64 kv_bits_count(const u8 *data, size_t size)
+{
+    const struct kv_bit_blocks whole = {data, size / BLOCK_SIZE, BLOCK_SIZE};
+    u8 rest[BLOCK_SIZE] = {0};
+    memcpy(rest, data + (whole.count * BLOCK_SIZE), size % BLOCK_SIZE);
+    return kv_bits_count_blocks(&whole) +
+           kv_bits_count_blocks(&(const struct kv_bit_blocks){rest, 1, BLOCK_SIZE});
 }
 
 /* ---- combining ---- */
 
 INLINED u8 combine_byte(enum kv_bit_operation operation, u8 to, u8 from)
 {
+    if (operation == KV_BITS_COPY)
+        return from;
     if (operation == KV_BITS_NOT)
         return (u8)~from;
     if (operation == KV_BITS_AND)
@@ -63,57 +80,71 @@ INLINED u8 combine_byte(enum kv_bit_operation operation, u8 to, u8 from)
     return operation == KV_BITS_OR ? to | from : to ^ from;
 }
 
-INLINED void combine_with(enum kv_bit_operation operation, u8 *restrict to, const u8 *restrict from,
-                          size_t size)
+INLINED void combine_block(enum kv_bit_operation operation, u8 *restrict to,
+                           const u8 *restrict from)
 {
-    for (; size >= BLOCK_SIZE; to += BLOCK_SIZE, from += BLOCK_SIZE, size -= BLOCK_SIZE)
-        for (size_t i = 0; i < BLOCK_SIZE; i++)
-            to[i] = combine_byte(operation, to[i], from[i]);
-    for (size_t i = 0; i < size; i++)
+    for (size_t i = 0; i < BLOCK_SIZE; i++)
         to[i] = combine_byte(operation, to[i], from[i]);
 }
 
+INLINED void combine_with(enum kv_bit_operation operation, u8 *to, struct kv_bit_blocks from)
+{
+    for (size_t block = 0; block < from.count; block++)
+        combine_block(operation, to + (block * BLOCK_SIZE), from.data + (block * from.stride));
+}
+
 /* Each operation gets a loop of its own. */
-INLINED void combine(enum kv_bit_operation operation, u8 *restrict to, const u8 *restrict from,
-                     size_t size)
+INLINED void combine(enum kv_bit_operation operation, u8 *to, const struct kv_bit_blocks *from)
 {
     switch (operation) {
     case KV_BITS_AND:
-        combine_with(KV_BITS_AND, to, from, size);
+        combine_with(KV_BITS_AND, to, *from);
         break;
     case KV_BITS_OR:
-        combine_with(KV_BITS_OR, to, from, size);
+        combine_with(KV_BITS_OR, to, *from);
         break;
     case KV_BITS_XOR:
-        combine_with(KV_BITS_XOR, to, from, size);
+        combine_with(KV_BITS_XOR, to, *from);
         break;
     case KV_BITS_NOT:
-        combine_with(KV_BITS_NOT, to, from, size);
+        combine_with(KV_BITS_NOT, to, *from);
         break;
     case KV_BITS_COPY:
-        memcpy(to, from, size);
+        combine_with(KV_BITS_COPY, to, *from);
         break;
     }
 }
 
 #if defined(__x86_64__)
-__attribute__((target("avx2"))) static void combine_vectors(enum kv_bit_operation operation,
-                                                            u8 *restrict to,
-                                                            const u8 *restrict from, size_t size)
+__attribute__((target("avx2"))) static void combine_vectors(enum kv_bit_operation operation, u8 *to,
+                                                            const struct kv_bit_blocks *from)
 {
-    combine(operation, to, from, size);
+    combine(operation, to, from);
 }
 #endif
 
-void kv_bits_combine(enum kv_bit_operation operation, u8 *to, const u8 *from, size_t size)
+void kv_bits_combine_blocks(enum kv_bit_operation operation, u8 *to,
+                            const struct kv_bit_blocks *from)
 {
 #if defined(__x86_64__)
     if (__builtin_cpu_supports("avx2")) {
-        combine_vectors(operation, to, from, size);
+        combine_vectors(operation, to, from);
         return;
     }
 #endif
-    combine(operation, to, from, size);
+    combine(operation, to, from);
+}
+
+void kv_bits_combine(enum kv_bit_operation operation, u8 *to, const u8 *from, size_t size)
+{
+    if (operation == KV_BITS_COPY) {
+        memcpy(to, from, size);
+        return;
+    }
+    const struct kv_bit_blocks whole = {from, size / BLOCK_SIZE, BLOCK_SIZE};
+    kv_bits_combine_blocks(operation, to, &whole);
+    for (size_t i = whole.count * BLOCK_SIZE; i < size; i++)
+        to[i] = combine_byte(operation, to[i], from[i]);
 }
 
 void kv_bits_combine_zeros(enum kv_bit_operation operation, u8 *to, size_t size)

@@ -187,4 +187,9 @@ static inline void pack(const struct kv_tree *tree, const struct kv_entry *entry
     memcpy(at, &block, sizeof(block));
 }
 
+static inline const struct slot *read_slots(const struct kv_node *node)
+{
+    return (const struct slot *)(const void *)node->data;
+}
+
 #endif

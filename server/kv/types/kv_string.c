@@ -9,6 +9,11 @@ static struct kv_argument page_key(u64 number, u8 bytes[KV_PAGE_KEY_SIZE])
     return (struct kv_argument){bytes, KV_PAGE_KEY_SIZE};
 }
 
+static inline u64 page_offset(const u8 key[KV_PAGE_KEY_SIZE])
+{
+    return __builtin_bswap64(load_u64(key)) * KV_PAGE_SIZE;
+}
+
 static void read_one_page(const struct kv_tree *pages, u64 offset, u8 *to, u64 size)
 {
     u8 bytes[KV_PAGE_KEY_SIZE];
@@ -25,7 +30,7 @@ static void load_next_page(struct kv_string_reader *reader)
     if (!kv_cursor_next(&reader->pages, &page))
         return;
     reader->data = page.value.data;
-    reader->start = __builtin_bswap64(load_u64(page.key.data)) * KV_PAGE_SIZE;
+    reader->start = page_offset(page.key.data);
     reader->end = reader->start + KV_PAGE_SIZE;
 }
 
@@ -184,6 +189,99 @@ bool kv_string_fits(const struct execution *execution, u64 size)
     else
         kv_refuse(execution->kv, execution->answer, "%s", error);
     return false;
+}
+
+/* ---- bits ---- */
+
+_Static_assert((int)KV_PAGE_SIZE == (int)KV_BITS_BLOCK_SIZE, "a page is processed as one block");
+
+/* Visits the stored pages between two offsets, which are multiples of KV_PAGE_SIZE. */
+static void visit_pages(const struct kv_item *item, u64 offset, u64 end, kv_run_visitor visit,
+                        void *context)
+{
+    struct kv_forest uncounted = {0};
+    const struct kv_collection pages = kv_item_collection(item, &uncounted);
+    u64 ranks[2] = {0};
+    for (size_t i = 0; i < ARRAY_LENGTH(ranks); i++) {
+        u8 bytes[KV_PAGE_KEY_SIZE];
+        const struct kv_argument key = page_key((i == 0 ? offset : end) / KV_PAGE_SIZE, bytes);
+        (void)kv_tree_find(&pages.entries, &key, &ranks[i], NULL);
+    }
+    kv_tree_visit_runs(&pages.entries, ranks[0], ranks[1] - ranks[0], visit, context);
+}
+
+static void count_run(void *context, const u8 *keys, size_t count, size_t stride)
+{
+    const struct kv_bit_blocks pages = {keys + KV_PAGE_KEY_SIZE, count, stride};
+    *(u64 *)context += kv_bits_count_blocks(&pages);
+}
+
+static u64 count_in_one_page(const struct kv_item *item, u64 offset, u64 size)
+{
+    u8 bytes[KV_PAGE_SIZE];
+    if (size == 0)
+        return 0;
+    kv_string_read(item, offset, bytes, size);
+    return kv_bits_count(bytes, size);
+}
+
+u64 kv_string_count_bits(const struct kv_item *item, u64 offset, u64 size)
+{
+    if (!item->paged)
+        return kv_bits_count(kv_value_data(item) + offset, size);
+    u64 head = u64_min(size, (KV_PAGE_SIZE - (offset % KV_PAGE_SIZE)) % KV_PAGE_SIZE);
+    u64 tail = (size - head) % KV_PAGE_SIZE;
+    u64 end = offset + size - tail;
+    u64 ones = count_in_one_page(item, offset, head) + count_in_one_page(item, end, tail);
+    if (offset + head < end)
+        visit_pages(item, offset + head, end, count_run, &ones);
+    return ones;
+}
+
+struct combination {
+    enum kv_bit_operation operation;
+    u8 *result;
+    u64 offset; /* the bytes before it are done */
+};
+
+static void combine_zeros(struct combination *combination, u64 end)
+{
+    kv_bits_combine_zeros(combination->operation, combination->result + combination->offset,
+                          end - combination->offset);
+    combination->offset = end;
+}
+
+/* A run that has gaps is combined page by page. */
+static void combine_run(void *context, const u8 *keys, size_t count, size_t stride)
+{
+    struct combination *combination = context;
+    u64 span = page_offset(keys + ((count - 1) * stride)) + KV_PAGE_SIZE - page_offset(keys);
+    struct kv_bit_blocks pages = {NULL, span > count * KV_PAGE_SIZE ? 1 : count, stride};
+    for (const u8 *key = keys; count > 0; key += pages.count * stride, count -= pages.count) {
+        pages.data = key + KV_PAGE_KEY_SIZE;
+        if (page_offset(key) > combination->offset)
+            combine_zeros(combination, page_offset(key));
+        kv_bits_combine_blocks(combination->operation, combination->result + combination->offset,
+                               &pages);
+        combination->offset += pages.count * KV_PAGE_SIZE;
+    }
+}
+
+void kv_string_combine(const struct kv_item *item, u64 offset, u64 size,
+                       enum kv_bit_operation operation, u8 *result)
+{
+    if (!item->paged) {
+        kv_bits_combine(operation, result + offset, kv_value_data(item) + offset, size);
+        return;
+    }
+    u8 tail[KV_PAGE_SIZE];
+    u64 end = offset + size - (size % KV_PAGE_SIZE);
+    struct combination combination = {operation, result, offset};
+    ASSERT(offset % KV_PAGE_SIZE == 0);
+    visit_pages(item, offset, end, combine_run, &combination);
+    combine_zeros(&combination, end);
+    kv_string_read(item, end, tail, size % KV_PAGE_SIZE);
+    kv_bits_combine(operation, result + end, tail, size % KV_PAGE_SIZE);
 }
 
 /* ---- changing ---- */

@@ -15,6 +15,7 @@
 #define MAILRAFT_KV_STRING_H
 
 #include "server/kv/kv_execute.h"
+#include "server/kv/types/kv_bits.h"
 
 /* ---- reading ---- */
 
@@ -52,6 +53,12 @@ void kv_string_reader_open(struct kv_string_reader *reader, const struct kv_item
 /* Returns between 1 and `size_max` further bytes. */
 struct kv_string_part kv_string_reader_next(struct kv_string_reader *reader, u64 size_max);
 void kv_string_reader_copy(struct kv_string_reader *reader, u8 *to, u64 size);
+
+/* These two take a range that exists and is not empty. The first counts the bits that are set. */
+u64 kv_string_count_bits(const struct kv_item *item, u64 offset, u64 size);
+/* Combines the range into the same range of `result`. `offset` is a multiple of KV_PAGE_SIZE. */
+void kv_string_combine(const struct kv_item *item, u64 offset, u64 size,
+                       enum kv_bit_operation operation, u8 *result);
 
 /* Reserves the time to process so many bytes, charges it to a script, and reports progress. */
 bool kv_afford_bytes(const struct execution *execution, u64 bytes);

@@ -54,11 +54,6 @@ static struct slot *slots_of(struct kv_node *node)
     return (struct slot *)(void *)node->data;
 }
 
-static const struct slot *read_slots(const struct kv_node *node)
-{
-    return (const struct slot *)(const void *)node->data;
-}
-
 static u32 width_of(const struct kv_node *node)
 {
     return node->size / (u32)sizeof(struct slot);

@@ -92,4 +92,13 @@ struct kv_cursor {
 void kv_cursor_open(struct kv_cursor *cursor, const struct kv_tree *tree, u64 rank, bool backward);
 bool kv_cursor_next(struct kv_cursor *cursor, struct kv_entry *entry);
 
+/* Receives one or more neighbouring entries. Each key is followed by its value, and the next key
+ * begins `stride` bytes after it. */
+typedef void (*kv_run_visitor)(void *context, const u8 *keys, size_t count, size_t stride);
+
+/* Visits a range of ranks in order, faster than a cursor. Only for the pages of a string, whose
+ * entries all have one size. Not counted as work. */
+void kv_tree_visit_runs(const struct kv_tree *tree, u64 first, u64 count, kv_run_visitor visit,
+                        void *context);
+
 #endif

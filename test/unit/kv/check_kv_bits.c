@@ -128,6 +128,47 @@ START_TEST(bitop__agrees_with_a_loop_over_the_bytes)
 }
 END_TEST
 
+/* The charges are those of the released levels. */
+static void assert_charged(struct machine *machine, const char *line, u64 reply, u64 budget,
+                           u64 work)
+{
+    (void)machine->ops->work(machine);
+    u64 before = kv_of(machine)->forest.work;
+    ck_assert_int_eq(number_of(run(machine, line)), (i64)reply);
+    ck_assert_uint_eq(kv_of(machine)->budget.work, budget);
+    ck_assert_uint_eq(kv_of(machine)->forest.work - before, work);
+}
+
+START_TEST(bitcount_and_bitop__cover_a_tall_tree_with_gaps)
+{
+    static u8 bytes[(2 * KV_PROGRESS_WORK) + 1001], inverse[sizeof(bytes)];
+    struct machine *machine = kv_create();
+    struct rng rng;
+    u64 ones = 1;
+    rng_init(&rng, 3);
+    for (size_t i = 1, keeps = 0; i < sizeof(bytes); i++) {
+        if (i % KV_PAGE_SIZE == 0)
+            keeps = below(&rng, 8);
+        bytes[i] = keeps != 0 ? (u8)below(&rng, 256) : 0;
+        ones += (u64)__builtin_popcount(bytes[i]);
+    }
+    set(machine, "a", bytes, sizeof(bytes));
+    (void)run(machine, "setbit a 7 1");
+    ck_assert(item_of(machine, "a")->paged);
+    bytes[0] = 1;
+    for (size_t i = 0; i < sizeof(bytes); i++)
+        inverse[i] = (u8)~bytes[i];
+    assert_charged(machine, "bitcount a", ones, 525792, 525289);
+    assert_charged(machine, "bitcount a 1 -1", ones - 1, 526816, 525288);
+    assert_charged(machine, "bitop not b a", sizeof(bytes), 1052096, 1050578);
+    ck_assert(
+        kv_string_equals(item_of(machine, "b"), &(struct kv_argument){inverse, sizeof(bytes)}));
+    assert_charged(machine, "bitop and c a a", sizeof(bytes), 1577888, 1575867);
+    ck_assert(kv_string_equals(item_of(machine, "c"), &(struct kv_argument){bytes, sizeof(bytes)}));
+    machine->ops->destroy(machine);
+}
+END_TEST
+
 START_TEST(rename__takes_over_the_hash_of_a_large_value)
 {
     static u8 value[100000] = {1, 2, 3};
