@@ -174,6 +174,41 @@ class Faults(operated_hosts.Operated):
                              "ProxyCommand sh -c 'sleep 12; exec ssh -W %h:%p %h'\n")
         self.admin(APPLY + " --dry-run --ssh '-F /root/slow'")
 
+    def test_a_restore_on_the_previous_release_and_back_to_it(self):
+        self.prepare(1, MONITOR, release="previous/mailraft")
+        self.hosts[1].copy(package("previous/mailraft"), "/root/old.deb")
+        shell(self.workstation, "raftctl deploy create prod 10.0.0.1 --archiver 10.0.0.11")
+        self.admin(APPLY)
+        shell(self.hosts[MONITOR], "systemctl stop mailraft-archiver")
+        self.assertEqual(self.redis(1, "acl setuser leaver on '>secret'"), "OK")
+        self.assertEqual(self.redis(1, "set color red"), "OK")
+        self.assertIn("its log continues the archive", self.admin(RESTORE))
+        self.assertEqual(self.redis(1, "get color"), "red")
+
+        self.admin(APPLY + " ../mailraft_first.deb --yes; raftctl upgrade")
+        self.assertEqual((self.redis(1, "set color blue"), self.redis(1, "acl deluser leaver")), ("OK", "1"))
+        self.assertEqual(self.redis(1, "acl setuser joiner on '>secret' +get"), "OK")
+        self.admin(APPLY + "; ssh 10.0.0.11 'cat /var/lib/mailraft-archiver/before-*.snap' >../before.snap")
+        shell(self.hosts[1], "systemctl stop mailraft@1; dpkg --install old.deb")
+        print(self.admin(RESTORE + " ../before.snap <<<yes"))
+        self.assertEqual(self.redis(1, "get color"), "red")
+        self.assertEqual([self.logs_in(user, "secret") for user in ("leaver", "joiner")], [False, True])
+
+    def test_a_restore_is_finished_without_its_file_and_despite_force(self):
+        self.install(1)
+        self.admin("raftctl backup ../old.snap")
+        self.assertEqual(self.status(RESTORE + " /root/typo.snap"), 66)
+        drop_in = "/etc/systemd/system/mailraft@1.service.d"
+        shell(self.hosts[1], f"mkdir {drop_in}")
+        self.hosts[1].put(drop_in + "/fail.conf", "[Service]\nRestart=no\nExecStartPre=/bin/false\n")
+        self.refused(RESTORE + " ../old.snap --force", "the restore is unfinished")
+        self.refused(APPLY, "Finish it with: raftctl deploy restore . /root/old.snap")
+        shell(self.hosts[1], f"rm -r {drop_in}; systemctl daemon-reload; systemctl start mailraft@1")
+        self.admin("rm ../old.snap; raftctl status --wait=60s")
+        self.assertEqual(self.redis(1, "set late yes"), "OK")
+        self.assertIn("Resuming", self.admin(RESTORE + " /root/old.snap --force </dev/null"))
+        self.assertEqual(self.redis(1, "get late"), "yes")
+
     def test_a_directory_of_0_5_0(self):
         self.prepare(*SERVERS, BALANCER, MONITOR, release="0.5.0/mailraft")
         self.workstation.copy(package("0.5.0/mailraft"), "/root/old.deb")

@@ -5,6 +5,7 @@
 
 #include "test/unit/deploy/model.h"
 #include "test/unit/support/unit.h"
+#include "tools/raftctl/deploy/restoration_plan.h"
 
 static struct model model;
 static struct directory directory;
@@ -99,6 +100,7 @@ static struct invocation begin(enum operation operation)
         directory.mistake = operation == REFUSED ? REFUSED_SETTING : FULL_SETTING;
     if (operation > RESTORE_NEWEST)
         command.intent.source = operation == RESTORE_POINT ? SOURCE_POINT : SOURCE_FILE;
+    model.condemned = model.incarnations;
     model_revise(&model, &directory);
     return command;
 }
@@ -124,7 +126,7 @@ static void converge(struct invocation command)
     abandon.intent.abandons = check.intent.dry_run = command.answers_yes = true;
     command.fault = FAULT_NONE;
     command.left_out = 0;
-    command.intent.retires_password = false;
+    command.intent.retires_password = command.intent.force = false;
     directory.mistake = NULL;
     model_revise(&model, &directory);
     for (u32 host = 1; host < HOST_COUNT; host++) {
@@ -134,7 +136,7 @@ static void converge(struct invocation command)
     write_some();
     memcpy(check.intent.version, command.intent.version, PACKAGE_VERSION_SIZE);
     struct invocation next = command.intent.restores ? apply : command;
-    for (u32 round = 0; round < 4 && !succeeds(next); round++) {
+    for (u32 round = 0; round < 8 && !succeeds(next); round++) {
         if (strstr(error.text, "Finish it") != NULL)
             (void)succeeds(command);
         else if (strstr(error.text, "Abandon it") != NULL)
@@ -216,6 +218,7 @@ static void live_through(u64 seed)
         enum operation operation = (enum operation)rng_range(&model.rng, 0, OPERATION_COUNT + 2);
         struct invocation command = begin(operation < OPERATION_COUNT ? operation : RESTORE_NEWEST);
         command.intent.keeps_users = command.intent.restores && rng_chance(&model.rng, 1, 5);
+        command.intent.force = command.intent.restores && rng_chance(&model.rng, 1, 5);
         for (u32 attempt = 0; attempt < 3; attempt++) {
             disturb(&command);
             if (succeeds(command))
@@ -251,6 +254,21 @@ START_TEST(apply__puts_back_a_setting_that_stops_writes)
                                       directory.mistake));
         finish(1);
     }
+}
+END_TEST
+
+START_TEST(apply__puts_back_the_other_hosts_if_one_fails)
+{
+    deploy(1, 3);
+    struct invocation command = begin(RELOAD);
+    command.fault = FAULT_EXIT;
+    command.only_at = STEP_CHECK_HEALTH;
+    command.fault_at = 3 + 2; /* that of server 2, after the three before the change */
+    ck_assert(!succeeds(command));
+    for (u32 id = 1; id <= 3; id++)
+        ck_assert_ptr_nonnull(
+            strstr(text_of(model_file(&model.hosts[id].files, CONFIG_PATH)), "slowlog-max-len 0"));
+    finish(1);
 }
 END_TEST
 
@@ -379,6 +397,129 @@ START_TEST(restore__asks_again_if_the_old_cluster_has_run_since)
     model_settle(&model);
     ck_assert(model_accepts_writes(&model));
     finish(1);
+}
+END_TEST
+
+START_TEST(restore__a_repeat_with_force_finishes_it)
+{
+    deploy(1, 3);
+    model.hosts[ARCHIVER_HOST].is_active = false;
+    write_some();
+    struct invocation command = begin(RESTORE_NEWEST);
+    command.intent.force = true;
+    command.fault = FAULT_KILL_BEFORE;
+    command.only_at = STEP_REPLACE;
+    command.fault_at = 4; /* that of the archive, which lacks writes */
+    ck_assert(!succeeds(command));
+    command.fault = FAULT_NONE;
+    ck_assert(succeeds(command));
+    ck_assert_uint_eq(model.hosts[model_leader(&model, 0)].data.writes, model.acknowledged);
+    finish(1);
+}
+END_TEST
+
+START_TEST(restore__keeps_the_users_if_the_archiver_has_missed_a_restore)
+{
+    for (u32 serves = 0; serves <= 1; serves++) {
+        deploy(1, 3);
+        struct invocation command = begin(RESTORE_FILE);
+        command.left_out = 1U << ARCHIVER_HOST;
+        model_power(&model, ARCHIVER_HOST, false);
+        ck_assert(succeeds(command));
+        model_power(&model, ARCHIVER_HOST, true);
+        u32 leader = model_leader(&model, 0);
+        u32 users = model.users = ++model.hosts[leader].data.users;
+        model_commit(&model, leader);
+        for (u32 id = 1; id <= 3; id++)
+            model.hosts[id].is_active = serves;
+        command = begin(RESTORE_NEWEST);
+        command.answers_yes = true;
+        ck_assert(succeeds(command));
+        ck_assert_uint_ge(model.hosts[model_leader(&model, 0)].data.users, users);
+        finish(1);
+    }
+}
+END_TEST
+
+START_TEST(restore__is_not_advised_again_when_a_fenced_host_returns)
+{
+    deploy(1, 3);
+    struct invocation command = begin(RESTORE_FILE);
+    command.fault = FAULT_KILL_AFTER;
+    command.only_at = STEP_MARK;
+    command.fault_at = 3;
+    ck_assert(!succeeds(command));
+    model_power(&model, 3, false);
+    command.fault = FAULT_NONE;
+    command.left_out = 1U << 3U;
+    ck_assert(succeeds(command));
+    model_power(&model, 3, true);
+    ck_assert(!succeeds(apply) && has_printed("--abandon") && !has_printed("begin it again"));
+    converge(apply);
+    finish(1);
+}
+END_TEST
+
+START_TEST(restore__says_if_it_cannot_find_the_newest_users)
+{
+    for (u32 has_archive = 0; has_archive <= 1; has_archive++) {
+        deploy(1, 3);
+        for (u32 id = 1; id <= 3; id++)
+            model.hosts[id].is_active = model.hosts[id].data.exists = false;
+        model.hosts[ARCHIVER_HOST].is_active = false;
+        model.hosts[ARCHIVER_HOST].data.exists = has_archive;
+        model.hosts[ARCHIVER_HOST].data.is_corrupt = has_archive;
+        model.users = 0;
+        ck_assert_int_eq(succeeds(begin(RESTORE_FILE)), !has_archive);
+        ck_assert(has_printed(has_archive ? "archive cannot be read" : "no server or archive has"));
+        ck_assert_uint_eq(model.question_count, has_archive);
+        finish(1);
+    }
+}
+END_TEST
+
+/* The model's logs have one term. The state here ends with entry 10 of term 2, of three voters. */
+START_TEST(restore__orders_logs_by_term_and_then_by_index)
+{
+    static const struct {
+        struct entry_id last; /* of servers 1 and 2 */
+        u64 term_at;
+        bool is_complete;
+        bool is_source;
+        bool contradicts;
+        bool may_lose;
+    } cases[] = {
+        {{.term = 2, .index = 10}, 2, true, false, false, false},
+        {{.term = 2, .index = 10}, 2, false, false, false, true},
+        {{.term = 1, .index = 12}, 1, true, false, false, false}, /* never committed */
+        {{.term = 2, .index = 11}, 2, true, true, false, true},
+        {{.term = 3, .index = 99}, 0, true, true, false, true}, /* compacted */
+        {{.term = 3, .index = 11}, 3, true, true, true, true},
+        {{.term = 3, .index = 9}, 0, true, true, true, true},
+    };
+    static struct survey survey;
+    static struct saved_state state = {.exists = true, .head.last = {.term = 2, .index = 10}};
+    state.head.configuration = (struct configuration){
+        .incarnation = 7, .count = 3, .voters = 7, .members = {{.id = 1}, {.id = 2}, {.id = 3}}};
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
+        const bool was_tried[TASKS_MAX] = {0};
+        const struct log_end log = {.is_read = true,
+                                    .is_complete = cases[i].is_complete,
+                                    .incarnation = 7,
+                                    .last = cases[i].last,
+                                    .term_at = cases[i].term_at};
+        struct buffer losses = {0};
+        for (server_id id = 1; id <= 2; id++)
+            survey_add_server(&survey, id, &(struct host){0}, STANDING_CURRENT)->log = log;
+        losses_describe(&survey, &state, HARM_DOWNTIME, &losses);
+        ck_assert_msg((losses_next_source(&survey, &state, 7, was_tried) != NULL) ==
+                              cases[i].is_source &&
+                          losses_log_contradicts(&log, &state.head) == cases[i].contradicts &&
+                          (losses.size > 0) == cases[i].may_lose,
+                      "case %zu", i);
+        buffer_deinit(&losses);
+        survey_deinit(&survey);
+    }
 }
 END_TEST
 

@@ -18,6 +18,7 @@ struct process {
     u32 step_count;
     bool is_dead;
     bool is_cut[HOST_COUNT];
+    u32 exited; /* the host whose service a fault has ended; 0: none */
     bool has_announced;
     enum harm harm;
     bool is_excused; /* a host has failed since the last permission */
@@ -187,10 +188,17 @@ static enum error_code take_state(struct process *process, const struct model_da
                                   enum slot slot, struct error *error)
 {
     if (!data->exists || data->is_corrupt)
-        return error_set(error, ERROR_CORRUPT, "there is no intact state");
+        return error_set(error, data->exists ? ERROR_CORRUPT : ERROR_MISSING,
+                         "there is no intact state");
     process->states[slot] = *data;
     describe_state(data, &process->run.survey.states[slot]);
     return ERROR_NONE;
+}
+
+static void forgive_users(struct model *model)
+{
+    model->users = 0;
+    model->forgives_users = true;
 }
 
 /* This is when a confirmed loss happens. */
@@ -211,7 +219,7 @@ static void choose_incoming(struct process *process, const struct step *step, u3
     if (process->harm != HARM_DOWNTIME)
         model->forgiven |= process->harm == HARM_LATER_WRITES ? ~incoming->writes : ~reachable;
     if (process->command->intent.keeps_users || process->harm == HARM_MISSING_WRITES)
-        model->users = 0;
+        forgive_users(model);
 }
 
 static void check_stop(struct process *process, const struct step *step, u32 host)
@@ -310,6 +318,14 @@ static enum error_code view(struct process *process, bool waits, struct error *e
     return ERROR_NONE;
 }
 
+static void set_users(const struct buffer *lines, struct model_data *data)
+{
+    for (struct setting setting = {0}; setting_next(lines, &setting);)
+        data->user_lines[setting.line.words[1][0] - 'a'] =
+            (u32)strtoul(setting.line.words[3] + strlen(">secret"), NULL, 10);
+    data->users++;
+}
+
 static enum error_code change_cluster(struct process *process, const struct step *step,
                                       struct error *error)
 {
@@ -324,8 +340,10 @@ static enum error_code change_cluster(struct process *process, const struct step
         data->passwords = password | (step->kind == STEP_ADD_PASSWORD ? data->passwords : 0);
         process->run.survey.cluster.lacks_password = false;
     }
-    if (step->kind == STEP_SET_USERS)
-        model->users = ++data->users;
+    if (step->kind == STEP_SET_USERS) {
+        set_users(step->text, data);
+        model->users = data->users;
+    }
     if (step->kind == STEP_REMOVE_MEMBER) {
         u32 before = data->members;
         u32 joins = step->server != SERVER_NONE ? 1U << step->server : 0;
@@ -396,7 +414,7 @@ static enum error_code ask(struct process *process, const struct step *step, str
         return error_set(error, ERROR_USAGE, "not confirmed");
     if (strcmp(text_of(step->text), "Restore anyway?") == 0) {
         model->forgiven = UINT64_MAX;
-        model->users = 0;
+        forgive_users(model);
     }
     process->has_announced = true;
     process->harm = step->harm;
@@ -424,8 +442,11 @@ static enum error_code take_effect(struct process *process, const struct step *s
     if (kind == STEP_OPEN_FILE)
         return take_state(process, &process->model->backup, SLOT_RESTORED, error);
     if (kind == STEP_WRITE_USERS) {
-        process->states[SLOT_RESTORED].users = process->states[step->slot].users;
-        process->states[SLOT_RESTORED].passwords = 1U << process->command->directory->password;
+        struct model_data *restored = &process->states[SLOT_RESTORED];
+        const struct model_data *chosen = &process->states[step->slot];
+        restored->users = chosen->users;
+        memmove(restored->user_lines, chosen->user_lines, sizeof(restored->user_lines));
+        restored->passwords = 1U << process->command->directory->password;
     }
     change_directory(process, step, task);
     return ERROR_NONE;
@@ -468,6 +489,11 @@ static void strike_before(struct process *process, enum fault fault, u32 host)
         cut(process, host);
     if (fault == FAULT_FULL_DISK)
         model->hosts[host].is_full = true;
+    if (fault == FAULT_EXIT) {
+        model->hosts[host].is_active = false;
+        process->exited = host;
+        process->is_excused = true;
+    }
     if (fault == FAULT_COLLEAGUE)
         run_colleague(process);
     if (fault == FAULT_POWER) {
@@ -545,12 +571,18 @@ static void check_success(const struct process *process)
     const struct model_data *data = &model->hosts[model_leader(model, 0)].data;
     FOR_TASKS (task, &process->run.survey) {
         if (task->standing == STANDING_CURRENT && !model->is_off[host_of(task)] &&
+            host_of(task) != process->exited &&
             (process->command->left_out & 1U << host_of(task)) == 0)
             check_host(process, task);
     }
     if (data->exists &&
         (data->members != directory->members || (data->passwords & 1U << directory->password) == 0))
         model_violate(model, "status 0, but the cluster has other members or passwords");
+    if (data->exists && !model->forgives_users &&
+        memcmp(data->user_lines, directory->user_lines, sizeof(data->user_lines)) != 0)
+        model_violate(model, "status 0, but a user does not follow its line");
+    if (data->exists && process->command->intent.restores && data->incarnation <= model->condemned)
+        model_violate(model, "status 0, but the restore has not replaced the cluster");
 }
 
 static ssize_t keep_output(void *context, const char *text, size_t size)

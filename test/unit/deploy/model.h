@@ -5,7 +5,8 @@
  *
  *   1. No acknowledged write or change of users is gone, beyond what was confirmed.
  *   2. No run has stopped a majority, unless it announced that.
- *   3. After status 0, every host that was not skipped or fenced has the directory's state. */
+ *   3. After status 0, every host that was not skipped or fenced has the directory's state, the
+ *      users follow their lines, and a restore has replaced the cluster. */
 #ifndef MAILRAFT_TEST_UNIT_DEPLOY_MODEL_H
 #define MAILRAFT_TEST_UNIT_DEPLOY_MODEL_H
 
@@ -42,6 +43,7 @@ enum fault {
     FAULT_CUT_AFTER,
     FAULT_POWER, /* a host goes off, and stays so */
     FAULT_FULL_DISK,
+    FAULT_EXIT,      /* the service on the step's host exits, and stays down */
     FAULT_COLLEAGUE, /* the same command runs from another copy, and is killed */
     FAULT_COUNT
 };
@@ -64,9 +66,11 @@ struct model {
     const void *holders[HOST_COUNT]; /* of the locks */
     struct model_data backup;        /* the file that can be restored */
     u64 incarnations;
+    u64 condemned; /* a restore must replace the clusters up to this one */
     u64 acknowledged;
     u64 forgiven;
-    u32 users; /* the least that a serving cluster may have */
+    u32 users;           /* the least that a serving cluster may have */
+    bool forgives_users; /* a confirmed restore may have undone a user line */
     u32 revision_count;
     u32 stamps;
     u32 step_count;       /* of the last command */

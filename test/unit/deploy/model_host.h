@@ -24,11 +24,12 @@ struct model_data {
     bool is_corrupt;
     u64 incarnation; /* 0: blank */
     u64 index;
-    u64 writes;    /* a bit for each write of the client */
-    u32 members;   /* a bit for each server ID */
-    u32 joined;    /* the members whose data directory the log records */
-    u32 passwords; /* a bit for each that the user default has */
-    u32 users;     /* counts the changes of users */
+    u64 writes;        /* a bit for each write of the client */
+    u32 members;       /* a bit for each server ID */
+    u32 joined;        /* the members whose data directory the log records */
+    u32 passwords;     /* a bit for each that the user default has */
+    u32 users;         /* counts the changes of users */
+    u32 user_lines[2]; /* as in a directory: those that the users follow */
 };
 
 struct model_host {

@@ -82,6 +82,22 @@ const struct task *journal_in_force(const struct survey *survey)
     return NULL;
 }
 
+static bool is_affected(const struct task *task)
+{
+    return task->has_record[RECORD_JOURNAL] || task->unit.is_marked;
+}
+
+static bool majority_runs_unaffected(const struct survey *survey)
+{
+    u32 servers = 0;
+    u32 running = 0;
+    FOR_TASKS (task, survey) {
+        servers += task_is_member(task);
+        running += task_is_server(task) && task->unit.is_active && !is_affected(task);
+    }
+    return 2 * running > servers;
+}
+
 enum error_code journal_refuse_apply(const struct survey *survey, struct error *error)
 {
     const struct task *holder = journal_in_force(survey);
@@ -89,12 +105,18 @@ enum error_code journal_refuse_apply(const struct survey *survey, struct error *
         return error_set(error, ERROR_BUSY, "a restore is unfinished. Finish it with: %.600s",
                          journal_of(holder).command);
     FOR_TASKS (task, survey) {
-        if (task_is_server(task) && (task->has_record[RECORD_JOURNAL] || task->unit.is_marked))
-            return error_set(
-                error, ERROR_BUSY,
-                "a restore is unfinished on %s. Abandon it with raftctl deploy restore "
-                ". --abandon, or begin it again with: %.400s",
-                task->node.host.text, journal_of(task).command);
+        if (!task_is_server(task) || !is_affected(task))
+            continue;
+        /* The restore may have been completed while this host was fenced. */
+        if (majority_runs_unaffected(survey))
+            return error_set(error, ERROR_BUSY,
+                             "%s has a restore's record, but the cluster runs without it. Abandon "
+                             "it there, which changes no data: raftctl deploy restore . --abandon",
+                             task->node.host.text);
+        return error_set(error, ERROR_BUSY,
+                         "a restore is unfinished on %s. Abandon it with raftctl deploy restore "
+                         ". --abandon, or begin it again with: %.400s",
+                         task->node.host.text, journal_of(task).command);
     }
     return ERROR_NONE;
 }

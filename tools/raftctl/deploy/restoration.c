@@ -300,12 +300,14 @@ static enum error_code fetch_users(struct run *run, struct buffer *causes, struc
     struct saved_state *newest = &survey->states[SLOT_NEWEST];
     const struct task *archiver = survey_archiver(survey);
     u64 incarnation = losses_common_incarnation(survey);
+    struct error unread = {0};
     if (take_from_servers(run, SLOT_NEWEST, incarnation, error) != ERROR_NONE)
         return error->code;
     losses_describe(survey, newest, HARM_DOWNTIME, causes);
     if (causes->size > 0 && archiver != NULL) {
         if (export(run, archiver, SLOT_NEWEST, error) != ERROR_NONE && !run_holds_hosts(run))
             return error->code;
+        unread = *error;
         error_clear(error);
         newest->exists &= incarnation == 0 || newest->head.configuration.incarnation == incarnation;
         if (take_from_servers(run, SLOT_NEWEST, incarnation, error) != ERROR_NONE)
@@ -313,6 +315,8 @@ static enum error_code fetch_users(struct run *run, struct buffer *causes, struc
     }
     buffer_clear(causes);
     losses_describe(survey, newest, HARM_MISSING_WRITES, causes);
+    if (unread.code != ERROR_NONE && unread.code != ERROR_MISSING)
+        buffer_append_format(causes, "  The archive cannot be read: %s\n", unread.text);
     return ERROR_NONE;
 }
 
@@ -330,10 +334,16 @@ static enum error_code choose_users(struct run *run, enum slot *slot, struct err
 {
     const struct saved_state *states = run->survey.states;
     struct buffer causes = {0};
+    FOR_TASKS (task, &run->survey) /* that was read for another state's last entry */
+        task->log.term_at = 0;
     enum error_code code = fetch_users(run, &causes, error);
-    if (code == ERROR_NONE)
-        code = ask_again(run, "users may get back passwords and rights that were withdrawn",
-                         &causes, error);
+    if (code == ERROR_NONE &&
+        ask_again(run, "users may get back passwords and rights that were withdrawn", &causes,
+                  error) != ERROR_NONE)
+        code = error_add(error, "to accept the users of that state, give --keep-users backup");
+    if (code == ERROR_NONE && !states[SLOT_NEWEST].exists)
+        run_print(run, "Warning: no server or archive has a later state, so the users get the "
+                       "passwords and rights of the restored one.\n");
     buffer_deinit(&causes);
     if (has_later_users(&states[SLOT_NEWEST], &states[SLOT_RESTORED]))
         *slot = SLOT_NEWEST;
@@ -523,7 +533,7 @@ static enum error_code resume(struct run *run, const struct journal *journal, st
         (void)!take_steps(run, &restarts, NULL, &ignored);
     steps_deinit(&restarts);
     if (code != ERROR_NONE || replace(run, journal, error) != ERROR_NONE)
-        return error_add(error, UNFINISHED);
+        return error_add(error, UNFINISHED ", or begin again with --force");
     return converge(run, error);
 }
 
@@ -544,6 +554,24 @@ static enum error_code abandon_as_asked(struct run *run, struct error *error)
     return ERROR_NONE;
 }
 
+static bool is_repeat(const struct survey *survey, const struct task *holder)
+{
+    const struct journal journal = journal_of(holder);
+    return strncmp(journal.command, survey->intent.command, sizeof(journal.command) - 1) == 0;
+}
+
+/* A repeat of an interrupted command may still have its --force, so that alone does not suffice. */
+static bool begins_again(struct run *run, const struct task *holder)
+{
+    struct error declined;
+    if (!run->survey.intent.force || !is_repeat(&run->survey, holder))
+        return run->survey.intent.force;
+    run_print(run, "Warning: this restore is unfinished, and has moved data. Beginning again can "
+                   "lose writes that finishing it keeps.\n");
+    return run_ask(run, HARM_DOWNTIME, false, "Begin again, instead of finishing it?", &declined) ==
+           ERROR_NONE;
+}
+
 enum error_code restoration_run(struct run *run, struct error *error)
 {
     const struct intent *intent = &run->survey.intent;
@@ -551,16 +579,15 @@ enum error_code restoration_run(struct run *run, struct error *error)
     error_clear(error);
     if (reach_hosts(run, &tried, error) != ERROR_NONE || check_targets(run, error) != ERROR_NONE)
         return error->code;
-    const struct task *holder = intent->force ? NULL : journal_in_force(&run->survey);
-    if (holder == NULL && !intent->abandons)
+    const struct task *holder = journal_in_force(&run->survey);
+    if (!intent->abandons && (holder == NULL || begins_again(run, holder)))
         return begin(run, &tried, error);
     if (reach_former(run, false, &tried, error) != ERROR_NONE)
         return error->code;
     if (holder == NULL)
         return abandon_as_asked(run, error);
     const struct journal journal = journal_of(holder);
-    if (intent->abandons ||
-        strncmp(journal.command, intent->command, sizeof(journal.command) - 1) != 0)
+    if (intent->abandons || !is_repeat(&run->survey, holder))
         return error_set(error, ERROR_BUSY,
                          "a restore is unfinished, and has moved data. Finish it with: %.500s. To "
                          "restore another state instead, add --force",

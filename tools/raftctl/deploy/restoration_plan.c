@@ -69,10 +69,18 @@ enum harm restoration_promise(const struct survey *survey)
     return 2 * reachable > voters ? HARM_DOWNTIME : HARM_MISSING_WRITES;
 }
 
+/* The archive's newest state is an earlier one if its archiver has missed a restore. */
+static bool is_earlier_state(const struct survey *survey)
+{
+    u64 incarnation = losses_common_incarnation(survey);
+    return survey->intent.source != SOURCE_NEWEST || serves_another_cluster(survey) ||
+           (incarnation != 0 &&
+            incarnation != survey->states[SLOT_RESTORED].head.configuration.incarnation);
+}
+
 bool restoration_takes_users(const struct survey *survey)
 {
-    return survey->intent.source != SOURCE_NEWEST && !survey->intent.keeps_users &&
-           is_own_state(survey);
+    return is_earlier_state(survey) && !survey->intent.keeps_users && is_own_state(survey);
 }
 
 /* A member that was a learner, or that was to become one, must not gain a vote. */
@@ -152,7 +160,7 @@ void restoration_describe(const struct survey *survey, u64 now_ms, struct buffer
         buffer_append_string(to, "The users stay as in the cluster's newest state, if a server or "
                                  "the archive has one. For the earlier users, add --keep-users "
                                  "backup.\n");
-    else if (intent->source != SOURCE_NEWEST)
+    else if (is_earlier_state(survey))
         buffer_append_string(to, "The users get the passwords and rights of that state.\n");
     if (!intent->has_age)
         buffer_append_string(to, "TTLs and sessions are shortened by the state's age. To resume "

@@ -1,5 +1,6 @@
 /* restore_options.c - the command line of raftctl deploy restore. */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -33,7 +34,10 @@ static const struct argp_option option_table[] = {
 void restore_set_file(struct restore_options *options, const char *path, struct argp_state *state)
 {
     struct stat status;
-    if (realpath(path, options->file) == NULL || stat(options->file, &status) != 0)
+    /* An unfinished restore names its file by such a path, but can be finished without the file. */
+    if (path[0] == '/' && stat(path, &status) != 0 && errno == ENOENT)
+        (void)snprintf(options->file, sizeof(options->file), "%s", path);
+    else if (realpath(path, options->file) == NULL || stat(options->file, &status) != 0)
         argp_failure(state, EX_NOINPUT, errno, "%s", path);
     else if (!S_ISREG(status.st_mode))
         argp_error(state,

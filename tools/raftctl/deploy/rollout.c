@@ -197,18 +197,24 @@ static enum error_code undo(struct run *run, struct step step, struct error *err
     return ERROR_NONE;
 }
 
+/* After a failure, the other servers still get their files back, but none of them stops. */
 static bool put_back(struct rollout *rollout)
 {
     struct error failure;
+    bool is_complete = true;
     run_print(rollout->run,
               "That check passed before this run. Putting the previous files back:\n");
     for (const struct change *change = rollout->last; change != NULL; change = change->earlier) {
-        if (undo(rollout->run, change->step, &failure) != ERROR_NONE) {
+        struct step step = change->step;
+        step.restarts &= is_complete;
+        if (!is_complete && (step.kind != STEP_REVERT || !run_holds_hosts(rollout->run)))
+            continue;
+        if (undo(rollout->run, step, &failure) != ERROR_NONE) {
             (void)fprintf(rollout->run->complaints, "%s\n", failure.text);
-            return false;
+            is_complete = false;
         }
     }
-    return true;
+    return is_complete;
 }
 
 static void print_hosts(const struct run *run)
