@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from cluster import wait_until
-from live_page import Chromium, Visit
+from live_page import CUT_OFF, Chromium, Visit
 from live_session import Session
 from mailraft.harness import browser
 
@@ -123,6 +123,13 @@ class AtRandom(Tabs):
             self.assertEqual(self.value("where.lesson?.link ?? null"), lesson, f"{key} has left the lesson")
         return key
 
+    def assert_the_chosen_server_still_obeys(self):
+        """An action that the simulator records but ignores changes the address and the story too."""
+        was_up = self.value("document.activeElement.blur(), isUp(chosenServer())")
+        self.key("k" if was_up else "r")
+        is_up, note = self.value("[isUp(chosenServer()), by('note').textContent]")
+        self.assertTrue(note or is_up != was_up, "the server has ignored an action")
+
     def press_at_random(self, seed, size, actions):
         dice = random.Random(seed)
         self.visit("tour=basics", size)
@@ -131,6 +138,7 @@ class AtRandom(Tabs):
             for number in range(actions):
                 if number == actions // 2 and self.value("isGuided()"):
                     self.value("by('toggle-free').click()")
+                self.value("isGuided() && await showFrames(1)")  # a step that has not moved yet cannot be replayed
                 before = self.value(f"document.activeElement.blur(), [{OUTSIDE}, {SCREEN}]")
                 done = self.act(dice)
                 *after, note = self.value(f"[{OUTSIDE}, {SCREEN}, by('note').textContent]")
@@ -140,6 +148,7 @@ class AtRandom(Tabs):
                 if dice.random() < 0.15 or number == actions - 1:
                     self.value("document.querySelector(':popover-open')?.hidePopover()")
                     self.assert_address_repeats_the_screen()
+            self.assert_the_chosen_server_still_obeys()
 
     def test_a_short_visit(self):
         self.press_at_random(1, (1366, 768), 12)
@@ -160,6 +169,7 @@ class Faults(Tabs):
         self.keys_and_clicks_stay_in_the_lesson()
         self.back_returns_to_what_was_left()
         self.only_a_run_that_proves_something_grades_a_guess()
+        self.the_table_fits_beside_the_ring()
         self.the_code_is_readable()
 
     def keys_and_clicks_stay_in_the_lesson(self):
@@ -197,6 +207,12 @@ class Faults(Tabs):
             self.click("#guess-" + guess)
             self.value("await finishStep()")
             self.assertEqual(self.text("#guessed"), verdict)
+
+    def the_table_fits_beside_the_ring(self):
+        self.page.resize(1024, 768)
+        for fields in ("tour=election&step=3", "tour=flows&step=9&code=yes"):
+            self.go(fields)
+            self.assertEqual([part for part in self.value(CUT_OFF) if part not in ("code", "logs")], [], fields)
 
     def the_code_is_readable(self):
         self.go("tour=flows&step=2")

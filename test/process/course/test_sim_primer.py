@@ -145,7 +145,8 @@ class Primer(Session):
         idle, burst, pile, served, lost, over, _ = (
             self.post("seek", "%dns" % step["at"]) and self.threads() for step in tour["steps"])
         for before, threads in zip(idle, burst):
-            self.assertEqual((before["leader"], threads["waiting"], threads["records"]), (1, 80, 1))
+            self.assertEqual((before["leader"], before["waiting"], before["syncs"]), (1, 0, 1))
+            self.assertEqual((threads["waiting"], threads["records"]), (80, 1))
             self.assertGreater(len(threads["queue"]), 50)
         self.assertEqual([(len(threads["taken"]), threads["records"]) for threads in pile], [(64, 64), (1, 1)])
         self.assertEqual([threads["served"] for threads in served], [80, 0])
