@@ -31,7 +31,8 @@ SCREEN = """[...document.querySelectorAll('header *, main *')]
     .map(each => [each.tagName, each.id.replace(/^message.*/, ''), each.children.length ? '' : each.textContent,
                   ...['class', 'transform', 'aria-pressed', 'disabled'].map(name => each.getAttribute(name))].join(' '))
     .sort()"""
-OUTSIDE = """[location.hash, playing, document.querySelector(':popover-open')?.id, document.activeElement.id,
+OUTSIDE = """[location.hash, playing, state.now, document.querySelector(':popover-open')?.id,
+    document.activeElement.id,
     document.documentElement.style.colorScheme, by('speed').value, by('primer').checked, by('paper').checked]"""
 # Returns a point on the control that a number from 0 to 1 chooses. What is already chosen can have no effect.
 AIM = """((selector, part) => {
