@@ -37,6 +37,7 @@ class ConfiguredLogins(Case):
         self.expect_warning("in user app,")
         status, output = run(RAFTCTL, "health", "-c", self.members.config)
         self.assertEqual((status, "in user app," in output, "hush" in output), (0, True, False), output)
+        self.assertIn("next: make the configured user match", output)
         self.server.kill()
         self.server.start()
         self.members.wait_for_leader()

@@ -67,6 +67,8 @@ static const struct {
     {" certificate ", {"replace the certificate's files", "security.md#tls"}},
     {" clients ", {"close idle clients, or raise max-clients", "monitoring.md#health-checks"}},
     {" password ", {"make requirepass match the stored password", "security.md#passwords"}},
+    {" user-line ",
+     {"make the configured user match the stored one", "monitoring.md#health-checks"}},
     {" start-would-fail ",
      {"correct the file and reload it before this server restarts", "changes.md#change-a-setting"}},
     {" restart ",
@@ -87,6 +89,7 @@ static const struct {
     {"members", IN_DEPLOYMENT("make the server lines match raftctl member list")},
     {"certificate", IN_DEPLOYMENT("run raftctl deploy renew .")},
     {"password", IN_DEPLOYMENT("write the cluster's password to the file \"password\"")},
+    {"user-line", IN_DEPLOYMENT("correct or delete the user line")},
     {"clients", "close idle clients; or " IN_DEPLOYMENT("raise max-clients")},
     {"start-would-fail", "do not restart it; " IN_DEPLOYMENT("correct cluster.conf")},
     {"restart", "run raftctl deploy apply . in the deployment's directory, which restarts one "
@@ -125,6 +128,8 @@ const struct advice *advice_for_reason(const struct reason *reason)
         topic = "corrupt";
     if (strncmp(reason->text, NEXT_START_FAILS, strlen(NEXT_START_FAILS)) == 0)
         topic = "start-would-fail";
+    if (strcmp(topic, "password") == 0 && strstr(reason->text, "requirepass is not") == NULL)
+        topic = "user-line";
     return advice_for_topic(topic);
 }
 
