@@ -341,10 +341,11 @@ class Exhaustion(Case):
         cluster = self.cluster(1).start()
         server = cluster[1]
         with server.client() as client:
-            for count in range(20):
+            for count in range(30):
                 client.set("fat:%d" % count, "x" * 4000000)
         server.kill()
-        code, text = run(*server.words(), prepare=limited({resource.RLIMIT_AS: 70000000}))
+        # The limit has space for the threads' stacks, but not for the data.
+        code, text = run(*server.words(), prepare=limited({resource.RLIMIT_AS: 100000000}))
         self.assertEqual(code, EX_OSERR, text)
         self.assertRegex(text.splitlines()[-1], "^out of memory: cannot allocate [0-9]+ bytes$")
         server.start()

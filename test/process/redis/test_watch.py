@@ -72,7 +72,9 @@ class Published(Case):
                 self.assertEqual(hear(heard), ("news", str(number)))
         self.three[3].signal(signal.SIGCONT)
         self.three[2].start()
+        # A server that is still catching up misses messages, and then disconnects its subscribers.
         wait_until("server 2 is back", self.three[2].info)
+        self.assertEqual(self.three[2].client().dbsize(), 0)
         late = listen(self.three[2], "news")
 
         def is_heard():
