@@ -162,7 +162,7 @@ static bool is_base(double x)
 
 static bool is_exponent(double x)
 {
-    return x > -0x1p32 && x < 0x1p32;
+    return fabs(x) < 0x1p32;
 }
 
 bool real_fast_exp(double x, double *result)

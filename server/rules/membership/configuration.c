@@ -124,6 +124,7 @@ static u64 majority_value(member_set voters, const u64 *values)
     for (; voters != 0; voters &= voters - 1) {
         u64 value = values[__builtin_ctz(voters)];
         int at = count++;
+        /* cppcheck-suppress uninitvar ; it reads only the values stored so far */
         for (; at > 0 && descending[at - 1] < value; at--)
             descending[at] = descending[at - 1];
         descending[at] = value;
