@@ -217,8 +217,8 @@ static enum error_code perform(struct run *run, const struct step *step, struct 
     fleet_step *const choices[] = {own_steps[step->kind], fleet_host_steps[step->kind],
                                    fleet_cluster_steps[step->kind], fleet_state_steps[step->kind]};
     struct fleet *fleet = run->world;
-    fleet_step *chosen = NULL;
-    for (size_t i = 0; i < ARRAY_LENGTH(choices); i++)
+    fleet_step *chosen = choices[0];
+    for (size_t i = 1; i < ARRAY_LENGTH(choices); i++)
         chosen = choices[i] != NULL ? choices[i] : chosen;
     ASSERT(chosen != NULL);
     enum error_code code = chosen(fleet, step, task, error);
