@@ -167,10 +167,14 @@ static void change_vote(struct cluster *cluster, server_id id, bool votes)
         client_send(client, &request);
         cluster_client_wait(cluster, client);
     }
-    while (client_answer(client)->kind == ANSWER_OK && keep_waiting(cluster, deadline_ns))
+    bool is_accepted = client_answer(client)->kind == ANSWER_OK;
+    while (is_accepted && keep_waiting(cluster, deadline_ns)) {
         if (settled_configuration(cluster) != NULL &&
-            cluster_set_has(cluster_voters(cluster), id) == votes)
+            cluster_set_has(cluster_voters(cluster), id) == votes &&
+            (!votes || !has_open_order(cluster)))
             return;
+        force_held_promotion(cluster); /* the data can outgrow that quota after the request */
+    }
     cluster_fail(cluster, "membership changes complete while healthy", 0,
                  "server %u was not %s; the reply to the request was \"%s\"", id,
                  votes ? "promoted" : "demoted", client_answer(client)->text);
