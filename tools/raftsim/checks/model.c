@@ -294,6 +294,7 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
     const struct kv_argument user = kv_command_user(command);
     call.count = (u32)count;
     call.wall_us = kv_origin_of(command).wall_us;
+    call.has_clock = kv_origin_of(command).extended;
     call.user = user.size > 0 ? crc32c(0, user.data, user.size) : 0;
     model_reserve(model);
     if (model->now.level < FEATURE_LIVES && call.code > KV_FLUSHALL &&

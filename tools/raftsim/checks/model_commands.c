@@ -238,7 +238,10 @@ static struct model_answer pttl(struct model *model, const struct model_call *ca
         return model_number(item->value == NULL ? -2 : -1);
     u64 end_ms = item->date_ms != 0 ? item->date_ms
                                     : ceiling_ms(session != NULL ? session->end_ns : item->end_ns);
-    return model_number((i64)(end_ms - u64_min(end_ms, ceiling_ms(model->now.time_ns))));
+    u64 now_ms = ceiling_ms(model->now.time_ns);
+    if (item->date_ms != 0 && call->has_clock) /* only reads draw PTTL */
+        now_ms = model->now.date_ms != 0 ? model->now.date_ms : call->wall_us / 1000;
+    return model_number((i64)(end_ms - u64_min(end_ms, now_ms)));
 }
 
 static struct model_answer raft_bind(struct model *model, const struct model_call *call)

@@ -13,8 +13,9 @@ struct model_call {
     const struct kv_argument *arguments;
     u32 count;
     u32 value_bytes_max;
-    u32 user;    /* checksum of the name; 0: unrestricted */
-    u64 wall_us; /* of the origin server */
+    u32 user;       /* checksum of the name; 0: unrestricted */
+    u64 wall_us;    /* of the origin server */
+    bool has_clock; /* an extended header, which a tiny budget also causes */
 };
 
 static inline struct model_answer model_number(i64 number)
