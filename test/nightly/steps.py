@@ -11,6 +11,8 @@ from .step import Load, Preparation, Step, Tier
 
 MAKE = 'make -s -j"$(nproc)"'
 RAFTSIM = "build/release/raftsim"
+# One failure must not hide the remaining seeds, and minimising it takes minutes.
+SWEEP = f"{RAFTSIM} chaos --keep-going --no-shrink"
 # These measure speed.
 TIMING_TESTS = ("test_bench.", "test_cost.")
 # The group "labs" runs these.
@@ -140,7 +142,7 @@ def search(name: str, command: str, needs: tuple[Preparation, ...] = RELEASE, lo
 def fresh_seeds(name: str, count: int, per_step: int, options: str) -> Iterator[Step]:
     for first in range(0, count, per_step):
         yield search(f"{name}{first // per_step + 1}",
-                     f"{RAFTSIM} chaos {options} --seeds $((SEED + {first}))..$((SEED + {first + per_step - 1}))")
+                     f"{SWEEP} {options} --seeds $((SEED + {first}))..$((SEED + {first + per_step - 1}))")
 
 
 def searches() -> Iterator[Step]:
@@ -157,7 +159,7 @@ def simulator() -> Iterator[Step]:
                                          for options in ("", "--servers 5", "--pile 8")))
     yield search("sim/coverage", "make -s sim-coverage JOBS=1", (*RELEASE, build("simcov", "build/simcov/raftsim")))
     yield search("sim/designs", "; ".join(
-        f"{RAFTSIM} chaos --design {design} --servers {servers} --seconds 20 --seeds $SEED..$((SEED + 399))"
+        f"{SWEEP} --design {design} --servers {servers} --seconds 20 --seeds $SEED..$((SEED + 399))"
         for design in ("dispatch", "step") for servers in (3, 5)))
     for design in edits.DESIGNS:
         step = search(f"asan/scenarios-{design}", f"JOBS=1 test/run-scenarios build/asan {design}", SANITIZED["asan"])
