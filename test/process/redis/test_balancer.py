@@ -27,6 +27,8 @@ class Application:
     def isolate(self, server):
         code, text = run(RAFTCTL, "fault", "-c", self.members.config, "isolate", str(server.number))
         self.assertEqual(code, 0, text)
+        # A write that arrives earlier waits a minute for its outcome, which test_moving_clients covers.
+        wait_until("it has no leader", lambda: not server.info().get("raft_leader_id"))
 
     def expect_recovery(self):
         began, failures = time.monotonic(), []
