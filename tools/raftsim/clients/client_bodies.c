@@ -98,7 +98,7 @@ static const char *parse_line(const char *at, const char *user, u64 wall_ns,
     }
     const struct kv_call call = kv_call_of(info, line->arguments, line->count);
     /* The client port also gives reads a clock, but the model cannot know the date of a read. */
-    if (info->writes && kv_call_has(&call, KV_CLOCK)) {
+    if (info->writes && kv_call_has(&call, KV_CLOCK | KV_SCRIPTING)) {
         line->origin.extended = true;
         line->origin.wall_us = wall_ns / NS_PER_US;
     }

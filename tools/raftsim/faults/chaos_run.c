@@ -34,10 +34,6 @@ static void vary(struct cluster_config *config, struct rng *rng)
     config->mixes_read_paths = config->seed % 3 != 0;
 }
 
-struct waiting {
-    struct cluster *cluster;
-};
-
 /* A removed server still receives the log up to the entry that removes it. */
 static bool is_draining(const struct cluster *cluster, server_id leader)
 {
@@ -50,24 +46,39 @@ static bool is_draining(const struct cluster *cluster, server_id leader)
     return false;
 }
 
-static bool is_calm(void *context)
+static cluster_set lagging(const struct cluster *cluster, u64 last)
 {
-    const struct waiting *waiting = context;
-    struct cluster *cluster = waiting->cluster;
-    /* Asked after every step, so the cheap questions come first. */
-    server_id leader = cluster_leader(cluster);
-    if (leader == SERVER_NONE || cluster_is_loaded(cluster) || cluster_has_leases(cluster))
-        return false;
-    u64 last = cluster_last_index(cluster, leader);
-    if (cluster_is_changing(cluster) || is_draining(cluster, leader))
-        return false;
+    cluster_set late = 0;
     for (server_id id = 1; id <= cluster->count; id++) {
         if (cluster_set_has(cluster->members.all, id) &&
             (!cluster_is_live(cluster, id) || cluster_commit_index(cluster, id) != last ||
              cluster_applied_index(cluster, id) != last))
-            return false;
+            late |= cluster_set_of(id);
     }
-    return clients_are_idle(cluster);
+    return late;
+}
+
+/* Returns why the cluster is not at rest, or NULL. Called after every step, so the cheap questions
+ * come first. */
+static const char *unrest(const struct cluster *cluster)
+{
+    server_id leader = cluster_leader(cluster);
+    if (leader == SERVER_NONE)
+        return "there is no leader";
+    if (cluster_is_loaded(cluster))
+        return "a load has not ended";
+    if (cluster_has_leases(cluster))
+        return "a key or session has not expired";
+    if (cluster_is_changing(cluster) || is_draining(cluster, leader))
+        return "a membership change has not ended";
+    if (lagging(cluster, cluster_last_index(cluster, leader)) != 0)
+        return "a server lags or has stopped";
+    return clients_are_idle(cluster) ? NULL : "a client awaits a reply";
+}
+
+static bool is_calm(void *cluster)
+{
+    return unrest(cluster) == NULL;
 }
 
 /* Only a server that has lost data may lose its vote. */
@@ -84,24 +95,16 @@ static void demand_votes(struct cluster *cluster)
 /* Everything works again: all servers come to the same, and every key can be read. */
 static void demand_progress(struct cluster *cluster)
 {
-    struct waiting waiting = {cluster};
     u64 deadline = cluster->world.now_ns + checks_time_to_settle_ns(cluster);
-    if (!cluster_run_until(cluster, is_calm, &waiting, deadline) && !cluster->failed) {
-        cluster_set late = 0;
-        for (server_id id = 1; id <= cluster->count; id++) {
-            if (cluster_set_has(cluster->members.all, id) &&
-                (!cluster_is_live(cluster, id) ||
-                 cluster_commit_index(cluster, id) < cluster->checks.committed_count))
-                late |= cluster_set_of(id);
-        }
+    if (!cluster_run_until(cluster, is_calm, cluster, deadline) && !cluster->failed) {
+        cluster_set late = lagging(cluster, cluster->checks.committed_count);
         server_id first = late != 0 ? (server_id)__builtin_ctzll(late) : SERVER_NONE;
         const struct error *reason =
             first != SERVER_NONE ? cluster_stop_reason(cluster, first) : NULL;
         bool stopped = reason != NULL && reason->code != ERROR_NONE;
         cluster_fail(cluster, "progress", late,
-                     "the servers did not converge after all faults were healed; lagging or "
-                     "stopped: server %u%s%s",
-                     first, stopped ? ": " : "", stopped ? reason->text : "");
+                     "the servers did not converge after all faults were healed: %s%s%s",
+                     unrest(cluster), stopped ? ": " : "", stopped ? reason->text : "");
     }
     struct buffer why;
     buffer_init(&why);
@@ -131,7 +134,7 @@ static void demand_progress(struct cluster *cluster)
     }
     /* Snapshots are written, and heartbeats tell of all commits; a leader that was elected
      * meanwhile has something to append first. */
-    for (u32 try = 0; try < 5 && !cluster->failed && (try == 0 || !is_calm(&waiting)); try++)
+    for (u32 try = 0; try < 5 && !cluster->failed && (try == 0 || !is_calm(cluster)); try++)
         cluster_run(cluster, 2 * NS_PER_S);
     demand_votes(cluster);
     if (!cluster->failed)
