@@ -97,22 +97,26 @@ static bool keep_waiting(struct cluster *cluster, u64 deadline_ns)
 /* Broken connections make followers resend their writes, which can leave the leader with megabytes
  * of duplicates. A follower that has to wait for each tiny segment is retried at heartbeats. */
 struct backlog {
-    u64 allowance_ns;                  /* for replicating the largest backlog seen */
-    u64 read_ns;                       /* for reading it from the disk */
-    u64 last_index;                    /* of that backlog */
-    u64 held[CLUSTER_SERVERS_MAX + 1]; /* the most entries up to there that a member has had */
-    u64 advanced_ns;                   /* when one of those last rose */
+    u64 allowance_ns;                      /* for replicating the largest backlog seen */
+    u64 read_ns;                           /* for reading it from the disk */
+    u64 last_index;                        /* of that backlog */
+    u64 held[CLUSTER_SERVERS_MAX + 1];     /* the most entries up to there that a member has had */
+    u64 received[CLUSTER_SERVERS_MAX + 1]; /* the bytes of a snapshot that it has */
+    u64 advanced_ns;                       /* when one of those last rose */
 };
 
-/* One thread reads the log for all lagging members, and a tiny message holds few entries. */
-static u64 log_read_time_ns(const struct cluster *cluster, u64 last_index)
+/* One thread reads for all lagging members, and a tiny message holds few entries, or little of a
+ * snapshot. The log may be compacted during a transfer, so that a second one follows. */
+static u64 read_time_ns(const struct cluster *cluster, const struct raft *leader)
 {
-    u64 entries = 0;
+    u64 reads = 0;
     for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
         u64 held = cluster_last_index(cluster, cluster_set_first(rest));
-        entries += last_index - u64_min(held, last_index);
+        reads += leader->log.last_index - u64_min(held, leader->log.last_index);
+        if (held < leader->log.base.index)
+            reads += 2 * leader->snapshot.size / leader->message_bytes_max;
     }
-    return entries * cluster->config.disk_read_ns;
+    return reads * cluster->config.disk_read_ns;
 }
 
 static void measure_backlog(const struct cluster *cluster, struct backlog *backlog, u64 deadline_ns)
@@ -122,11 +126,12 @@ static void measure_backlog(const struct cluster *cluster, struct backlog *backl
     const struct server *leader = id != SERVER_NONE ? cluster->servers[id].server : NULL;
     if (leader == NULL || leader->lead == NULL)
         return;
-    u64 segments = leader->lead->leadership.uncommitted_bytes / leader->options.segment_bytes;
+    const struct leadership *leadership = &leader->lead->leadership;
+    u64 segments = leadership->uncommitted_bytes / leader->options.segment_bytes;
     u64 allowance_ns = segments * HEARTBEATS_PER_SEGMENT * leader->options.heartbeat_ns;
     /* A log that keeps growing must not excuse a stuck member forever. */
     bool is_overdue = cluster->world.now_ns > deadline_ns;
-    u64 read_ns = is_overdue ? 0 : log_read_time_ns(cluster, leader->raft.log.last_index);
+    u64 read_ns = is_overdue ? 0 : read_time_ns(cluster, &leader->raft);
     if (allowance_ns > backlog->allowance_ns || read_ns > backlog->read_ns) {
         backlog->allowance_ns = u64_max(backlog->allowance_ns, allowance_ns);
         backlog->read_ns = u64_max(backlog->read_ns, read_ns);
@@ -137,6 +142,13 @@ static void measure_backlog(const struct cluster *cluster, struct backlog *backl
         u64 held = u64_min(cluster_last_index(cluster, member), backlog->last_index);
         if (held > backlog->held[member]) {
             backlog->held[member] = held;
+            backlog->advanced_ns = cluster->world.now_ns;
+        }
+    }
+    for (u32 p = 0; p < leadership->count; p++) {
+        const struct progress *peer = &leadership->peers[p];
+        if (peer->mode == PROGRESS_SNAPSHOT && peer->snapshot_held != backlog->received[peer->id]) {
+            backlog->received[peer->id] = peer->snapshot_held;
             backlog->advanced_ns = cluster->world.now_ns;
         }
     }

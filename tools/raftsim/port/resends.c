@@ -125,17 +125,16 @@ static enum port_excuse excuse_of(const struct copy *copy)
         return EXCUSE_NONE;
     if (copy->passed_ns <= connection->failed_ns)
         return EXCUSE_SERVER_FAILED;
+    /* The server cannot know of the close while that is on its way. */
+    bool precedes_close = copy->passed_ns <= connection->parted_ns + connection->app->latency_ns;
     switch (connection->parting) {
     case PARTING_CLOSED:
         return excuse_for_close(copy);
     case PARTING_TIMEOUT:
     case PARTING_NO_ANSWER:
-        /* The server cannot know of the close while that is on its way. */
-        return copy->passed_ns <= connection->parted_ns + connection->app->latency_ns
-                   ? EXCUSE_CLIENT_TIMEOUT
-                   : EXCUSE_NONE;
+        return precedes_close ? EXCUSE_CLIENT_TIMEOUT : EXCUSE_NONE;
     case PARTING_SWITCH:
-        if (copy->passed_ns <= connection->release_ended_ns)
+        if (connection->release_ended_ns != 0 && precedes_close)
             return EXCUSE_SENTINEL_BOUND;
         return connection->replaced_ns != 0 ? EXCUSE_MISSED_SWITCH : EXCUSE_NONE;
     case PARTING_UNREADY:
