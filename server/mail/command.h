@@ -68,6 +68,7 @@ struct command {
     bool is_patient;  /* WRITE: it has no deadline once it may be in a log */
     bool is_pop;      /* WRITE: a step of a blocking pop, which is always patient */
     bool takes_turns; /* the sink's: its client has waited for an earlier reply */
+    bool was_frozen;  /* it may have waited in the port while this server was frozen */
     u64 wait_index;   /* free for whoever holds the command: the log index that it waits for */
     u64 wait_round;   /* the same for a confirming round */
     u32 answer_size;  /* bytes, for answer_all; until then, what the sink expects */

@@ -20,6 +20,9 @@ void thaw_work(struct clients *clients)
         thaw->thawed_ns = clients->now_ns;
         drop_abandoned_input(clients);
     }
+    /* The round that notices the freeze may have polled before it, so the next one counts too. */
+    if (thaw->thawed_ns != 0 && thaw->thawed_ns >= thaw->round_ns)
+        thaw->old_input_ns = clients->now_ns;
     atomic_store_explicit(&thaw->round_ns, clients->now_ns, memory_order_release);
 }
 

@@ -190,12 +190,13 @@ static void sink_tell_status(struct command_sink *sink, struct command *command,
 }
 
 /* The port may not have run since the thaw. */
-static bool was_frozen_since(const struct clients *clients, u64 since_ns)
+static bool has_met_freeze(const struct clients *clients, const struct command *command)
 {
     u64 limit_ns = clients->tunables.election_ns;
     u64 round_ns = clients->thaw.round_ns; /* first: the port stores it last */
     return limit_ns != 0 && clients->shared.newest.count > 1 &&
-           (clock_monotonic_ns() > round_ns + limit_ns || clients->thaw.thawed_ns > since_ns);
+           (command->was_frozen || clock_monotonic_ns() > round_ns + limit_ns ||
+            clients->thaw.thawed_ns > command->arrived_ns);
 }
 
 /* Only a patient write is still resent this late. Its client may have written elsewhere since. */
@@ -210,7 +211,7 @@ static bool sink_is_abandoned(struct command_sink *sink, const struct command *c
 {
     struct connection *connection = command->owner;
     return (command->is_pop || is_resent_late(clients_of(sink), command) ||
-            (command->takes_turns && was_frozen_since(clients_of(sink), command->arrived_ns))) &&
+            (command->takes_turns && has_met_freeze(clients_of(sink), command))) &&
            replies_has_lost_client(&connection->replies);
 }
 

@@ -160,10 +160,11 @@ struct master_switch {
     bool has_deferred; /* the reply to a query */
 };
 
-/* See thaw.h. The server thread reads both. */
+/* See thaw.h. The server thread reads the times. */
 struct thaw {
     _Atomic u64 round_ns;  /* when the port's latest round began */
     _Atomic u64 thawed_ns; /* when the latest freeze ended; 0: there was none */
+    u64 old_input_ns;      /* input that was read by then may have waited through that freeze */
 };
 
 /* See shedding.h. */

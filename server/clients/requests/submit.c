@@ -180,6 +180,7 @@ void submit(struct clients *clients, struct connection *connection,
         submission->is_patient || (class == COMMAND_WRITE && clients->shedding.has_patient_writes &&
                                    !continuation_is_internal(submission->then));
     command->takes_turns = connection->input.takes_turns;
+    command->was_frozen = connection->input.heard_ns <= clients->thaw.old_input_ns;
     command->is_local_read = submission->is_local_read;
     command->by_own_log = submission->by_own_log;
     command->number = submission->number;

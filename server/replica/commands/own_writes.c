@@ -60,7 +60,7 @@ bool own_writes_end_abandoned(struct server *server, struct command *command)
         return false;
     struct command_sink *sink = command->sink;
     bool is_delayed =
-        command->again ||
+        command->again || command->was_frozen ||
         server->loop_time.began_ns > command->arrived_ns + server->raft.election_timeout_ns_max;
     if (!is_delayed || sink->ops->is_abandoned == NULL || !sink->ops->is_abandoned(sink, command))
         return false;

@@ -84,6 +84,27 @@ class Thaw(Case):
         frozen.signal(signal.SIGCONT)
         self.assertEqual([left.read(), stays.read(), stays("GET key")], ["", "+OK", "new"])
 
+    def test_it_also_drops_it_if_the_client_leaves_just_after_the_thaw(self):
+        group = self.cluster(3, "election-timeout 500ms..1s\nleader-wait 60s\n").start()
+        frozen = group.followers()[0]
+        others = group.others(frozen)
+        left, stays = Wire(self, frozen), Wire(self, frozen)
+        self.assertEqual([left("GET key"), stays("GET key")], [None, None])
+        for other in others:
+            other.kill()
+        wait_until("it has no leader", lambda: not frozen.info().get("raft_leader_id"))
+        frozen.signal(signal.SIGSTOP)
+        wait_until("it is frozen", frozen.is_stopped)
+        left.send("SET key old")
+        stays.send("SET other 1")
+        time.sleep(1.2)
+        frozen.signal(signal.SIGCONT)
+        self.assertEqual(Wire(self, frozen)("PING"), "+PONG")  # so it has read the earlier input
+        left.socket.shutdown(socket.SHUT_WR)
+        for other in others:
+            other.start()
+        self.assertEqual([stays.read(), stays("GET key")], ["+OK", None])
+
 
 class MasterSwitch(Case):
     def setUp(self):
