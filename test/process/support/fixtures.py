@@ -24,6 +24,7 @@ import redis
 import fixture_level_9
 import fixture_level_10
 import fixture_level_11
+import fixture_level_12
 from cluster import RAFTCTL, RAFTD, TOP, Cluster, die_with_parent, run, wait_until
 
 FIXTURES = os.path.join(TOP, "test", "compat")
@@ -33,6 +34,7 @@ LEVELS = {name: int(number) for name, number in
           re.findall(r"FEATURE_(\w+) = (\d+)", Path(TOP, "common", "feature.h").read_text())}
 LEVEL_EXPIRY, LEVEL_USERS, LEVEL_COLLECTIONS = LEVELS["LIVES"], LEVELS["USERS"], LEVELS["QUOTAS"]
 LEVEL_GROUPS, LEVEL_FIELDS, LEVEL_ACTIVITY = LEVELS["REFUSALS"], LEVELS["VOLUME"], LEVELS["VERSIONS"]
+LEVEL_DUE_KEYS = LEVELS["DUE_KEYS"]
 RELEASES = [line.split() for line in Path(FIXTURES, "releases").read_text().splitlines() if line[0] != "#"]
 LEVEL_RELEASED = int(RELEASES[-1][0])
 # The level of each release that kept the level of the one before it, by version.
@@ -184,6 +186,8 @@ def write(server, prefix, level, scripts):
     client.execute_command("RAFT.BIND", prefix + ":6", session)
     client.execute_command("RAFT.SESSION", "CLOSE", client.execute_command("RAFT.SESSION", "OPEN"))
     wait_until("the short TTL has expired", lambda: not client.exists(prefix + ":short"))
+    if level >= LEVEL_DUE_KEYS:
+        fixture_level_12.write(server, prefix, scripts)
     if level >= LEVEL_ACTIVITY:
         fixture_level_11.write(server, prefix, scripts)
     if level >= LEVEL_FIELDS:  # early, because level 9's writes leave the quota exceeded

@@ -1,8 +1,7 @@
-/* check_kv_frozen_sections.c - pins the bytes of the snapshot sections for the anchor and for SAVE.
+/* check_kv_frozen_sections.c - pins the bytes of snapshot sections that the fixtures do not check.
  *
- * The digest omits both, and a data fixture opens even if their values are misread. A round trip
- * also misses a change to both the writer and the reader. Never edit the bytes of a frozen level.
- */
+ * A data fixture opens even if their values are misread. A round trip also misses a change to both
+ * the writer and the reader. Never edit the bytes of a frozen level. */
 #include "server/kv/snapshot/kv_snapshot.h"
 #include "test/unit/support/kv_unit.h"
 
@@ -80,5 +79,41 @@ START_TEST(save__first_date_has_the_bytes_of_level_11)
     machine->ops->destroy(machine);
 }
 END_TEST
+
+START_TEST(passed__has_the_bytes_of_level_12)
+{
+    static const u8 section[] = "\x0e\0\0\0\x10\0\0\0"
+                                "\x08\x07\x06\x05\x04\x03\x02\x01"
+                                "\x18\x17\x16\x15\x14\x13\x12\x11";
+    struct machine *machine = kv_create();
+    struct kv *kv = kv_of(machine);
+    ck_assert(kv_sections_read(kv, section, sizeof(section) - 1));
+    ck_assert_uint_eq(kv->passed.time_ns, anchor.time_ns);
+    ck_assert_uint_eq(kv->passed.date_ms, anchor.date_ms);
+    assert_writes(kv, section, sizeof(section) - 1);
+    machine->ops->destroy(machine);
+}
+END_TEST
+
+START_TEST(removals__last_change_has_the_bytes_of_level_12)
+{
+    static const u8 sections[] = "\x08\0\0\0\x10\0\0\0"
+                                 "\x38\x37\x36\x35\x34\x33\x32\x31"
+                                 "\x28\x27\x26\x25\x24\x23\x22\x21"
+                                 "\x0f\0\0\0\x08\0\0\0"
+                                 "\x18\x17\x16\x15\x14\x13\x12\x11";
+    struct machine *machine = kv_create();
+    struct kv *kv = kv_of(machine);
+    ck_assert(kv_sections_read(kv, sections, sizeof(sections) - 1));
+    const struct kv_removal found = kv_removals_at(&kv->removals, 0);
+    ck_assert_uint_eq(found.name, 0x3132333435363738);
+    ck_assert_uint_eq(found.index, 0x2122232425262728);
+    ck_assert_uint_eq(found.written, 0x1112131415161718);
+    assert_writes(kv, sections, sizeof(sections) - 1);
+    machine->ops->destroy(machine);
+}
+END_TEST
+
+_Static_assert(KV_ORIGIN_REPORTS_READS == 4, "frozen at level 12");
 
 UNIT_MAIN("kv_frozen_sections")

@@ -1,6 +1,6 @@
 /* check_kv_levels.c - pins the opcodes and commands of each released feature level.
  *
- * Levels 0 to 11 are frozen. Older servers would not execute a command added to one, so a rolling
+ * Levels 0 to 12 are frozen. Older servers would not execute a command added to one, so a rolling
  * upgrade would lose acknowledged writes. Never edit a released level's list: add a level. */
 #include <stdio.h>
 
@@ -40,6 +40,7 @@ static const char *const commands_by_level[] = {
            "192:hexpiretime 193:hpexpiretime 194:hpersist 195:hgetex 196:hsetex 197:hgetdel "
            "198:raft.notify 199:raft.save ",
     [11] = "",
+    [12] = "200:sort 201:sort_ro ",
 };
 
 START_TEST(table__each_level_has_exactly_its_commands)
