@@ -1,5 +1,5 @@
 """Runs the random comparisons against Redis 8, which `tools/setup newer` installs. test_redis_collections.py describes
-the method. Each exception here is a difference that docs/redis.md lists under "Newer versions of Redis"."""
+the method. Each exception here is a difference that docs/redis.md covers under "Newer versions of Redis"."""
 import random
 from types import SimpleNamespace
 
