@@ -53,6 +53,8 @@ PACKAGES = (*RELEASE, Preparation("deb", f"""
     built=$(git rev-parse HEAD; git diff HEAD | sha256sum)
     [ "$built" != "$(cat build/package/built-from 2>/dev/null)" ] || exit 0
     rm -rf build/package; {MAKE_PACKAGES} deb; echo "$built" >build/package/built-from"""))
+HOSTS = (*PACKAGES, Preparation("hosts", f"{MAKE} build/package/hosts build/release/deploy_verbs"))
+OLD_PACKAGES = Preparation("old-packages", "make -s build/package/previous build/package/0.5.0")
 
 
 def ci_step(name: str, load: Load, needs: tuple[Preparation, ...], *commands: str) -> Step:
@@ -227,13 +229,14 @@ def overload() -> Iterator[Step]:
 
 def installations() -> Iterator[Step]:
     """The longest first, so that the others run concurrently with them."""
-    yield Step("package/trial", "make -s -o deb trial", Load.ONE_CORE, PACKAGES, lock="containers")
-    yield Step("package/test", "make -s -o deb package-test", Load.ONE_CORE, PACKAGES, lock="containers")
+    yield Step("package/trial", "make -s -o deb trial", Load.ONE_CORE, PACKAGES)
+    for number in range(1, 5):
+        yield Step(f"package/test-{number}", f'make -s -o deb package-test PROCESS_OPTIONS="--part {number}/4"',
+                   Load.ONE_CORE, (*HOSTS, OLD_PACKAGES))
     for number in range(2):
         yield Step(f"package/operations-{number + 1}",
-                   "make -s build/package/hosts && PACKAGES=$PWD/build/package "
-                   f"OPERATIONS_SEED=$((SEED + {number})) test/run-process -j 1 build/release test_deploy_random",
-                   Load.ONE_CORE, PACKAGES, lock="containers")
+                   f"PACKAGES=$PWD/build/package OPERATIONS_SEED=$((SEED + {number})) "
+                   "test/run-process build/release test_deploy_random", Load.ONE_CORE, HOSTS)
     yield Step("kubernetes", "make -s kubernetes-test", Load.ONE_CORE, (*RELEASE, *setup("kubernetes")))
     yield Step("rolling", "make -s rolling", Load.ONE_CORE, RELEASE)
     yield Step("playground", "make -s playground-test", Load.ONE_CORE, (*RELEASE, *setup("browsers", "playground")))
