@@ -103,6 +103,27 @@ class InGit(Case):
         self.assert_no_secret_in_history(self.directory)
         self.assertLessEqual({"cluster.conf", "notes"}, set(self.git(self.first, "ls-files").split()))
 
+    def test_secrets_that_git_already_tracks_must_be_untracked_or_allowed(self):
+        (self.first / ".gitignore").unlink()
+        (self.first / "notes").touch()
+        self.git(self.first, "init", "-q")
+        self.commit(self.first)
+        self.deploy(self.first, "update .")
+        self.commit(self.first)
+        shutil.copytree(self.first, self.second)
+        append(self.second / ".gitignore", "!*\n")
+        self.deploy(self.second, "update .")
+
+        (self.first / "secrets.conf").write_text(f"user app on >{SECRETS[0]}\n")
+        advice = self.deploy(self.first, "update .", 78).split("`")[1]
+        for command in advice.split(" && "):
+            self.git(self.first, *command.split()[1:])
+        self.git(self.first, "add", "-f", "notes")
+        self.deploy(self.first, "update .")
+        self.commit(self.first)
+        self.assertIn(SECRETS[0], (self.first / HOST_CONFIG).read_text())
+        self.assertNotIn(SECRETS[0], self.git(self.first, "log", "-p", "--text"))
+
     def test_a_clone_needs_the_secrets_and_then_writes_the_same_files(self):
         self.share()
         shutil.copy(self.first / "ca.key", self.second)

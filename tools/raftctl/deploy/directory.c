@@ -78,7 +78,8 @@ enum error_code directory_load(struct deployment *to, struct error *error)
     if (to->id[strspn(to->id, "0123456789abcdef")] != '\0') /* the hosts' shells read it */
         return error_set(error, ERROR_CONFIG,
                          "state/id is corrupt: copy /etc/mailraft/deployment-id from a server");
-    if (sharing_check_secrets(error) != ERROR_NONE || load_config(to, error) != ERROR_NONE ||
+    if (sharing_check_index(error) != ERROR_NONE || sharing_check_secrets(error) != ERROR_NONE ||
+        load_config(to, error) != ERROR_NONE ||
         config_read("ca.crt", &to->ca.certificates, error) != ERROR_NONE ||
         read_line("password", to->password, sizeof(to->password), error) != ERROR_NONE ||
         read_line("token", to->token, sizeof(to->token), error) != ERROR_NONE ||

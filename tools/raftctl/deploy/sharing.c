@@ -10,6 +10,7 @@
 
 #include "common/text_file.h"
 #include "server/settings/overrides.h"
+#include "tools/raftctl/deploy/local.h"
 #include "tools/raftctl/deploy/secret_lines.h"
 
 #define NAMES      "state/secret-files"
@@ -126,6 +127,28 @@ static enum error_code compare_secrets(char *names, const char *expected, struct
                          HOW_TO_GET);
     buffer_deinit(&missing);
     buffer_deinit(&secrets);
+    return code;
+}
+
+/* Git keeps committing a file that it tracked before .gitignore excluded it. */
+enum error_code sharing_check_index(struct error *error)
+{
+    static const char *const list[] = {
+        "git",     "ls-files", "--cached", "--ignored", "--exclude-standard",
+        "--",      "password", "token",    "ca.key",    SECRET_LINES_FILE,
+        "*/etc/*", NULL};
+    struct buffer names = {0};
+    struct error ignored; /* a user who cannot run git here cannot commit either */
+    enum error_code code = ERROR_NONE;
+    if (sharing_uses_git() && local_run(list, &names, &ignored) == ERROR_NONE && names.size > 0) {
+        const char *first = overrides_text(&names);
+        code = error_set(error, ERROR_CONFIG,
+                         "git still tracks files with secrets, such as %.*s. In the deployment's "
+                         "directory, run `git rm -rq --cached . && git add .`, commit, and then "
+                         "change the secrets. To keep them in git, append `!*` to .gitignore",
+                         (int)strcspn(first, "\n"), first);
+    }
+    buffer_deinit(&names);
     return code;
 }
 

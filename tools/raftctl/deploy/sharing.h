@@ -13,6 +13,9 @@
 /* Whether the working directory is in a work tree. */
 bool sharing_uses_git(void);
 
+/* Errors: ERROR_CONFIG (git tracks a secret that .gitignore excludes). */
+WARN_UNUSED enum error_code sharing_check_index(struct error *error);
+
 /* Errors: ERROR_MISSING (a secret is absent or outdated), those of config_read. */
 WARN_UNUSED enum error_code sharing_check_secrets(struct error *error);
 
