@@ -37,8 +37,8 @@ static void note_difference(void *context, const struct config_key *key, const c
     struct changes *changes = context;
     if (strcmp(key->name, "user") == 0) {
         REPORT(changes->report, REPORT_WARN, "raftd",
-               "%s has changed user lines: they apply only at bootstrap; use ACL SETUSER, "
-               "or ACL LOAD for an aclfile",
+               "%s has changed user lines: a reload does not apply them; use raftctl deploy apply, "
+               "ACL SETUSER, or ACL LOAD for an aclfile",
                changes->path);
     } else if (now == NULL) {
         next_start_add(&changes->pending, key->name);

@@ -69,6 +69,7 @@ class Faults(operated_hosts.Operated):
                    "raftctl deploy update .; server-1/install 10.0.0.1")
         output = self.admin(APPLY)
         self.assertEqual(re.findall(r"replace the user (\w+)", output), ["one"])
+        self.assertIn("replace the user one, with no channels", output)
         self.assertNotRegex(output, "first|second|warn.*user one")
         self.assertEqual([self.logs_in(*login) for login in (("one", "first"), ("one", "second"), ("two", "rotated"))],
                          [False, True, True])

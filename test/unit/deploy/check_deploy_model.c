@@ -6,6 +6,7 @@
 #include "test/unit/deploy/model.h"
 #include "test/unit/support/unit.h"
 #include "tools/raftctl/deploy/restoration_plan.h"
+#include "tools/raftctl/deploy/user_lines.h"
 
 static struct model model;
 static struct directory directory;
@@ -317,6 +318,22 @@ START_TEST(apply__replaces_only_the_users_whose_lines_changed)
     ck_assert(succeeds(apply)); /* the host that was skipped still has the old line */
     ck_assert(!has_printed("replace the user"));
     finish(1);
+}
+END_TEST
+
+START_TEST(apply__knows_which_user_lines_name_channels)
+{
+    struct buffer lines = {0};
+    struct buffer found = {0};
+    buffer_append_string(&lines, "user a on ~a:* +@all\nuser b on ~* &b:*\nuser c AllChannels\n"
+                                 "user d resetchannels\nuser &e on >&secret\n");
+    for (struct setting setting = {0}; setting_next(&lines, &setting);) {
+        if (user_line_names_channels(&setting.line))
+            buffer_append_string(&found, setting.line.words[1]);
+    }
+    ck_assert_str_eq(text_of(&found), "bcd");
+    buffer_deinit(&lines);
+    buffer_deinit(&found);
 }
 END_TEST
 

@@ -35,7 +35,7 @@ void apply_print_outcome(const struct fleet *fleet)
     if (leader != NULL &&
         info_number(leader, "raft_feature_level") < info_number(leader, "raft_feature_level_max"))
         printf("The feature level is held, so the previous package can still be applied. To make "
-               "the upgrade final, run in %s: raftctl upgrade\n",
+               "the upgrade final, run: raftctl upgrade -c %s/cluster.conf\n",
                directory);
 }
 

@@ -2,6 +2,7 @@
 #include "tools/raftctl/deploy/plan.h"
 
 #include "common/config_edit.h"
+#include "common/feature.h"
 #include "common/memory.h"
 #include "server/settings/overrides.h"
 #include "tools/raftctl/deploy/user_lines.h"
@@ -416,18 +417,30 @@ static void describe_settings(const struct survey *survey, struct buffer *to)
     buffer_deinit(&changes);
 }
 
-static void describe_users(const struct buffer *lines, const char *before, const char *after,
-                           struct buffer *to)
+static void describe_users(const struct survey *survey, struct buffer *to)
 {
-    for (struct setting setting = {0}; setting_next(lines, &setting);) {
-        if (setting.line.count > 2)
-            buffer_append_format(to, "  %s %s%s\n", before, setting.line.words[1], after);
+    struct buffer lines = {0};
+    user_lines_changed(survey, &lines);
+    for (struct setting setting = {0}; setting_next(&lines, &setting);) {
+        if (setting.line.count <= 2)
+            continue;
+        buffer_append_format(to, "  replace the user %s", setting.line.words[1]);
+        /* At earlier levels, the same line granted the channels that match its keys. */
+        if (survey->cluster.level >= FEATURE_DUE_KEYS && !user_line_names_channels(&setting.line))
+            buffer_append_string(to, ", with no channels (pub/sub needs a rule such as &app:*)");
+        buffer_append_string(to, "\n");
     }
+    buffer_clear(&lines);
+    user_lines_removed(survey, &lines);
+    for (struct setting setting = {0}; setting_next(&lines, &setting);)
+        buffer_append_format(to,
+                             "  keep the user %s, whose line is gone (ACL DELUSER deletes it)\n",
+                             setting.line.words[1]);
+    buffer_deinit(&lines);
 }
 
 void plan_describe(const struct survey *survey, struct buffer *to)
 {
-    struct buffer users = {0};
     buffer_append_format(to, "Plan for cluster %s:\n", survey->intent.cluster_id);
     if (survey->cluster.lacks_password)
         buffer_append_string(to, "  add the new password\n");
@@ -443,12 +456,7 @@ void plan_describe(const struct survey *survey, struct buffer *to)
         }
         buffer_append_string(to, "\n");
     }
-    user_lines_changed(survey, &users);
-    describe_users(&users, "replace the user", "", to);
-    buffer_clear(&users);
-    user_lines_removed(survey, &users);
-    describe_users(&users, "keep the user", ", whose line is gone (ACL DELUSER deletes it)", to);
-    buffer_deinit(&users);
+    describe_users(survey, to);
     if (survey->intent.retires_password)
         buffer_append_string(to, "  retire every other password of the user default\n");
     describe_settings(survey, to);

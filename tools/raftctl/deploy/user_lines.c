@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #define NOTE_START "# apply "
 
@@ -65,6 +66,17 @@ void user_lines_removed(const struct survey *survey, struct buffer *to)
             lines_add_once(to, setting.start, setting.size);
     }
     buffer_deinit(&gone);
+}
+
+bool user_line_names_channels(const struct config_line *line)
+{
+    for (size_t i = 2; i < line->count; i++) {
+        const char *rule = line->words[i];
+        if (rule[0] == '&' || strcasecmp(rule, "allchannels") == 0 ||
+            strcasecmp(rule, "resetchannels") == 0)
+            return true;
+    }
+    return false;
 }
 
 void user_lines_note(const struct survey *survey, struct buffer *to)

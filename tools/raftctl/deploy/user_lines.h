@@ -14,6 +14,9 @@ void user_lines_changed(const struct survey *survey, struct buffer *to);
 /* Appends the former lines of the users that have none now. */
 void user_lines_removed(const struct survey *survey, struct buffer *to);
 
+/* Whether a `user` line has a rule that grants or withholds channels. */
+bool user_line_names_channels(const struct config_line *line);
+
 /* Appends the note that every server's host should have once the users are replaced. */
 void user_lines_note(const struct survey *survey, struct buffer *to);
 
