@@ -41,10 +41,17 @@ def table(results: dict[str, Any]) -> str:
     rows += [[label, *(cell([run["libraries"][label] for run in runs])
                        if all(label in run["libraries"] for run in runs) else "not run" for runs in columns)]
              for label in results[TESTS[0]]["libraries"]]
+    harmless = [column[0] for column in zip(*rows) if set(column[1:]) == {"nothing"}]
+    unharmed = [row[0] for row in rows if set(row[1:]) == {"nothing"}]
+    rows = [[text for title, text in zip(rows[0], row) if title not in harmless]
+            for row in rows if row[0] not in unharmed]
+    notes = [f"No library noticed the {title}." for title in harmless]
+    notes += [f"Unaffected by any fault: {', '.join(unharmed)}."] if unharmed else []
     lines = [f"| {' | '.join(row)} |" for row in rows]
     lines.insert(1, "|---" * len(rows[0]) + "|")
     cores, load = (span([results[name][key] for name in TESTS]) for key in ("cores", "load"))
-    return "\n".join(["", *lines, "", f"Measured on {cores} cores, with a load average of {load}.", "", ""])
+    notes.append(f"Measured on {cores} cores, with a load average of {load}.")
+    return "\n".join(["", *lines, "", *notes, "", ""])
 
 
 def import_results(directory: Path) -> list[str]:
