@@ -7,6 +7,7 @@ It follows these parts of go-redis' source:
 - sentinel.go: each new connection asks for the master's address. When that address changes, or +switch-master reports
   a new one, the client closes all connections to other addresses, even those that are waiting for a reply."""
 import contextlib
+import os
 import random
 import select
 import socket
@@ -17,7 +18,7 @@ import time
 from mailraft.harness import resp
 
 RETRIES = 3
-BACKOFF_MIN, BACKOFF_MAX, TIMEOUT = 0.008, 0.512, 3  # seconds
+BACKOFF_MIN, BACKOFF_MAX, TIMEOUT = 0.008, 0.512, float(os.environ.get("REDIS_TIMEOUT", 3))  # seconds
 RETRIED_ERRORS = "LOADING ", "READONLY ", "CLUSTERDOWN ", "TRYAGAIN ", "MASTERDOWN "
 
 

@@ -119,6 +119,7 @@ class Short(Trial):
     def test_rolling_restart_behind_haproxy(self):
         patient = "leader-wait 30s\nforward-timeout 30s\nstop-grace 4s\nstop-timeout 1m\n"  # for a busy host
         access = Haproxy(self, CALM + patient, round_trip_ms=20)
+        access.environment["REDIS_TIMEOUT"] = str(PATIENCE)  # go-redis resends after its timeout of 3 s
         accounts = self.measure(access, common_libraries(), signal.SIGTERM, 3)
         self.expect_none(accounts, "refusals unanswered duplicates lost lost_updates")
         self.expect_none(accounts, "exits", but=["Pub/sub in redis-py"])  # Debian's version does not retry
