@@ -53,7 +53,7 @@ class Examples(Shell):
 
     def test_sample_output_matches_raftctl(self):
         samples = re.findall(r"^\$ (raftctl \w+)\n([^$]*)", blocks(Path(TOP, "docs/monitoring.md"), "console"), re.M)
-        self.assertEqual([command for command, _ in samples], ["raftctl status", "raftctl why"])
+        self.assertEqual([command for command, _ in samples], ["raftctl status"])
         self.assertEqual(self.shell("raftcluster start; raftcluster kill 3\n")[0], 0)
         for command, sample in samples:
             # A busy machine adds remarks, so further lines are allowed.

@@ -3,6 +3,7 @@
  * DEPLOY_SEEDS=FIRST..LAST chooses the random histories. A failure prints the history's output. */
 #include <inttypes.h>
 
+#include "server/settings/overrides.h"
 #include "test/unit/deploy/model.h"
 #include "test/unit/support/unit.h"
 #include "tools/raftctl/deploy/restoration_plan.h"
@@ -331,7 +332,7 @@ START_TEST(apply__knows_which_user_lines_name_channels)
         if (user_line_names_channels(&setting.line))
             buffer_append_string(&found, setting.line.words[1]);
     }
-    ck_assert_str_eq(text_of(&found), "bcd");
+    ck_assert_str_eq(overrides_text(&found), "bcd");
     buffer_deinit(&lines);
     buffer_deinit(&found);
 }
