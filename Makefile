@@ -8,13 +8,14 @@ LIBDIR  ?= $(PREFIX)/lib
 DESTDIR ?=
 VERSION := $(shell sed -n 's/^#define MAILRAFT_VERSION "\(.*\)"/\1/p' server/include/mailraft.h)
 # libFuzzer comes with clang.
-CC_fuzz := clang
+CC_fuzz := clang-22
 CC      := $(or $(CC_$(VARIANT)),$(filter-out cc,$(CC)),gcc)
 CLANG   := $(findstring clang,$(shell $(CC) --version))
 JOBS    ?= $(shell nproc)
+COMPILER_IS_CURRENT := $(shell [ "$$($(CC) -dumpversion | cut -d. -f1)" -ge $(if $(CLANG),22,16) ] 2>/dev/null && echo yes)
 
 # ---- flags, a variable a concern ----
-STANDARD := -std=c11 -D_GNU_SOURCE -pthread
+STANDARD := -std=c23 -D_GNU_SOURCE -pthread
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wstrict-prototypes \
 	-Wmissing-prototypes -Wformat=2 -Wundef -Wcast-qual -Wwrite-strings -Wvla -Wswitch-enum \
 	-Wnull-dereference -Wduplicated-cond -Wlogical-op
@@ -127,6 +128,8 @@ ifneq ($(FLAGS),$(strip $(file <$(B)/flags)))
 .PHONY: $(B)/flags
 endif
 $(B)/flags:
+	$(if $(COMPILER_IS_CURRENT),,$(error mailraft needs GCC 16 or clang 22, but $(CC) is older or missing. \
+	    Set CC to one of them; on Debian, run tools/setup, and then export CC=clang-22))
 	@mkdir -p $(@D)
 	@printf '%s\n' '$(subst ','\'',$(FLAGS))' >$@
 

@@ -11,7 +11,7 @@
 
 /* Prints the broken invariant and its place to stderr, and aborts. Thread: any. Blocks as
  * check_last_words. */
-_Noreturn void check_failed(const char *file, int line, const char *function, const char *what);
+[[noreturn]] void check_failed(const char *file, int line, const char *function, const char *what);
 
 /* Writes what a process has to say before it ends to stderr, behind what was reported before. Waits
  * for whoever reads there, but no longer than a second for each of the two. Allocates nothing.

@@ -16,7 +16,7 @@
 enum { SORTING_BYTES = 64 * 1024 }; /* a piece for which glibc looks at all that was freed */
 
 /* _exit, because exit handlers may allocate. */
-static _Noreturn void out_of_memory(size_t size)
+[[noreturn]] static void out_of_memory(size_t size)
 {
     char text[96];
     int length = snprintf(text, sizeof(text), "out of memory: cannot allocate %zu bytes\n", size);

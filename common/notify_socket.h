@@ -2,7 +2,6 @@
 #ifndef MAILRAFT_COMMON_NOTIFY_SOCKET_H
 #define MAILRAFT_COMMON_NOTIFY_SOCKET_H
 
-#include <stdbool.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 

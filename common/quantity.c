@@ -1,6 +1,7 @@
 /* quantity.c - numbers, sizes and times as people write them. */
 #include "common/quantity.h"
 
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -51,8 +52,7 @@ static const char *read_digits(const char *at, u64 *value, u32 *count)
 {
     *value = 0;
     for (*count = 0; is_digit(*at); at++, (*count)++) {
-        if (__builtin_mul_overflow(*value, 10ULL, value) ||
-            __builtin_add_overflow(*value, (u64)(*at - '0'), value))
+        if (ckd_mul(value, *value, 10ULL) || ckd_add(value, *value, (u64)(*at - '0')))
             return NULL;
     }
     return at;
@@ -85,11 +85,11 @@ static bool scale(u64 whole, u64 fraction, u32 decimals, u64 unit, u64 *value)
     for (u32 i = 0; i < decimals; i++)
         parts *= 10;
     u64 product;
-    if (__builtin_mul_overflow(whole, unit, &product))
+    if (ckd_mul(&product, whole, unit))
         return false;
     if (fraction * unit % parts != 0)
         return false;
-    if (__builtin_add_overflow(product, fraction * unit / parts, &product))
+    if (ckd_add(&product, product, fraction * unit / parts))
         return false;
     *value = product;
     return true;

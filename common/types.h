@@ -4,7 +4,6 @@
 #ifndef MAILRAFT_COMMON_TYPES_H
 #define MAILRAFT_COMMON_TYPES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

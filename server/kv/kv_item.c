@@ -23,7 +23,7 @@ static size_t memory_of(u64 key_size, u64 more)
 /* What stands in front of an item; the item's address stays as aligned as the allocator's. */
 static size_t before(bool lives)
 {
-    _Static_assert(sizeof(struct kv_life) % MEMORY_STEP == 0, "an item's address would be odd");
+    static_assert(sizeof(struct kv_life) % MEMORY_STEP == 0, "an item's address would be odd");
     return lives ? sizeof(struct kv_life) : 0;
 }
 

@@ -40,7 +40,7 @@ struct kv_item {
 
 /* When a key ends by itself. Only those that do, or once did, pay for it. */
 struct kv_life {
-    _Alignas(
+    alignas(
         16) u64 due_ms; /* by the log's clock, at most KV_DUE_MAX; 0: never; else KV_DUE_BOUND */
     u32 place;          /* while it is in a table and has a due time: where in kv_dues */
     /* Index of the last entry that changed the expiry alone; 0: none since the value was written.

@@ -105,4 +105,4 @@ const struct kv_level kv_levels[] = {
 };
 /* clang-format on */
 
-_Static_assert(ARRAY_LENGTH(kv_levels) == FEATURE_END, "add a row for the new level");
+static_assert(ARRAY_LENGTH(kv_levels) == FEATURE_END, "add a row for the new level");

@@ -1,6 +1,8 @@
 /* kv_lives.c - see kv_lives.h. */
 #include "server/kv/kv_lives.h"
 
+#include <stdckdint.h>
+
 #include "common/value.h"
 #include "server/kv/kv_store.h"
 
@@ -13,7 +15,7 @@ bool kv_time_parse(const struct kv_argument *argument, bool seconds, i64 *ms)
 {
     if (!kv_number_parse(argument->data, argument->size, ms))
         return false;
-    return !seconds || !__builtin_mul_overflow(*ms, 1000, ms);
+    return !seconds || !ckd_mul(ms, *ms, 1000);
 }
 
 /* What is wrong with a time that is a number, or should be one. */
@@ -223,7 +225,7 @@ static void add_number(struct kv_timed *timed, i64 number)
 static i64 from_now(i64 then_ms, u64 wall_ms)
 {
     i64 ms;
-    if (__builtin_sub_overflow(then_ms, (i64)wall_ms, &ms))
+    if (ckd_sub(&ms, then_ms, (i64)wall_ms))
         return INT64_MIN;
     return ms < INT64_MAX - WALL_MS_ABOUT ? ms : INT64_MAX - WALL_MS_ABOUT;
 }

@@ -109,7 +109,7 @@ static void give(const struct health *from, struct mailraft_health *to)
 {
     to->alive = from->alive;
     to->ready = from->ready;
-    _Static_assert((int)HEALTH_KINDS <= (int)MAILRAFT_CHECKS_MAX, "every check is reported");
+    static_assert((int)HEALTH_KINDS <= (int)MAILRAFT_CHECKS_MAX, "every check is reported");
     to->check_count = HEALTH_KINDS;
     for (u32 kind = 0; kind < HEALTH_KINDS; kind++) {
         struct mailraft_check *check = &to->checks[kind];

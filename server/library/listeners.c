@@ -26,7 +26,7 @@ struct mailraft_listener {
     struct waiting queue[LISTENER_EVENTS_MAX];
 };
 
-static _Thread_local bool is_listener;
+static thread_local bool is_listener;
 
 bool listeners_are_inside(void)
 {

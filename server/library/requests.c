@@ -53,7 +53,7 @@ struct request {
     void *context;
 };
 
-static _Thread_local bool is_telling;
+static thread_local bool is_telling;
 
 bool requests_are_inside(void)
 {

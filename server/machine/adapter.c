@@ -11,7 +11,7 @@
 
 enum { DIGEST_VERSION = 1 };
 
-_Static_assert((int)ADAPTER_POSITION_SIZE_MAX <= (int)MAILRAFT_POSITION_SIZE_MAX, "as promised");
+static_assert((int)ADAPTER_POSITION_SIZE_MAX <= (int)MAILRAFT_POSITION_SIZE_MAX, "as promised");
 
 struct adapter {
     struct machine machine;
@@ -42,7 +42,7 @@ struct adapter {
 
 /* ---- where a thread is ---- */
 
-static _Thread_local u32 depth;
+static thread_local u32 depth;
 
 bool adapter_is_inside(void)
 {

@@ -9,11 +9,11 @@
 #include "server/peers/message_fields.h"
 #include "server/rules/entry.h"
 
-_Static_assert((int)mailraft_Kind_KIND_PRE_VOTE == (int)MESSAGE_PRE_VOTE &&
-                   (int)mailraft_Kind_KIND_APPEND_ENTRIES == (int)MESSAGE_APPEND_ENTRIES &&
-                   (int)mailraft_Kind_KIND_TIMEOUT_NOW == (int)MESSAGE_TIMEOUT_NOW &&
-                   (int)_mailraft_Kind_MAX + 1 == (int)MESSAGE_KIND_END,
-               "the kinds of raft.proto are those of message.h");
+static_assert((int)mailraft_Kind_KIND_PRE_VOTE == (int)MESSAGE_PRE_VOTE &&
+                  (int)mailraft_Kind_KIND_APPEND_ENTRIES == (int)MESSAGE_APPEND_ENTRIES &&
+                  (int)mailraft_Kind_KIND_TIMEOUT_NOW == (int)MESSAGE_TIMEOUT_NOW &&
+                  (int)_mailraft_Kind_MAX + 1 == (int)MESSAGE_KIND_END,
+              "the kinds of raft.proto are those of message.h");
 /* The three versions and the feature level take one byte each, where nanopb allows for five. The
  * limit on keys takes four instead of ten, which leaves six for the Lua fingerprint beside it. */
 enum { HELLO_SLACK = 4 * 4 + 6, HELLO_LIMITS_SIZE = 4 * 12 };
@@ -26,15 +26,15 @@ enum {
     HELLO_BYTES = mailraft_Hello_size - HELLO_SLACK - HELLO_VOTER_ID_SIZE - HELLO_RETIRED_SIZE -
                   (2 * ADDRESS_LIST_MAX - 3)
 };
-_Static_assert(mailraft_Message_size + PAYLOAD_MARK_MAX <= FRAME_HEADER_MAX &&
-                   HELLO_BYTES - (int)HELLO_REFUSAL_SIZE - 2 <= FRAME_HEADER_MAX &&
-                   HELLO_BYTES - (int)ADDRESS_SIZE - 2 - HELLO_LIMITS_SIZE <= FRAME_HEADER_MAX,
-               "every head fits into a frame_head; a refusal has neither address nor limits");
-_Static_assert(sizeof(((mailraft_Hello *)0)->cluster_id) == CLUSTER_ID_SIZE &&
-                   sizeof(((mailraft_Hello *)0)->address) == ADDRESS_SIZE &&
-                   sizeof(((mailraft_Hello *)0)->addresses) == ADDRESS_LIST_MAX * sizeof(u32) &&
-                   sizeof(((mailraft_Hello *)0)->refusal) == HELLO_REFUSAL_SIZE,
-               "raft.options has the sizes of codec.h");
+static_assert(mailraft_Message_size + PAYLOAD_MARK_MAX <= FRAME_HEADER_MAX &&
+                  HELLO_BYTES - (int)HELLO_REFUSAL_SIZE - 2 <= FRAME_HEADER_MAX &&
+                  HELLO_BYTES - (int)ADDRESS_SIZE - 2 - HELLO_LIMITS_SIZE <= FRAME_HEADER_MAX,
+              "every head fits into a frame_head; a refusal has neither address nor limits");
+static_assert(sizeof(((mailraft_Hello *)0)->cluster_id) == CLUSTER_ID_SIZE &&
+                  sizeof(((mailraft_Hello *)0)->address) == ADDRESS_SIZE &&
+                  sizeof(((mailraft_Hello *)0)->addresses) == ADDRESS_LIST_MAX * sizeof(u32) &&
+                  sizeof(((mailraft_Hello *)0)->refusal) == HELLO_REFUSAL_SIZE,
+              "raft.options has the sizes of codec.h");
 
 /* ---- encoding messages ---- */
 

@@ -73,7 +73,7 @@ static u8 *put_size(u8 *to, u8 *end)
     return put_varint(to, size) + size;
 }
 
-_Static_assert(mailraft_Message_size < VARINT_MORE * VARINT_MORE, "a size takes at most two bytes");
+static_assert(mailraft_Message_size < VARINT_MORE * VARINT_MORE, "a size takes at most two bytes");
 
 #define PUT_BOOL    put_varint
 #define PUT_UENUM   put_varint

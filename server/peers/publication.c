@@ -9,8 +9,8 @@
 /* Publishers wait beyond this. Raft's messages share the queue, so it must stay short. */
 enum { CONGESTED_BYTES = 512 * 1024, CONGESTED_QUEUE_PART = 8 };
 
-_Static_assert(mailraft_Publication_size + PAYLOAD_MARK_MAX <= FRAME_HEADER_MAX,
-               "the head of a publication fits into a frame_head");
+static_assert(mailraft_Publication_size + PAYLOAD_MARK_MAX <= FRAME_HEADER_MAX,
+              "the head of a publication fits into a frame_head");
 
 void publication_encode(const struct publication *publication, struct frame_head *head)
 {

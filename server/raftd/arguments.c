@@ -251,7 +251,7 @@ static error_t parse_more(int key, const char *value, struct arguments *argument
     }
 }
 
-static _Noreturn void print_lua_fingerprints(void)
+[[noreturn]] static void print_lua_fingerprints(void)
 {
     for (u32 level = FEATURE_QUOTAS; level <= FEATURE_NEWEST; level++)
         (void)printf("level %u: %08x\n", level, mailraft_lua_fingerprint(level));

@@ -8,8 +8,6 @@
 #ifndef MAILRAFT_RAFTD_CRASH_H
 #define MAILRAFT_RAFTD_CRASH_H
 
-#include <stdbool.h>
-
 /* `full_core`: a core file is to have all memory, as the kernel makes it without us. */
 void crash_begin(bool full_core);
 

@@ -152,7 +152,7 @@ const struct config_table *settings_table(void)
     return &table;
 }
 
-_Static_assert(AT(server) == 0, "a row's offset is also valid in a struct server_options");
+static_assert(AT(server) == 0, "a row's offset is also valid in a struct server_options");
 
 bool settings_is_server_option(const struct config_key *key)
 {

@@ -54,7 +54,7 @@ enum {
     FLAG_LOST_ENTRIES = 1
 };
 
-_Static_assert(SLOT_SIZE <= SLOT_PLACE, "a slot fits into its place");
+static_assert(SLOT_SIZE <= SLOT_PLACE, "a slot fits into its place");
 
 struct slot {
     u64 version;

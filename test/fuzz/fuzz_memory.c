@@ -3,6 +3,7 @@
 
 #include <malloc.h>
 #include <stdatomic.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -59,7 +60,7 @@ void *memory_alloc(size_t size)
 void *memory_alloc_zero(size_t count, size_t size)
 {
     u64 bytes;
-    ASSERT(!__builtin_mul_overflow((u64)count, (u64)size, &bytes));
+    ASSERT(!ckd_mul(&bytes, (u64)count, (u64)size));
     check_bound(bytes);
     return taken(calloc(count > 0 ? count : 1, size > 0 ? size : 1));
 }

@@ -9,11 +9,11 @@ PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/lint/* test/f
 CPPCHECK_OMITS := -U__clang__ -URULE_WITNESS -U__cplusplus
 lint: lint-structure ## formatting, static analysis and structure of the whole tree (tools/setup lint)
 	clang-format --dry-run -Werror $(C_FILES)
-	@printf '%s\n' $(C_SOURCES) | xargs -P $(JOBS) -n 8 clang -fsyntax-only -Wthread-safety \
+	@printf '%s\n' $(C_SOURCES) | xargs -P $(JOBS) -n 8 clang-22 -fsyntax-only -Wthread-safety \
 	    -Wno-unknown-warning-option $(STANDARD) $(INCLUDES) -Iserver/include -Wall -Wextra -Werror
 	@echo "clang -Wthread-safety: clean"
 	find common server test tools -name '*.c' | xargs -P $(JOBS) -n 1 cppcheck --quiet --error-exitcode=1 --inline-suppr \
-	    --std=c11 -I. -I$(B)/proto $(CPPCHECK_OMITS) --enable=warning,portability --suppress=missingIncludeSystem
+	    -I. -I$(B)/proto $(CPPCHECK_OMITS) --enable=warning,portability --suppress=missingIncludeSystem
 	test/lint-new
 
 # The per-file linters are slow, so this gives them only the files with uncommitted changes; outside git, all.
@@ -37,7 +37,7 @@ lint-structure: all lint-playground ## only the checks of the source's structure
 	test/lint/sizes
 	test/planted/run --check $(B)
 
-# Only what is shipped: gcc 12 does not see that the tests' and the simulator's allocations end the
+# Only what is shipped: gcc does not see that the tests' and the simulator's allocations end the
 # program when they fail.
 analyze: $(B)/proto/raft.pb.h ## run gcc -fanalyzer on the server and tools, and clang's analyser in depth on new code (tools/setup lint)
 	@printf '%s\n' $(filter-out test/% $(SIM_SOURCES) tools/lib/history/% tools/lib/scenario/% tools/mailraft/bench/% tools/examples/%,$(C_SOURCES)) | xargs -P $(JOBS) -I FILE \

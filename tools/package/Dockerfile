@@ -1,12 +1,13 @@
 # From the top of the source tree: docker build -f tools/package/Dockerfile -t mailraft .
 FROM debian:bookworm-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends \
-    build-essential pkg-config protobuf-compiler nanopb libnanopb-dev libxxhash-dev \
+    build-essential clang-22 pkg-config protobuf-compiler nanopb libnanopb-dev libxxhash-dev \
     liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libmsgpack-dev \
     libjansson-dev libssl-dev libmicrohttpd-dev
 WORKDIR /src
 COPY . .
-RUN make -j"$(nproc)" build/release/raftd build/release/raftctl build/release/raftdump check-lua && \
+# Debian 12 has no GCC 16.
+RUN make -j"$(nproc)" CC=clang-22 build/release/raftd build/release/raftctl build/release/raftdump check-lua && \
     tools/package/notices >build/third-party-notices
 
 FROM debian:bookworm-slim

@@ -38,8 +38,8 @@ const struct local_command *command_table_find(const struct kv_argument *name)
 
 void command_table_name(struct command_times *times)
 {
-    _Static_assert(KV_COMMAND_END + ARRAY_LENGTH(local_commands) < COMMAND_NUMBERS * 2 / 3,
-                   "subcommands need numbers, too");
+    static_assert(KV_COMMAND_END + ARRAY_LENGTH(local_commands) < COMMAND_NUMBERS * 2 / 3,
+                  "subcommands need numbers, too");
     for (int k = KV_NONE + 1; k < KV_COMMAND_END; k++)
         (void)command_times_name(times, kv_command_info((enum kv_command)k)->name);
     for (size_t i = 0; i < ARRAY_LENGTH(local_commands); i++)

@@ -196,7 +196,7 @@ struct replies {
 
     /* Only the port changes the rest, so it reads them without the lock. They begin a new word,
      * because the compiler may read neighbouring flags with one load. */
-    _Alignas(u64) u64 end;  /* the next slot to be given */
+    alignas(u64) u64 end;   /* the next slot to be given */
     u64 input_bytes;        /* that the port holds for the connection besides slots and output */
     struct tls_stream *tls; /* NULL: plaintext. Only the port uses it, and so sends everything */
     char *name;             /* of CLIENT SETNAME; NULL: none */

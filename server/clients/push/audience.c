@@ -5,8 +5,8 @@
 enum { CHANNELS_MAX = 8, ARGUMENTS_MAX = 16, PATTERNS_MAX = 16, NAME_BYTES_MAX = 256 };
 enum { FIRST_KEY = 2 /* after the script and the number of keys */ };
 
-_Static_assert(2 * (CHANNELS_MAX + ARGUMENTS_MAX) <= KV_AUDIENCE_RECORDS_MAX,
-               "plain and shard channels fit");
+static_assert(2 * (CHANNELS_MAX + ARGUMENTS_MAX) <= KV_AUDIENCE_RECORDS_MAX,
+              "plain and shard channels fit");
 
 struct survey {
     const struct census *census;

@@ -41,7 +41,7 @@ static bool is_own(const char *code)
         "EXECUTED", "FORGOTTEN", "INVALIDOBJ",  "MOVED",      "NOAUTH",    "NOGROUP",  "NOPERM",
         "NOPROTO",  "NOSCRIPT",  "NOSESSION",   "NOSNAPSHOT", "NOSPACE",   "NOSTORE",  "NOTBUSY",
         "OOM",      "TIMEOUT",   "TRYAGAIN",    "UNBLOCKED",  "WRONGPASS", "WRONGTYPE"};
-    _Static_assert(ARRAY_LENGTH(own) <= ERROR_CODES_MAX - ERROR_CODES_SHARED, "add slots");
+    static_assert(ARRAY_LENGTH(own) <= ERROR_CODES_MAX - ERROR_CODES_SHARED, "add slots");
     for (size_t i = 0; i < ARRAY_LENGTH(own); i++)
         if (strcmp(code, own[i]) == 0)
             return true;

@@ -1,5 +1,7 @@
 /* kv_execute_bitfields.c - handlers of GETBIT, SETBIT, BITFIELD and BITFIELD_RO, which access
  * big-endian integers at any bit offset of a string. */
+#include <stdckdint.h>
+
 #include "server/kv/commands/kv_execute_collections.h"
 #include "server/kv/types/kv_string.h"
 
@@ -167,7 +169,7 @@ static bool compute(const struct subcommand *call, i64 old, i64 *result)
     i64 max = (i64)(field->is_signed ? mask_of(field) >> 1 : mask_of(field));
     i64 min = field->is_signed ? -max - 1 : 0;
     i64 base = call->verb == VERB_INCRBY ? old : 0;
-    if (!__builtin_add_overflow(base, call->operand, result) && *result >= min && *result <= max)
+    if (!ckd_add(result, base, call->operand) && *result >= min && *result <= max)
         return true;
     bool is_above = call->operand > 0;
     /* Redis takes a negative number for a large one if the field is unsigned, or if the distance to

@@ -239,7 +239,7 @@ void kv_reply_all(const struct execution *execution, const struct kv_collection 
 /* ---- scans ---- */
 
 enum { ORDERED_MEMBERS_MAX = 128 }; /* Redis' default zset-max-listpack-entries */
-_Static_assert((int)ORDERED_MEMBERS_MAX <= (int)KV_ORDERED_FIELDS_MAX, "they share an array");
+static_assert((int)ORDERED_MEMBERS_MAX <= (int)KV_ORDERED_FIELDS_MAX, "they share an array");
 
 struct entry_scan {
     const struct kv_collection *collection;

@@ -1,4 +1,6 @@
 /* kv_execute_fields.c - handlers of the commands on the expiry of hash fields, and of HGETDEL. */
+#include <stdckdint.h>
+
 #include "server/kv/commands/kv_execute_collections.h"
 #include "server/kv/commands/kv_field_arguments.h"
 #include "server/kv/kv_due_fields.h"
@@ -117,7 +119,7 @@ static i64 reported_time(const struct kv *kv, u64 due_ms)
     enum kv_command command = kv->executing;
     i64 ms = time_until(kv, due_ms);
     if ((command == KV_HEXPIRETIME || command == KV_HPEXPIRETIME) &&
-        __builtin_add_overflow(ms, kv_instant_of(kv).date_ms, &ms))
+        ckd_add(&ms, ms, kv_instant_of(kv).date_ms))
         ms = INT64_MAX;
     if (ms <= 0)
         return 0;

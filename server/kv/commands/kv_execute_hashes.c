@@ -1,4 +1,6 @@
 /* kv_execute_hashes.c - handlers of the hash commands. */
+#include <stdckdint.h>
+
 #include "server/kv/commands/kv_execute_collections.h"
 #include "server/kv/kv_due_fields.h"
 #include "server/kv/kv_field_expiry.h"
@@ -100,7 +102,7 @@ void kv_execute_hincrby(struct execution *execution)
     const struct kv_argument old = value_of(execution, &hash, 1, text);
     if (old.data != NULL && !kv_number_parse(old.data, old.size, &number)) {
         value_error(execution->answer, "ERR hash value is not an integer");
-    } else if (__builtin_add_overflow(number, by, &number)) {
+    } else if (ckd_add(&number, number, by)) {
         value_error(execution->answer, "ERR increment or decrement would overflow");
     } else {
         const struct kv_argument sum = {text, value_format_number(number, text)};

@@ -3,6 +3,8 @@
  * The time is that of the log, and the same on all servers. It has nanoseconds; due times have
  * milliseconds, which is what clients speak of, and reach as far as Redis' do. A key may live up to
  * one longer than it was given, and no less. */
+#include <stdckdint.h>
+
 #include "server/kv/kv_execute.h"
 #include "server/kv/kv_field_expiry.h"
 #include "server/kv/kv_lives.h"
@@ -44,7 +46,7 @@ static i64 now_ms(const struct kv *kv)
 static i64 due_in(const struct kv *kv, i64 ms)
 {
     i64 due_ms;
-    return __builtin_add_overflow(ms, now_ms(kv), &due_ms) ? INT64_MAX : due_ms;
+    return ckd_add(&due_ms, ms, now_ms(kv)) ? INT64_MAX : due_ms;
 }
 
 /* The majority's date: the leader stamps it into a write, and passes it along with a read. Log time
@@ -207,7 +209,7 @@ static i64 time_to_live(const struct execution *execution)
     i64 ms = due_ms > now_ms(execution->kv) ? due_ms - now_ms(execution->kv) : 0;
     if (execution->count == 2 && !kv_time_parse(&execution->arguments[1], false, &wall_ms))
         return ms;
-    return __builtin_add_overflow(ms, wall_ms, &ms) ? INT64_MAX : ms;
+    return ckd_add(&ms, ms, wall_ms) ? INT64_MAX : ms;
 }
 
 void kv_execute_ttl(struct execution *execution)

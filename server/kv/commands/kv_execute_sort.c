@@ -68,9 +68,9 @@ static struct kv_argument split_field(const struct kv_argument *pattern, u32 sta
                                       struct kv_argument *field)
 {
     const u8 *arrow = memmem(pattern->data + star, pattern->size - star, "->", 2);
-    u32 size = arrow != NULL ? (u32)(arrow - pattern->data) : pattern->size;
-    if (size + 2 >= pattern->size)
+    if (arrow == NULL || arrow + 2 == pattern->data + pattern->size)
         return *pattern;
+    u32 size = (u32)(arrow - pattern->data);
     *field = (struct kv_argument){arrow + 2, pattern->size - size - 2};
     return (struct kv_argument){pattern->data, size};
 }

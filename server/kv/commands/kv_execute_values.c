@@ -1,4 +1,6 @@
 /* kv_execute_values.c - handlers of the string commands. */
+#include <stdckdint.h>
+
 #include "server/kv/commands/kv_execute_conditions.h"
 #include "server/kv/kv_wording.h"
 #include "server/kv/types/kv_float.h"
@@ -178,7 +180,7 @@ static void add(struct execution *execution, i64 by)
             return;
         }
     }
-    if (__builtin_add_overflow(number, by, &number)) {
+    if (ckd_add(&number, number, by)) {
         value_error(execution->answer, "ERR increment or decrement would overflow");
         return;
     }

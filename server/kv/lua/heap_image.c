@@ -7,7 +7,7 @@ enum { WORD_BYTES = 64 * SANDBOX_LINE_BYTES /* that a word of `live` covers */ }
 
 #define LINK_BYTES sizeof(uintptr_t) /* of the pointer to the next string */
 
-_Static_assert(SANDBOX_LIBRARY_BYTES % WORD_BYTES == 0, "a word covers only one part of the heap");
+static_assert(SANDBOX_LIBRARY_BYTES % WORD_BYTES == 0, "a word covers only one part of the heap");
 
 static struct sandbox_range range_of(const void *block, size_t size)
 {

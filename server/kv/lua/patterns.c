@@ -26,7 +26,7 @@ struct matcher {
     struct capture captures[LUA_MAXCAPTURES];
 };
 
-__attribute__((noreturn)) static void fail(const struct matcher *matcher, const char *message)
+[[noreturn]] static void fail(const struct matcher *matcher, const char *message)
 {
     (void)luaL_error(matcher->lua, "%s", message);
     UNREACHABLE();

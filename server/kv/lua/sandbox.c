@@ -8,13 +8,13 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-_Static_assert(sizeof(void *) == 8, "scripts count memory in the sizes of a 64-bit Lua");
+static_assert(sizeof(void *) == 8, "scripts count memory in the sizes of a 64-bit Lua");
 
 #define HEAP_ALIGNMENT ((uintptr_t)1 << 32U)
 
 enum { HEAP_CHUNK = 1024 * 1024, HEAP_KEPT = 4 * HEAP_CHUNK };
 
-_Thread_local struct sandbox sandbox;
+thread_local struct sandbox sandbox;
 
 static pthread_key_t memory_key;
 
@@ -32,7 +32,7 @@ static void create_key(void)
     ASSERT(failure == 0);
 }
 
-static _Noreturn void exit_without_memory(void)
+[[noreturn]] static void exit_without_memory(void)
 {
     char message[] = "out of memory: cannot map the heap for Lua scripts\n";
     check_end_words(message);

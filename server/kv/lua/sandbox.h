@@ -89,7 +89,7 @@ struct sandbox {
     u64 random;
 };
 
-extern _Thread_local struct sandbox sandbox;
+extern thread_local struct sandbox sandbox;
 
 /* Maps this thread's memory, with address space for a heap of this limit. If that moves the heap,
  * sandbox.lua becomes NULL. Exits like memory_alloc if there is no memory. */
@@ -104,7 +104,7 @@ static inline size_t sandbox_heap_limit(const struct script_budget *budget, u32 
     return u64_min(budget->heap_bytes, kv_level_at(level)->script_heap_max);
 }
 
-_Noreturn void sandbox_abort(enum script_limit limit);
+[[noreturn]] void sandbox_abort(enum script_limit limit);
 
 /* A step is about the time of one Lua instruction. */
 static inline void sandbox_charge(u64 steps)

@@ -9,10 +9,10 @@
 /* Scripts that are not reruns survive a full arena only within this, so that it seldom is full. */
 enum { KEPT_BYTES_MAX = SANDBOX_CACHE_BYTES / 4 * 3 };
 
-_Static_assert((SANDBOX_GROUPS + 1) * HEAP_IMAGE_SIZE_MAX(SCRIPT_RERUN_BYTES) <=
-                       SANDBOX_CACHE_BYTES &&
-                   KEPT_BYTES_MAX + HEAP_IMAGE_SIZE_MAX(SCRIPT_RERUN_BYTES) <= SANDBOX_CACHE_BYTES,
-               "a small script always fits");
+static_assert((SANDBOX_GROUPS + 1) * HEAP_IMAGE_SIZE_MAX(SCRIPT_RERUN_BYTES) <=
+                      SANDBOX_CACHE_BYTES &&
+                  KEPT_BYTES_MAX + HEAP_IMAGE_SIZE_MAX(SCRIPT_RERUN_BYTES) <= SANDBOX_CACHE_BYTES,
+              "a small script always fits");
 
 static u32 group_of(const char *sha)
 {

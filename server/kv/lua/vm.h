@@ -5,7 +5,7 @@
 
 #include "server/kv/lua/sandbox.h"
 
-_Static_assert(LUA_VERSION_NUM == 501, "these layouts are those of Lua 5.1");
+static_assert(LUA_VERSION_NUM == 501, "these layouts are those of Lua 5.1");
 
 struct vm_object {
     struct vm_object *next;

@@ -373,8 +373,8 @@ static const struct section sections[] = {
     {SECTION_PASSED, write_passed, read_passed},
     {SECTION_WRITTEN, write_written, read_written}};
 
-_Static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
-               "a state that reaches all its limits at once must fit in a snapshot");
+static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
+              "a state that reaches all its limits at once must fit in a snapshot");
 
 void kv_sections_write(const struct kv *kv, struct buffer *to)
 {

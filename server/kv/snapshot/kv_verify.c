@@ -39,7 +39,7 @@ struct verifier {
     struct buffer scratch;
     u64 value_left;            /* bytes of a large string that are still to be hashed */
     XXH3_state_t *value_state; /* aligned, in state_space */
-    u8 state_space[sizeof(XXH3_state_t) + _Alignof(XXH3_state_t)];
+    u8 state_space[sizeof(XXH3_state_t) + alignof(XXH3_state_t)];
 };
 
 static struct verifier *verifier_of(struct machine *machine)
@@ -299,7 +299,7 @@ static bool verify_end(struct machine *machine)
 
 static u64 verified_digest(const struct machine *machine)
 {
-    _Static_assert(offsetof(struct verifier, machine) == 0, "the cast needs it first");
+    static_assert(offsetof(struct verifier, machine) == 0, "the cast needs it first");
     const struct machine *store = &((const struct verifier *)machine)->kv->machine;
     return store->ops->digest(store);
 }
@@ -326,7 +326,7 @@ struct machine *kv_create_verifier(void)
                                            .digest = verified_digest,
                                            .destroy = destroy};
     struct verifier *self = memory_alloc_zero(1, sizeof(*self));
-    size_t padding = -(uintptr_t)self->state_space % _Alignof(XXH3_state_t);
+    size_t padding = -(uintptr_t)self->state_space % alignof(XXH3_state_t);
     self->machine.ops = &ops;
     self->kv = kv_of(kv_create());
     self->value_state = (void *)(self->state_space + padding);

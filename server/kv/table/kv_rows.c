@@ -50,7 +50,7 @@ static const struct kv_command_info rows[] = {
 };
 /* clang-format on */
 
-_Static_assert(ARRAY_LENGTH(rows) <= KV_TRAITS_ROWS_MAX, "raise the limit");
+static_assert(ARRAY_LENGTH(rows) <= KV_TRAITS_ROWS_MAX, "raise the limit");
 
 /* ---- lookup ---- */
 

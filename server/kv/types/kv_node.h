@@ -14,7 +14,7 @@
 
 #define BASE         KV_DIGEST_BASE
 #define BASE_INVERSE 0xF1DE83E19937733Du
-_Static_assert(BASE *BASE_INVERSE == 1, "removal divides by the base");
+static_assert(BASE * BASE_INVERSE == 1, "removal divides by the base");
 
 enum {
     INLINE_MAX = 512, /* bytes of key and value that a leaf stores itself */
@@ -45,7 +45,7 @@ struct kv_node {
     };
     u64 bytes; /* of the keys and values below */
     u64 count; /* of the entries below */
-    _Alignas(8) u8 data[];
+    alignas(8) u8 data[];
 };
 
 /* A child, with copies of what a parent needs, to avoid cache misses. */

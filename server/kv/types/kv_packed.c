@@ -31,7 +31,7 @@ enum {
     INTERPOLATIONS_MAX = 5 /* then a search bisects, which bounds it for any keys */
 };
 
-_Static_assert(MATCH_CELLS >= 2 * KV_PACKED_NUMBERS_MAX, "the table of a match stays sparse");
+static_assert(MATCH_CELLS >= 2 * KV_PACKED_NUMBERS_MAX, "the table of a match stays sparse");
 
 /* ---- layout ---- */
 

@@ -1,6 +1,8 @@
 /* kv_stream.c - see kv_stream.h. */
 #include "server/kv/types/kv_stream.h"
 
+#include <stdckdint.h>
+
 enum { ID_TEXT_MAX = 127, SIZE_BITS = 7, SIZE_CONTINUES = 0x80 };
 
 /* Like Redis, accepts leading white space, a sign and leading zeros, but no negative number. */
@@ -12,8 +14,8 @@ static bool parse_number(const u8 *at, const u8 *end, u64 *number)
     at += negative || (at < end && *at == '+');
     *number = 0;
     for (const u8 *digit = at; digit < end; digit++)
-        if (*digit < '0' || *digit > '9' || __builtin_mul_overflow(*number, 10, number) ||
-            __builtin_add_overflow(*number, *digit - '0', number))
+        if (*digit < '0' || *digit > '9' || ckd_mul(number, *number, 10) ||
+            ckd_add(number, *number, *digit - '0'))
             return false;
     return at < end && (!negative || *number == 0);
 }

@@ -131,6 +131,7 @@ struct kv_string_part kv_string_reader_next(struct kv_string_reader *reader, u64
     bool is_gap = offset < reader->start;
     u64 size = u64_min(size_max, (is_gap ? reader->start : reader->end) - offset);
     reader->offset += size;
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullPointerArithm): a reader without data is in a gap */
     return (struct kv_string_part){is_gap ? NULL : reader->data + (offset - reader->start), size};
 }
 
@@ -193,7 +194,7 @@ bool kv_string_fits(const struct execution *execution, u64 size)
 
 /* ---- bits ---- */
 
-_Static_assert((int)KV_PAGE_SIZE == (int)KV_BITS_BLOCK_SIZE, "a page is processed as one block");
+static_assert((int)KV_PAGE_SIZE == (int)KV_BITS_BLOCK_SIZE, "a page is processed as one block");
 
 /* Visits the stored pages between two offsets, which are multiples of KV_PAGE_SIZE. */
 static void visit_pages(const struct kv_item *item, u64 offset, u64 end, kv_run_visitor visit,

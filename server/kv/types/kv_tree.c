@@ -123,7 +123,7 @@ static u8 grains_for(u32 size)
     size_t step = wanted <= 512 ? GRAIN : 128;
     return (u8)((wanted + step - 1) / step * step / GRAIN);
 }
-_Static_assert(LEAF_BYTES_MAX + PACKED_MAX + 256 <= UINT8_MAX * GRAIN, "a node's grains fit");
+static_assert(LEAF_BYTES_MAX + PACKED_MAX + 256 <= UINT8_MAX * GRAIN, "a node's grains fit");
 
 /* `node` may be NULL. */
 static struct kv_node *resize(struct kv_node *node, u8 grains)

@@ -289,7 +289,7 @@ static void take_histograms(struct server *server, struct server_status *status)
 
 static void take_transitions(const struct transitions *from, struct server_status *status)
 {
-    _Static_assert((int)STATUS_TRANSITIONS >= (int)TRANSITIONS_MAX, "there is room for all");
+    static_assert((int)STATUS_TRANSITIONS >= (int)TRANSITIONS_MAX, "there is room for all");
     status->transition_count = from->count;
     for (u32 i = 0; i < from->count; i++)
         status->transitions[i] = (struct status_transition){

@@ -96,6 +96,6 @@ def test_it_also_runs_in_real_time(tmp_path):
 def test_wrong_usage_makes_no_directory(tmp_path):
     for words, options, status, complaint in ((["--design=step"], {}, 64, "choose per-state or dispatch"),
                                               (["--solved"], {}, 64, "not allowed with"),
-                                              ([], {"env": {"PATH": str(tmp_path)}}, 66, "apt-get install gcc")):
+                                              ([], {"env": {"PATH": str(tmp_path)}}, 66, "install GCC 16")):
         done = raftlab("new", 1, "--primer", tmp_path / "lab", *words, **options)
         assert (done.returncode, os.listdir(tmp_path)) == (status, []) and complaint in done.stderr, done.stderr

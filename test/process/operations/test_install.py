@@ -55,8 +55,8 @@ class Install(Case):
         for name in JOBS:
             self.assertEqual(run("bash", prefix / "share/bash-completion/completions" / name), (0, ""))
             self.assertEqual(run("zsh", "-n", prefix / "share/zsh/vendor-completions" / f"_{name}"), (0, ""))
-        environment = {"PATH": f"{prefix}/bin:/usr/bin:/usr/sbin", "SHARE": f"{prefix}/share/mailraft",
-                       "HOME": str(home), "TMPDIR": str(home)}
+        environment = {"PATH": f"{prefix}/bin:/usr/local/bin:/usr/bin:/usr/sbin", "SHARE": f"{prefix}/share/mailraft",
+                       "HOME": str(home), "TMPDIR": str(home), "CC": os.environ.get("CC", "gcc")}
         for script, pattern in JOBS.values():
             code, text = run(*ISOLATED, "sh", "-ec", script, cwd=home, env=environment, timeout=600)
             self.assertEqual(code, 0, script + "\n" + text)
@@ -64,19 +64,26 @@ class Install(Case):
 
 
 class SetupWithoutApt(Case):
-    def setup_with(self, *programs):
-        """Runs tools/setup with only these programs and a stand-in for make."""
+    def setup_with(self, *programs, gcc_version=16):
+        """Runs tools/setup with only these programs, and stand-ins for make and gcc."""
         for name in ("dirname", "nproc", "pkg-config", "python3", *programs):
             os.symlink(shutil.which(name, path="/usr/bin"), Path(self.directory, name))
-        Path(self.directory, "make").write_text("#!/bin/sh\necho building\n")
-        Path(self.directory, "make").chmod(0o755)
+        for name, script in (("make", "echo building"),
+                             ("gcc", f'[ "$1" != -dumpversion ] && exec /usr/bin/gcc "$@"; echo {gcc_version}')):
+            Path(self.directory, name).write_text(f"#!/bin/sh\n{script}\n")
+            Path(self.directory, name).chmod(0o755)
         return run(os.path.join(TOP, "tools", "setup"), env={"PATH": self.directory})
 
     def test_builds_if_the_libraries_are_present(self):
-        code, text = self.setup_with("gcc", "protoc", "protoc-gen-nanopb")
+        code, text = self.setup_with("protoc", "protoc-gen-nanopb")
         self.assertEqual((code, text.splitlines()[-1]), (0, "building"), text)
 
     def test_lists_what_is_missing(self):
-        code, text = self.setup_with("gcc", "protoc")
+        code, text = self.setup_with("protoc")
         self.assertEqual(code, 69, text)
         self.assertRegex(text, r"run setup again:\n  protoc-gen-nanopb \(Debian: nanopb\)\n$")
+
+    def test_names_the_compilers_if_gcc_is_old(self):
+        code, text = self.setup_with("protoc", "protoc-gen-nanopb", gcc_version=14)
+        self.assertEqual(code, 69, text)
+        self.assertIn("needs GCC 16", text)

@@ -27,8 +27,8 @@ class Platforms(Case):
     @pytest.mark.nightly
     def test_arm_uses_its_crc_instructions(self) -> None:
         program, log = os.path.join(self.directory, "crc"), Path(self.directory, "executed")
-        code, text = run("aarch64-linux-gnu-gcc", "-std=c11", "-D_GNU_SOURCE", "-O2", "-Wall", "-Wextra",
-                         "-Wconversion", "-Werror", "-static", "-I.", "test/process/support/crc32c_arm.c",
+        code, text = run("clang-22", "--target=aarch64-linux-gnu", "-std=c23", "-D_GNU_SOURCE", "-O2", "-Wall",
+                         "-Wextra", "-Wconversion", "-Werror", "-static", "-I.", "test/process/support/crc32c_arm.c",
                          "common/crc32c.c", "-o", program, cwd=TOP)
         self.assertEqual(code, 0, text)
         self.assertEqual(run("qemu-aarch64", "-d", "in_asm", "-D", str(log), program), (0, "agree\n"))

@@ -45,7 +45,7 @@ struct dirent *readdir(DIR *directory)
 int scandir(const char *path, struct dirent ***entries, int (*filter)(const struct dirent *),
             int (*compare)(const struct dirent **, const struct dirent **))
 {
-    __typeof__(&scandir) real;
+    typeof(&scandir) real;
     *(void **)&real = dlsym(RTLD_NEXT, __func__);
     return fails(__func__) ? -1 : real(path, entries, filter, compare);
 }

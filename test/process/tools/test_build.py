@@ -34,15 +34,27 @@ class Build(Case):
         self.assertNotEqual(code, 0, text)
         self.assertRegex(text, "planted_warning.*-Werror")
 
-    def test_setup_package_installs_only_build_dependencies(self):
-        for name, script in (("dpkg-query", "exit 1"), ("id", "echo 0"), ("apt-get", 'echo "apt-get $*"')):
-            Path(self.directory, name).write_text(f"#!/bin/sh\n{script}\n")
-            Path(self.directory, name).chmod(0o755)
+    def packages_of_setup(self, gcc_version):
+        folder = Path(self.directory, gcc_version)
+        folder.mkdir()
+        for name, script in (("dpkg-query", "exit 1"), ("id", "echo 0"), ("apt-get", 'echo "apt-get $*"'),
+                             ("gcc", "echo " + gcc_version)):
+            (folder / name).write_text(f"#!/bin/sh\n{script}\n")
+            (folder / name).chmod(0o755)
         for name in ("dirname", "nproc", "grep", "env"):
-            Path(self.directory, name).symlink_to(f"/usr/bin/{name}")
-        code, text = run(f"{TOP}/tools/setup", "package", env={"PATH": self.directory})
+            (folder / name).symlink_to(f"/usr/bin/{name}")
+        code, text = run(f"{TOP}/tools/setup", "package", env={"PATH": str(folder)})
         self.assertEqual(code, 0, text)
-        installed = set(re.search(r"apt-get install .*--no-install-recommends (.*)", text)[1].split())
+        return set(re.search(r"apt-get install .*--no-install-recommends (.*)", text)[1].split())
+
+    def test_an_old_compiler_is_refused_by_make_and_replaced_by_setup(self):
+        self.assertEqual(self.packages_of_setup("14") - self.packages_of_setup("16.2.0"), {"clang-22"})
+        code, text = self.make(f"CC={self.directory}/14/gcc", f"{self.directory}/common/rng.o")
+        self.assertNotEqual(code, 0, text)
+        self.assertIn("needs GCC 16 or clang 22", text)
+
+    def test_setup_package_installs_only_build_dependencies(self):
+        installed = self.packages_of_setup("16")
         control = Path(TOP, "tools/package/debian/control").read_text().split("\n\n")[0]
         needed = {item.split()[0] for item in control.partition("Build-Depends:")[2].split(",")}
         self.assertEqual(needed - installed, {"debhelper-compat", "pkgconf"})  # debhelper and pkg-config provide them
@@ -52,5 +64,5 @@ class Build(Case):
         for source in ("server/per_state/leader.c", "server/rules/raft.h", "server/peers/codec.c",
                        "tools/examples/library/accounts.c", "test/unit/rules/check_append.c",
                        "test/unit/step/step_table_others.h", "test/unit/support/snapshot_unit.h"):
-            code, text = run("clangd", f"--check={TOP}/{source}", "--check-lines=1")
+            code, text = run("clangd-22", f"--check={TOP}/{source}", "--check-lines=1")
             self.assertIn("All checks completed, 0 errors", text)

@@ -96,7 +96,7 @@ class TestCompileCheck(unittest.TestCase):
 
     def setUp(self):
         self.tree = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        (self.tree / "flags").write_text("gcc -std=c11 -O2 -Wall -I. -Wl,--as-needed -lssl")
+        (self.tree / "flags").write_text("gcc -std=c23 -O2 -Wall -I. -Wl,--as-needed -lssl")
         (self.tree / "d").mkdir()
         (self.tree / "d/a.c").write_text(self.SOURCE)
         (self.tree / "d/a.h").write_text("enum { LIMIT = 3 };\n")

@@ -40,6 +40,7 @@ START_TEST(listeners_open__the_ipv6_wildcard_accepts_ipv4)
                                    .sin_port = htons(listeners_port(&listeners)),
                                    .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     int fd = socket(AF_INET, SOCK_STREAM, 0);
+    ASSERT(fd >= 0);
     ck_assert_int_eq(connect(fd, (const void *)&to, sizeof(to)), 0);
     (void)close(fd);
     listeners_close(&listeners);

@@ -148,7 +148,7 @@ END_TEST
 /* What is left of a unit does not begin at one: it goes the common way. */
 START_TEST(short_calls__a_stream_goes_on_where_it_ended)
 {
-    static _Alignas(VFS_STREAM_UNIT) u8 bytes[2 * VFS_STREAM_UNIT], back[2 * VFS_STREAM_UNIT];
+    static alignas(VFS_STREAM_UNIT) u8 bytes[2 * VFS_STREAM_UNIT], back[2 * VFS_STREAM_UNIT];
     struct world world;
     struct vfs_file *file;
     size_t got;

@@ -11,8 +11,8 @@ static bool in_transaction;
 static bool executed[2][KV_COMMAND_END]; /* by in_transaction */
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
-__typeof__(kv_execute) __real_kv_execute, __wrap_kv_execute;
-__typeof__(kv_execute_transaction) __real_kv_execute_transaction, __wrap_kv_execute_transaction;
+typeof(kv_execute) __real_kv_execute, __wrap_kv_execute;
+typeof(kv_execute_transaction) __real_kv_execute_transaction, __wrap_kv_execute_transaction;
 
 void __wrap_kv_execute(struct kv *kv, enum kv_command command, u32 limit,
                        const struct kv_argument *arguments, u32 count, struct buffer *answer)

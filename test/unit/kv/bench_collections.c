@@ -18,7 +18,7 @@ enum { SLICE_BYTES = 128 * 1024, SAMPLES = 50000, WORDS_MAX = 64, LINE_SIZE = 10
 
 static struct machine_context entry = {.id = {1, 1}, .time_ns = 1, .level = FEATURE_NEWEST};
 
-static _Noreturn void fail(const char *what, const char *detail)
+[[noreturn]] static void fail(const char *what, const char *detail)
 {
     fprintf(stderr, "bench_collections: %s%s\n", what, detail);
     exit(EX_USAGE);

@@ -554,7 +554,7 @@ START_TEST(transaction__limits_its_extreme_floats)
         queue("incr counter");
         const char *text = exec();
         ck_assert_ptr_nonnull(strstr(text, "too many floats"));
-        ck_assert_int_eq(atoi(strrchr(text, ':') + 1), i + 1);
+        ck_assert_int_eq(strtol(strrchr(text, ':') + 1, NULL, 10), i + 1);
         ck_assert_uint_lt(leader->ops->work(leader), KV_BUDGET_WORK_MAX / 8 * 9);
     }
     ck_assert_str_eq(call("incrbyfloat other 1.5"), "$3 1.5");
@@ -604,7 +604,7 @@ END_TEST
 static void count_members(const char *text, u32 *counts, u32 end)
 {
     while ((text = strchr(text, '$')) != NULL) {
-        u32 number = (u32)atoi(text = strchr(text, ' '));
+        u32 number = (u32)strtoul(text = strchr(text, ' '), NULL, 10);
         if (number < end)
             counts[number]++;
     }
@@ -620,7 +620,8 @@ START_TEST(scan__returns_each_lasting_member_once)
     fill("sadd set", 0, 6);
     do {
         const char *text = call("sscan set %llu count 200", cursor);
-        ck_assert_int_eq(sscanf(text, "*2 $%*d %llu", &cursor), 1);
+        ck_assert(strncmp(text, "*2 $", 4) == 0);
+        cursor = strtoull(strchr(text + 4, ' '), NULL, 10);
         ck_assert_uint_lt(cursor, 1ULL << 53);
         count_members(strchr(text + 1, '*'), counts, LASTING);
         fill(calls % 2 == 0 ? "srem set" : "sadd set", LASTING + calls * 300, 1);

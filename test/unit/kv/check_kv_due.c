@@ -71,7 +71,7 @@ START_TEST(key__is_hidden_from_reads_and_stays_stored)
            "*3 _ *1 $4 live $4 live");
     EXPECT("del live;randomkey", "_");
     ck_assert(is_stored("k") && is_stored("l"));
-    ck_assert_int_gt(atoi(pipeline("dbsize", 1) + 1), 2);
+    ck_assert_int_gt(strtol(pipeline("dbsize", 1) + 1, NULL, 10), 2);
     close_store();
 }
 END_TEST

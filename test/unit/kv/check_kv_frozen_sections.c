@@ -114,6 +114,6 @@ START_TEST(removals__last_change_has_the_bytes_of_level_12)
 }
 END_TEST
 
-_Static_assert(KV_ORIGIN_REPORTS_READS == 4, "frozen at level 12");
+static_assert(KV_ORIGIN_REPORTS_READS == 4, "frozen at level 12");
 
 UNIT_MAIN("kv_frozen_sections")

@@ -73,7 +73,7 @@ static struct kv_users *largest_users(void)
                                .pattern_count = KV_USER_PATTERNS_MAX};
         for (u32 p = 0; p < KV_USER_PATTERNS_MAX; p++)
             user.patterns[p] = (struct kv_argument){pattern, sizeof(pattern)};
-        for (; user.rules.size < KV_RULES_SIZE_MAX; user.rules.size += 4)
+        for (; user.rules.size < (u16)KV_RULES_SIZE_MAX; user.rules.size += 4)
             memcpy(user.rules.text + user.rules.size, " +xy", 4);
         struct kv_users *table = kv_users_with(NULL, &user, 1);
         kv_users_encode(table, &one);

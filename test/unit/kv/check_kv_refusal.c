@@ -97,6 +97,7 @@ static struct buffer encode(const struct kv_limits *sizes, const char *text)
     buffer_append(&copy, text, strlen(text) + 1);
     for (char *line = (char *)copy.data; (line = strtok_r(line, ";", &rest)) != NULL; line = NULL)
         add_command(&commands, sizes, line);
+    ASSERT(commands.data != NULL);
     if (strchr(text, ';') == NULL) {
         buffer_append(&entry, commands.data + sizeof(u32), commands.size - sizeof(u32));
     } else {

@@ -187,7 +187,7 @@ static void run_shell(const char *format)
 {
     char command[1400];
     (void)snprintf(command, sizeof(command), "cd '%s' && %s", cluster_root, format);
-    ck_assert_int_eq(system(command), 0); /* NOLINT(cert-env33-c) */
+    ck_assert_int_eq(system(command), 0); /* NOLINT(bugprone-command-processor) */
 }
 
 START_TEST(start__reopens_the_state_and_repeats_nothing)

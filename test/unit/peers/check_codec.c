@@ -140,7 +140,7 @@ static struct hello hello_sample(void)
     };
 }
 
-_Static_assert(ANSWER_IS_RESULT == 0x80000000, "frozen at level 11");
+static_assert(ANSWER_IS_RESULT == 0x80000000, "frozen at level 11");
 
 START_TEST(message_encode__version_report_has_the_bytes_of_level_11)
 {

@@ -88,7 +88,7 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *re
         lookups_waiting--;
         return EAI_AGAIN;
     }
-    __typeof__(getaddrinfo) *real;
+    typeof(getaddrinfo) *real;
     *(void **)&real = dlsym(RTLD_NEXT, "getaddrinfo");
     return real(name, service, req, pai);
 }

@@ -101,7 +101,7 @@ UNIT_HELPER struct mailraft_machine cluster_machine = {.size = sizeof(struct mai
 static struct mailraft_options cluster_options(u32 id, const struct mailraft_machine *machine)
 {
     static const char *const designs[] = {"per-state", "dispatch", "step"};
-    static _Thread_local char data[1200];
+    static thread_local char data[1200];
     struct mailraft_options options = MAILRAFT_OPTIONS;
     (void)snprintf(data, sizeof(data), "%s/%u", cluster_root, id);
     options.id = id;

@@ -12,7 +12,7 @@ struct history_chunk {
     struct history_chunk *next;
     size_t used;
     size_t size;
-    _Alignas(struct text) u8 data[];
+    alignas(struct text) u8 data[];
 };
 
 void history_init(struct history *history)
@@ -68,7 +68,7 @@ static void slots_grow(struct history *history)
 
 static void *chunk_take(struct history *history, size_t size)
 {
-    size = (size + _Alignof(struct text) - 1) / _Alignof(struct text) * _Alignof(struct text);
+    size = (size + alignof(struct text) - 1) / alignof(struct text) * alignof(struct text);
     struct history_chunk *chunk = history->chunks;
     if (chunk == NULL || chunk->size - chunk->used < size) {
         size_t capacity = size > CHUNK_SIZE ? size : CHUNK_SIZE;

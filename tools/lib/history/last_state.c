@@ -7,6 +7,7 @@
 #include "tools/lib/history/last_state.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <string.h>
 
 #include "common/bytes.h"
@@ -53,7 +54,7 @@ static void holder_add(struct holder *holder, i64 delta)
     const struct value *value = values_get(&values, values_of_text(&values, text));
     i64 before = holder->present ? value->integer : 0;
     i64 sum;
-    if ((!holder->present || value->is_integer) && !__builtin_add_overflow(before, delta, &sum)) {
+    if ((!holder->present || value->is_integer) && !ckd_add(&sum, before, delta)) {
         holder->present = true;
         buffer_clear(&holder->value);
         buffer_append_format(&holder->value, "%" PRId64, sum);

@@ -16,6 +16,7 @@
  *    trying anything else: see search.c. */
 #include "tools/lib/history/problem.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -43,8 +44,7 @@ static bool step_incr(struct problem *problem, const struct item *item, u32 stat
     i64 before = state == VALUE_ABSENT ? 0 : value->integer;
     i64 sum;
     *after = state;
-    if ((state != VALUE_ABSENT && !value->is_integer) ||
-        __builtin_add_overflow(before, item->delta, &sum))
+    if ((state != VALUE_ABSENT && !value->is_integer) || ckd_add(&sum, before, item->delta))
         return item->unknown;
     if (!item->unknown && sum != item->number)
         return false;
@@ -92,7 +92,7 @@ static u32 item_needs(struct values *values, const struct operation *operation)
     case OPERATION_DEL:
         return operation->found ? VALUE_NONE : VALUE_ABSENT;
     case OPERATION_INCR: /* a zero before may be a "0" or an absent key */
-        if (__builtin_sub_overflow(operation->number, operation->delta, &before) || before == 0)
+        if (ckd_sub(&before, operation->number, operation->delta) || before == 0)
             return VALUE_NONE;
         return values_of_integer(values, before);
     case OPERATION_PUT:

@@ -42,7 +42,7 @@ static void *count(int what, void **next, const char *name)
 /* The body of a function that counts its call and forwards it to the C library. */
 #define FORWARD(what, function, ...) \
     static void *next;               \
-    return ((__typeof__(function) *)count(what, &next, #function))(__VA_ARGS__)
+    return ((typeof(function) *)count(what, &next, #function))(__VA_ARGS__)
 
 int pthread_mutex_lock(pthread_mutex_t *mutex)
 {

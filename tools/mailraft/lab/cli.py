@@ -95,7 +95,7 @@ def new(options):
     extras = {"lab.json": json.dumps({"lab": lab, **settings}, indent=2) + "\n", ".gitignore": "results/\n",
               "README.md": read(HERE, handout)}
     if "design" in settings:  # lets an editor find the headers
-        extras["compile_flags.txt"] = "\n".join(linked.COMPILE[1:]) + "\n"
+        extras["compile_flags.txt"] = "\n".join(linked.FLAGS) + "\n"
     for path, text in {**files, **extras}.items():
         write(os.path.join(directory, path), text)
     print("%s. The handout is %s." % (HEADINGS[lab], shown(directory + "/README.md")))

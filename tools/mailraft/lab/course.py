@@ -2,6 +2,7 @@
 import collections
 import itertools
 import os
+import subprocess
 import textwrap
 from pathlib import Path
 
@@ -14,6 +15,7 @@ OWN = "tools/lab/scenarios"
 DESIGNS = ("per-state", "dispatch", "step")
 BLOCKING = ("per-state", "dispatch")  # the designs that wait for the disk themselves
 EXIT_USAGE, EXIT_DATA, EXIT_MISSING, EXIT_CANNOT_MAKE, EXIT_IN_USE = 64, 65, 66, 73, 75
+COMPILER = os.environ.get("CC") or "gcc"  # a shell command
 
 
 class Refused(Exception):
@@ -22,6 +24,12 @@ class Refused(Exception):
     def __init__(self, status, message):
         super().__init__(message)
         self.status = status
+
+
+def require_compiler():
+    if subprocess.run(COMPILER + " -std=c23 -fsyntax-only -xc /dev/null", shell=True, capture_output=True).returncode:
+        raise Refused(EXIT_MISSING, f"the labs are written in C23, which {COMPILER} does not compile, or it is missing; "
+                      "install GCC 16, or run: apt-get install clang-22; export CC=clang-22")
 
 
 class Failure(Exception):

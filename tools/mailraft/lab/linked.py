@@ -3,22 +3,23 @@ replace the shipped ones in the simulator and the unit suites, and nothing else 
 import contextlib
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
 
 from mailraft.lab import child, host
-from mailraft.lab.course import EXIT_MISSING, ROOT, Failure, Refused, purpose_of, read, write
+from mailraft.lab.course import (COMPILER, EXIT_MISSING, ROOT, Failure, Refused, purpose_of, read, require_compiler,
+                                 write)
 from mailraft.harness import INSTALLED
 
 BUILD = "build/release"
 KIT = BUILD + "/lab/"
 PAGE = BUILD + "/tools/page/timeline.html"
-COMPILE = ["gcc", "-std=c11", "-D_GNU_SOURCE", "-g", "-O0", "-fstack-protector-strong",
-           "-ftrivial-auto-var-init=pattern", "-Wall", "-Wno-unused", "-Werror=implicit-fallthrough",
-           "-Werror=implicit-function-declaration", "-Werror=return-type", "-Werror=int-conversion",
-           "-Werror=incompatible-pointer-types", "-Werror=unused-result",
-           "-I" + ROOT, "-I%s/%s/proto" % (ROOT, BUILD)]
+FLAGS = ["-std=c23", "-D_GNU_SOURCE", "-g", "-O0", "-fstack-protector-strong", "-ftrivial-auto-var-init=pattern",
+         "-Wall", "-Wno-unused", "-Werror=implicit-fallthrough", "-Werror=return-type", "-Werror=unused-result",
+         "-I" + ROOT, "-I%s/%s/proto" % (ROOT, BUILD)]
+COMPILE = [*shlex.split(COMPILER), *FLAGS]
 # The simulator finds leaks only in memory that comes from common/memory.h.
 COUNT_MEMORY = ["objcopy"] + ["--redefine-sym=" + pair for pair in (
     "malloc=memory_alloc", "calloc=memory_alloc_zero", "realloc=memory_resize", "free=memory_free",
@@ -42,8 +43,9 @@ def make(*words):
 
 def link_inputs(tests):
     """Returns {program: what it is made of, besides the student's objects}."""
-    if not (shutil.which("gcc") and shutil.which("pkg-config")) or subprocess.call(["pkg-config", "check"]) != 0:
-        raise Refused(EXIT_MISSING, "the C labs need gcc, pkg-config and the Check library; install them")
+    require_compiler()
+    if not shutil.which("pkg-config") or subprocess.call(["pkg-config", "check"]) != 0:
+        raise Refused(EXIT_MISSING, "the C labs need pkg-config and the Check library; install them")
     suites = {test.name: test.path if INSTALLED else "%s/%so" % (BUILD, test.path[:-1])
               for test in tests if test.kind == "unit"}
     make("lab-kit", *suites.values())

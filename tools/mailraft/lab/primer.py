@@ -2,27 +2,29 @@
 from __future__ import annotations
 
 import os
+import shlex
 import shutil
 import subprocess
 
-from mailraft.lab.course import EXIT_MISSING, EXIT_USAGE, HERE, ROOT, Refused, read
+from mailraft.lab.course import COMPILER, EXIT_MISSING, EXIT_USAGE, HERE, ROOT, Refused, read, require_compiler
 
 FLOWS = {"per-state": "per_state", "dispatch": "dispatch"}
 SHARED = ("rules.c", "rules.h", "server.c", "server.h", "mailbox.c", "mailbox.h", "clients.h", "network.h", "storage.h",
           "store.h", "system.h", "primer.proto", "primer.options")
 # nanopb's generator needs the system's Python. Everything is compiled each time, so no result can be stale.
 BUILD = ("PATH=/usr/bin:$PATH protoc --nanopb_out=results primer.proto && "
-         "gcc {flags} *.c -Wl,--wrap=server_announce -ljansson -o results/raft")
-FLAGS = ("-std=c11", "-D_GNU_SOURCE", "-pthread", "-g", "-ftrivial-auto-var-init=pattern", "-Wall", "-Wno-unused",
-         "-Werror=implicit-function-declaration", "-Werror=return-type", "-Iresults", "-I/usr/include/nanopb")
+         "${{CC:-gcc}} {flags} *.c -Wl,--wrap=server_announce -ljansson -o results/raft")
+FLAGS = ("-std=c23", "-D_GNU_SOURCE", "-pthread", "-g", "-ftrivial-auto-var-init=pattern", "-Wall", "-Wno-unused",
+         "-Werror=return-type", "-Iresults", "-I/usr/include/nanopb")
 
 
 def require_tools() -> None:
-    if not (all(map(shutil.which, ("gcc", "protoc", "protoc-gen-nanopb"))) and subprocess.run(
-            ["gcc", "-E", *FLAGS, "-include", "jansson.h", "-include", "pb.h", "-xc", os.devnull],
+    require_compiler()
+    if not (all(map(shutil.which, ("protoc", "protoc-gen-nanopb"))) and subprocess.run(
+            [*shlex.split(COMPILER), "-E", *FLAGS, "-include", "jansson.h", "-include", "pb.h", "-xc", os.devnull],
             capture_output=True).returncode == 0):
-        raise Refused(EXIT_MISSING, "the primer needs gcc, protoc, nanopb and Jansson: "
-                      "apt-get install gcc protobuf-compiler nanopb libnanopb-dev libjansson-dev")
+        raise Refused(EXIT_MISSING, "the primer needs protoc, nanopb and Jansson: "
+                      "apt-get install protobuf-compiler nanopb libnanopb-dev libjansson-dev")
 
 
 def starter(design: str | None) -> tuple[dict[str, str], dict[str, str]]:

@@ -8,7 +8,7 @@
 
 bool package_supports_level(const char *version, u64 level)
 {
-    _Static_assert(FEATURE_NEWEST == FEATURE_DUE_KEYS, "name the new level's release");
+    static_assert(FEATURE_NEWEST == FEATURE_DUE_KEYS, "name the new level's release");
     if (level > FEATURE_NEWEST)
         return package_is_later_release(version);
     return level < FEATURE_DUE_KEYS || strverscmp(version, "0.7") >= 0;

@@ -498,6 +498,7 @@ static enum error_code confirm_again(struct run *run, const struct journal *jour
     FOR_TASKS (task, survey) {
         const struct journal own = journal_of(task);
         if (restoration_has_old_data(survey, task, journal->stamp) && !task->log.is_blank &&
+            /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): both are arrays */
             (strcmp(own.stamp, journal->stamp) != 0 || own.last.term != task->log.last.term ||
              own.last.index != task->log.last.index))
             buffer_append_format(

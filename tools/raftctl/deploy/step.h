@@ -71,7 +71,7 @@ enum step_kind {
     STEP_KIND_COUNT
 };
 
-_Static_assert(STEP_KIND_COUNT <= 64, "a mask has a bit for each kind");
+static_assert(STEP_KIND_COUNT <= 64, "a mask has a bit for each kind");
 
 #define STEP_BIT(kind) (UINT64_C(1) << (unsigned)(kind))
 

@@ -168,8 +168,8 @@ struct survey {
     u64 passed;
 };
 
-#define FOR_TASKS(task, survey)                                    \
-    for (__typeof__ (&(survey)->tasks[0])(task) = (survey)->tasks; \
+#define FOR_TASKS(task, survey)                                \
+    for (typeof (&(survey)->tasks[0])(task) = (survey)->tasks; \
          (task) < (survey)->tasks + (survey)->count; (task)++)
 
 void survey_deinit(struct survey *survey);

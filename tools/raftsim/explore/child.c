@@ -16,7 +16,7 @@
 
 enum { EXIT_SYSTEM = 71, CPU_SECONDS_MAX = 60 };
 
-static _Noreturn void give_up(const char *what)
+[[noreturn]] static void give_up(const char *what)
 {
     (void)fprintf(stderr, "raftsim: cannot %s: %s\n", what, strerror(errno));
     _exit(EXIT_SYSTEM);

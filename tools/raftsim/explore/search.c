@@ -185,7 +185,7 @@ static void show_progress(struct search *search)
 static void run(struct search *search)
 {
     struct batch *first = search->jobs[0].batch;
-    _Static_assert((int)STARTS <= (int)BATCH_TASKS, "one batch checks all starts");
+    static_assert((int)STARTS <= (int)BATCH_TASKS, "one batch checks all starts");
     for (u32 start = 0; start < STARTS; start++) {
         if ((search->options->starts >> start & 1) != 0)
             first->tasks[first->task_count++] =

@@ -6,8 +6,6 @@
 #ifndef MAILRAFT_SIM_MALFORMED_H
 #define MAILRAFT_SIM_MALFORMED_H
 
-#include <stdbool.h>
-
 struct frame;
 struct link;
 struct message;

@@ -88,7 +88,7 @@ static void tell(int pipe, const struct told *told)
         _exit(71); /* the parent has gone */
 }
 
-static _Noreturn void work(const struct sweep_options *options, u32 number, int pipe)
+[[noreturn]] static void work(const struct sweep_options *options, u32 number, int pipe)
 {
     sim_keep_memory();
     for (u64 seed = options->seed_first + number; seed <= options->seed_last;

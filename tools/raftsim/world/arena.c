@@ -10,8 +10,8 @@
 enum { ALIGNMENT = 16 };
 
 struct arena_block {
-    _Alignas(ALIGNMENT) size_t size; /* without this header */
-    struct arena_block *next;        /* while it is free */
+    alignas(ALIGNMENT) size_t size; /* without this header */
+    struct arena_block *next;       /* while it is free */
 };
 
 struct arena *arena_create(void)
@@ -21,7 +21,7 @@ struct arena *arena_create(void)
     if (arena == MAP_FAILED)
         return NULL;
     (void)madvise(arena, ARENA_BYTES, MADV_HUGEPAGE);
-    _Static_assert(sizeof(*arena) <= ALIGNMENT, "the header takes one unit");
+    static_assert(sizeof(*arena) <= ALIGNMENT, "the header takes one unit");
     arena->used = ALIGNMENT;
     return arena;
 }

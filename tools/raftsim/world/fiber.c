@@ -27,7 +27,7 @@
 enum { GUARD_SIZE = 64 * 1024 }; /* a whole page wherever the program runs */
 
 /* The first thing on a new stack, with the fiber that it is for. */
-static _Noreturn void fiber_main(struct fiber *fiber);
+[[noreturn]] static void fiber_main(struct fiber *fiber);
 
 #if defined(__x86_64__)
 /* Saves the registers that a call preserves, changes the stack, and restores them from there. The
@@ -299,7 +299,7 @@ void fiber_switch(struct fiber *from, struct fiber *to, bool last)
 #endif
 }
 
-static _Noreturn void fiber_main(struct fiber *fiber)
+[[noreturn]] static void fiber_main(struct fiber *fiber)
 {
 #if defined(__SANITIZE_ADDRESS__)
     __sanitizer_finish_switch_fiber(NULL, NULL, NULL);

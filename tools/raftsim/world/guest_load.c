@@ -46,7 +46,7 @@ static bool find_sections(struct image *image)
     const Elf64_Ehdr *head = (const void *)image->bytes.data;
     if (image->bytes.size < sizeof(*head) || memcmp(head->e_ident, ELFMAG, SELFMAG) != 0 ||
         head->e_ident[EI_CLASS] != ELFCLASS64 || head->e_shentsize != sizeof(Elf64_Shdr) ||
-        head->e_shoff % _Alignof(Elf64_Shdr) != 0 ||
+        head->e_shoff % alignof(Elf64_Shdr) != 0 ||
         !lies_within(image, head->e_shoff, (u64)head->e_shnum * sizeof(Elf64_Shdr)))
         return false;
     image->sections = (const void *)(image->bytes.data + head->e_shoff);
@@ -65,7 +65,7 @@ static bool is_suspect(const char *name, size_t size)
 
 static void take_names(const struct image *image, const Elf64_Shdr *symbols, struct buffer *names)
 {
-    if (symbols->sh_link >= image->count || symbols->sh_offset % _Alignof(Elf64_Sym) != 0 ||
+    if (symbols->sh_link >= image->count || symbols->sh_offset % alignof(Elf64_Sym) != 0 ||
         !lies_within(image, symbols->sh_offset, symbols->sh_size))
         return;
     const Elf64_Shdr *texts = &image->sections[symbols->sh_link];

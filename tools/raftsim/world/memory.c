@@ -4,6 +4,7 @@
  * freed whole. Links know their neighbours only: memory may be freed in anybody's name. */
 #include "common/memory.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -83,7 +84,7 @@ void *memory_alloc(size_t size)
 void *memory_alloc_zero(size_t count, size_t size)
 {
     size_t all = 0;
-    ASSERT(!__builtin_mul_overflow(count, size, &all));
+    ASSERT(!ckd_mul(&all, count, size));
     ASSERT(all < SIZE_MAX - sizeof(struct header));
     if (all <= SMALL_BYTES) /* calloc bypasses glibc's per-thread cache */
         return memset(memory_alloc(all), 0, all);

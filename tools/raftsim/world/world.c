@@ -11,11 +11,11 @@
 #include "tools/raftsim/world/arena.h"
 
 /* The simulator's counterpart of "the operating system this thread runs on". */
-_Thread_local struct world *current_world;
+thread_local struct world *current_world;
 
 /* ---- memory of the simulator itself ---- */
 
-static _Noreturn void out_of_memory(void)
+[[noreturn]] static void out_of_memory(void)
 {
     (void)fprintf(stderr,
                   "raftsim: out of memory: the run does not fit this process's limit of %llu MiB; "
@@ -36,8 +36,8 @@ static bool is_resident_over(u64 limit_bytes, size_t more)
 /* Under a cgroup limit malloc succeeds and the kernel kills the process, so stop before that. */
 static void check_limit(size_t size)
 {
-    static _Thread_local u64 unchecked_bytes;
-    static _Thread_local u64 limit_bytes;
+    static thread_local u64 unchecked_bytes;
+    static thread_local u64 limit_bytes;
     unchecked_bytes += size;
     if (unchecked_bytes < 4 * MIB)
         return;
@@ -57,12 +57,12 @@ enum { CACHED_BYTES_MAX = 0 };
 enum { CACHED_BYTES_MAX = 8 * 1024 * 1024 };
 #endif
 
-static _Thread_local struct {
+static thread_local struct {
     void *first[CLASSES]; /* each block begins with the address of the next */
     size_t bytes;
 } cache;
 
-static _Thread_local struct arena *arena; /* NULL: malloc is used */
+static thread_local struct arena *arena; /* NULL: malloc is used */
 
 static bool is_cached(size_t size)
 {
@@ -170,8 +170,8 @@ static void empty_cache(void)
 }
 
 /* The stacks of ended coroutines, for any world of this thread. */
-static _Thread_local struct fiber_pool stacks;
-static _Thread_local bool keeps_stacks;
+static thread_local struct fiber_pool stacks;
+static thread_local bool keeps_stacks;
 
 void sim_keep_memory(void)
 {

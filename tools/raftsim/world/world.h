@@ -194,7 +194,7 @@ struct world {
 void world_init(struct world *world, u64 seed);
 void world_deinit(struct world *world);
 /* The calling thread's world, or NULL. */
-extern _Thread_local struct world *current_world __attribute__((tls_model("initial-exec")));
+extern thread_local struct world *current_world __attribute__((tls_model("initial-exec")));
 static inline struct world *world_current(void)
 {
     return current_world;

@@ -41,7 +41,7 @@ static struct node *running_node(void)
     return &running_driver->nodes[running->server.id];
 }
 
-static _Noreturn void stop_running(const char *property, const char *what, const char *detail)
+[[noreturn]] static void stop_running(const char *property, const char *what, const char *detail)
 {
     driver_fail(running_driver, property, "S%u %s%s.", running->server.id, what, detail);
     for (;;)

@@ -24,6 +24,6 @@ void seam_signal(void);
 long seam_random(void);
 void *seam_malloc(void);
 void seam_free(void *mail);
-_Noreturn void seam_abort(const char *why);
+[[noreturn]] void seam_abort(const char *why);
 
 #endif

@@ -2,8 +2,10 @@
 ##@ Playground
 W := build/wasm
 EMSCRIPTEN := /usr/share/emscripten
-WASM_CC ?= emcc
-WASM_COMPILE := -std=c11 -D_GNU_SOURCE -Os -Wno-dangling-else -I. -I$(B)/proto -I$(W)/include -I$(W)/sources/nanopb
+# Debian's emcc is too old for C23, so it compiles only the third-party code, and links.
+WASM_CC ?= clang-22 -std=c23 --target=wasm32-unknown-emscripten -mcpu=mvp --sysroot=$(EMSCRIPTEN)/cache/sysroot \
+	-iwithsysroot/include/compat
+WASM_COMPILE := -D_GNU_SOURCE -Os -Wno-dangling-else -I. -I$(B)/proto -I$(W)/include -I$(W)/sources/nanopb
 WASM_LINK := -O2 -g0 --no-entry -sASYNCIFY -sALLOW_MEMORY_GROWTH -sINITIAL_MEMORY=64MB -sMALLOC=none -sASSERTIONS=0 \
 	-sMODULARIZE -sEXPORT_NAME=createModule -sENVIRONMENT=web -sEXPORTED_RUNTIME_METHODS=allocateUTF8,UTF8ToString \
 	-sEXPORTED_FUNCTIONS=_playground_request,_playground_reply,_malloc,_free
@@ -52,6 +54,8 @@ $(W)/%.o: %.c $(W)/sources/fetched | $(B)/proto/raft.pb.h
 
 $(call wasm_object,$(LIVE_DRIVER) $(B)/proto/primer_switched.c): | $(B)/proto/primer_renamed.h $(B)/proto/primer.pb.h
 $(W)/server/kv/kv_script_keys.o $(W)/server/kv/commands/kv_execute_sort.o: private WASM_COMPILE += -include $(LIVE)/wasm/omitted.h
+# With _GNU_SOURCE, emscripten's string.h declares basename without parameters, which in C23 contradicts libgen.h.
+$(W)/server/settings/rewrite.o: private WASM_COMPILE += -U_GNU_SOURCE -D_DEFAULT_SOURCE
 
 # The store needs memory aligned to 16 bytes. Emscripten's prebuilt malloc aligns to 8.
 $(W)/libraries.o: $(W)/sources/fetched
