@@ -496,6 +496,7 @@ UNIT_HELPER char *hear_bulk(int fd)
     }
     ck_assert_msg(line[0] == '$', "%s", line);
     size_t size = strtoul(line + 1, NULL, 10);
+    ASSERT(size <= 1024 * MIB);
     char *text = malloc(size + 3);
     hear_bytes(fd, text, size + 2);
     text[size] = '\0';
