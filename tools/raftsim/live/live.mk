@@ -20,6 +20,8 @@ $(LIVE_RULES) &: $(LIVE_GENERATOR) $(LIVE_RULE_INPUTS)
 	$(Q)$(LIVE_GENERATE) rules $(B)/variants
 $(B)/proto/primer_switched.c $(B)/proto/primer_renamed.h &: $(wildcard $(LIVE)/generate/*.py tools/primer/*.[ch])
 	$(Q)$(LIVE_GENERATE) primer $(@D)
+# The generator puts a condition before each statement.
+$(B)/proto/primer_switched.o: private COMPILE_GENERATED += -Wno-dangling-else
 $(LIVE_PRIMER) lint analyze: | $(B)/proto/primer_renamed.h $(B)/proto/primer.pb.h $(B)/proto/raft.pb.h
 $(B)/variants/catalog.js: $(LIVE_GENERATOR) $(LIVE_DESIGN_INPUTS) $(LIVE_RULE_INPUTS) \
 		$(wildcard $(LIVE)/generate/*.py $(LIVE)/*/*.scn tools/primer/*.c)
