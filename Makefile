@@ -16,6 +16,8 @@ COMPILER_IS_CURRENT := $(shell [ "$$($(CC) -dumpversion | cut -d. -f1)" -ge $(if
 
 # ---- flags, a variable a concern ----
 STANDARD := -std=c23 -D_GNU_SOURCE -pthread
+# An initialiser that names one member of a union must zero the rest of it, as with clang.
+ZEROING  := $(if $(CLANG),,-fzero-init-padding-bits=unions)
 WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wstrict-prototypes \
 	-Wmissing-prototypes -Wformat=2 -Wundef -Wcast-qual -Wwrite-strings -Wvla -Wswitch-enum \
 	-Wnull-dereference -Wduplicated-cond -Wlogical-op
@@ -61,12 +63,12 @@ DEFINES_table := -DRULE_WITNESS
 OPTIMISE_table := -O0
 
 # CPPFLAGS, CFLAGS and LDFLAGS are the builder's, and go last.
-COMPILE := $(STANDARD) $(DEBUG) $(PIC) $(OPTIMISE_$(VARIANT)) $(SANITIZE_$(VARIANT)) $(WARNINGS) $(WERROR) \
-	$(QUIET_$(VARIANT)) $(QUIET_$(CLANG)) $(if $(UNOPTIMISED),$(filter-out $(CFLAGS),$(FOR_UNOPTIMISED))) \
+COMPILE := $(STANDARD) $(ZEROING) $(DEBUG) $(PIC) $(OPTIMISE_$(VARIANT)) $(SANITIZE_$(VARIANT)) $(WARNINGS) \
+	$(WERROR) $(QUIET_$(VARIANT)) $(QUIET_$(CLANG)) $(if $(UNOPTIMISED),$(filter-out $(CFLAGS),$(FOR_UNOPTIMISED))) \
 	$(DEFINES_$(VARIANT)) $(INCLUDES) $(CPPFLAGS) $(CFLAGS)
 # Generated code and nanopb's headers are not ours to warn about.
-COMPILE_GENERATED := $(STANDARD) $(DEBUG) $(PIC) $(OPTIMISE_$(VARIANT)) $(SANITIZE_$(VARIANT)) $(INCLUDES) \
-	$(CPPFLAGS) $(CFLAGS)
+COMPILE_GENERATED := $(STANDARD) $(ZEROING) $(DEBUG) $(PIC) $(OPTIMISE_$(VARIANT)) $(SANITIZE_$(VARIANT)) \
+	$(INCLUDES) $(CPPFLAGS) $(CFLAGS)
 LINK    := $(SANITIZE_$(VARIANT)) -pthread $(LDFLAGS)
 # Of these only what a program uses.
 SHARED_LIBS := -Wl,--as-needed -lssl -lcrypto -Wl,--no-as-needed
