@@ -62,7 +62,8 @@ void memory_trim(void)
 void memory_sort(void)
 {
     /* glibc sorts what was freed when somebody asks for a large piece. */
-    void *volatile piece = malloc(SORTING_BYTES);
+    void *piece = malloc(SORTING_BYTES);
+    __asm__ volatile("" : : "r"(piece)); /* or the compiler removes both calls */
     free(piece);
 }
 

@@ -28,9 +28,9 @@ static int finish_page(void *file)
 {
     const char *begin = _binary_tools_page_timeline_html_start;
     const char *end = _binary_tools_page_timeline_html_end;
-    const char *at = memmem(begin, (size_t)(end - begin), place, sizeof(place) - 1);
+    const char *at = memmem(begin, (uintptr_t)end - (uintptr_t)begin, place, sizeof(place) - 1);
     at += sizeof(place) - 1;
-    (void)fwrite(at, 1, (size_t)(end - at), file);
+    (void)fwrite(at, 1, (uintptr_t)end - (uintptr_t)at, file);
     bool written = ferror(file) == 0;
     return fclose(file) == 0 && written ? 0 : EOF;
 }
@@ -39,7 +39,7 @@ enum error_code page_open(const char *path, FILE **page, struct error *error)
 {
     const char *begin = _binary_tools_page_timeline_html_start;
     const char *end = _binary_tools_page_timeline_html_end;
-    const char *at = memmem(begin, (size_t)(end - begin), place, sizeof(place) - 1);
+    const char *at = memmem(begin, (uintptr_t)end - (uintptr_t)begin, place, sizeof(place) - 1);
     ASSERT(at != NULL);
     *page = NULL;
     FILE *file = process_create_shared(path);

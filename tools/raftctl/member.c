@@ -338,6 +338,7 @@ static enum error_code add_addresses(const struct raftctl *raftctl, struct order
                                      struct error *error)
 {
     const char *what = order->words[1];
+    ASSERT(what != NULL);
     bool needed = strcasecmp(what, "add") == 0 || strcasecmp(what, "move") == 0;
     bool brings = needed || (strcasecmp(what, "replace") == 0 && order->count > 3);
     const char *last = NULL;

@@ -57,7 +57,7 @@ static void format_address(const char *hex, int family, unsigned long port, char
 /* Returns false at the end of the listening sockets. */
 static bool read_row(char *line, int family, struct search *search)
 {
-    char *columns[COLUMNS];
+    char *columns[COLUMNS] = {};
     char *rest = NULL;
     char address[ADDRESS_SIZE];
     for (u32 i = 0; i < COLUMNS; i++) {

@@ -465,8 +465,9 @@ static void dry_run(struct call *call)
     u32 count = call->count - 3;
     const struct kv_command_info *info = kv_command_find(words[0].data, words[0].size);
     const struct local_command *local = info != NULL ? NULL : command_table_find(&words[0]);
-    const char *name = info != NULL ? info->name : local != NULL ? local->name : "";
-    const struct kv_command_info *row = kv_traits_of_call(name, words + 1, count - 1);
+    const char *name = info != NULL ? info->name : local != NULL ? local->name : NULL;
+    const struct kv_command_info *row =
+        name != NULL ? kv_traits_of_call(name, words + 1, count - 1) : NULL;
     char shown[KV_USER_NAME_MAX + 1];
     (void)argument_text(user == NULL ? &call->arguments[2] : &words[0], shown, sizeof(shown));
     if (user == NULL) {

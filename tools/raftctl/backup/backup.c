@@ -441,6 +441,7 @@ enum error_code backup_make(struct backup_job *job, const struct backup_series *
     enum error_code code = make_backup(&backup, job, error);
     if (code != ERROR_NONE)
         code = explain_failure(&backup, error);
+    ASSERT(code != ERROR_NONE || backup.server != NULL);
     if (code == ERROR_NONE && backup.is_there)
         printf("nothing was written since entry %" PRIu64 ", which the newest backup has\n",
                backup.info.last.index);
