@@ -10,6 +10,13 @@
 
 #include "tools/raftsim/world/inside.h"
 
+/* ASan never frees the fake stack of a fiber that is killed, and this suite kills thousands. */
+const char *__asan_default_options(void);
+const char *__asan_default_options(void)
+{
+    return "detect_stack_use_after_return=0";
+}
+
 /* Steps of a situation, of a second at most. */
 enum { EVENTS_MAX = 2000 };
 
