@@ -12,7 +12,7 @@ CC_fuzz := clang-22
 CC      := $(or $(CC_$(VARIANT)),$(filter-out cc,$(CC)),gcc)
 CLANG   := $(findstring clang,$(shell $(CC) --version))
 JOBS    ?= $(shell nproc)
-COMPILER_IS_CURRENT := $(shell [ "$$($(CC) -dumpversion | cut -d. -f1)" -ge $(if $(CLANG),22,16) ] 2>/dev/null && echo yes)
+COMPILER_IS_CURRENT = $(shell [ "$$($(CC) -dumpversion | cut -d. -f1)" -ge $(if $(CLANG),22,16) ] 2>/dev/null && echo yes)
 
 # ---- flags, a variable a concern ----
 STANDARD := -std=c23 -D_GNU_SOURCE -pthread
