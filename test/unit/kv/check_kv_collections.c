@@ -621,7 +621,10 @@ START_TEST(scan__returns_each_lasting_member_once)
     do {
         const char *text = call("sscan set %llu count 200", cursor);
         ck_assert(strncmp(text, "*2 $", 4) == 0);
-        cursor = strtoull(strchr(text + 4, ' '), NULL, 10);
+        const char *digits = strchr(text + 4, ' ');
+        char *end = NULL;
+        cursor = strtoull(digits, &end, 10);
+        ck_assert(end > digits);
         ck_assert_uint_lt(cursor, 1ULL << 53);
         count_members(strchr(text + 1, '*'), counts, LASTING);
         fill(calls % 2 == 0 ? "srem set" : "sadd set", LASTING + calls * 300, 1);

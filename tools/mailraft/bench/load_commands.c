@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/check.h"
 #include "load.h"
 
 enum { COMMANDS_MAX = 32, HEAD_SIZE = 96 };
@@ -44,7 +43,8 @@ static void encode(struct request *request, char *words)
     for (const char *at = words; *at != '\0'; at++)
         count += *at == ' ';
     FILE *file = open_memstream(&request->bytes, &request->size);
-    ASSERT(file != NULL);
+    load_check(file != NULL, "memory");
+    /* NOLINTNEXTLINE(clang-analyzer-nullability.NullPassedToNonnull): load_check has exited */
     fprintf(file, "*%u\r\n", count);
     for (const char *word; (word = strsep(&words, " ")) != NULL;)
         fprintf(file, "$%zu\r\n%s\r\n", strlen(word), word);
