@@ -24,12 +24,19 @@ static ssize_t write_escaped(void *file, const char *bytes, size_t size)
     return (ssize_t)size;
 }
 
-static int finish_page(void *file)
+static const char *find_place(void)
 {
     const char *begin = _binary_tools_page_timeline_html_start;
     const char *end = _binary_tools_page_timeline_html_end;
     const char *at = memmem(begin, (uintptr_t)end - (uintptr_t)begin, place, sizeof(place) - 1);
-    at += sizeof(place) - 1;
+    ASSERT(at != NULL);
+    return at;
+}
+
+static int finish_page(void *file)
+{
+    const char *end = _binary_tools_page_timeline_html_end;
+    const char *at = find_place() + sizeof(place) - 1;
     (void)fwrite(at, 1, (uintptr_t)end - (uintptr_t)at, file);
     bool written = ferror(file) == 0;
     return fclose(file) == 0 && written ? 0 : EOF;
@@ -38,9 +45,7 @@ static int finish_page(void *file)
 enum error_code page_open(const char *path, FILE **page, struct error *error)
 {
     const char *begin = _binary_tools_page_timeline_html_start;
-    const char *end = _binary_tools_page_timeline_html_end;
-    const char *at = memmem(begin, (uintptr_t)end - (uintptr_t)begin, place, sizeof(place) - 1);
-    ASSERT(at != NULL);
+    const char *at = find_place();
     *page = NULL;
     FILE *file = process_create_shared(path);
     if (file == NULL)
