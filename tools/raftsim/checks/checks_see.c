@@ -4,6 +4,7 @@
 #include "tools/raftsim/faults/diverge.h"
 
 #include "server/rules/membership/lineage.h"
+#include "server/storage/data_files.h"
 #include "server/storage/inside.h"
 
 #include <stdlib.h>
@@ -129,12 +130,22 @@ u64 checks_state_digest(const struct sim_server *server)
 void checks_note_saved(const struct sim_server *server, struct judged *judged)
 {
     const struct raft *raft = &server->server->raft;
-    if (raft->metadata_unsaved ||
-        (raft->current_term == judged->saved_term && raft->voted_for == judged->saved_vote) ||
-        disk_is_unsynced(&server->disk, "metadata"))
+    if (raft->current_term == judged->saved_term && raft->voted_for == judged->saved_vote)
         return;
-    judged->saved_term = raft->current_term;
-    judged->saved_vote = raft->voted_for;
+    /* The older slot counts, because a promise must survive the corruption of either one. */
+    u64 oldest = UINT64_MAX;
+    for (u64 offset = 0; offset < METADATA_FILE_SIZE; offset += METADATA_SLOT_PLACE) {
+        u8 slot[METADATA_SLOT_SIZE] = {0};
+        struct metadata saved;
+        u64 version;
+        const char *why;
+        disk_peek_platter(&server->disk, DATA_METADATA, offset, slot, sizeof(slot));
+        if (metadata_slot_decode(slot, &saved, &version, &why) != ERROR_NONE || version >= oldest)
+            continue;
+        oldest = version;
+        judged->saved_term = saved.current_term;
+        judged->saved_vote = saved.voted_for;
+    }
 }
 
 void checks_no_error(struct cluster *cluster, const struct sim_server *server, enum error_code code)

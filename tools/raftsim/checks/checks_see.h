@@ -40,7 +40,7 @@ u32 checks_record_crc(const struct sim_server *server, u64 index, bool *known);
 /* Of a live server's machine and sessions, as `digests` holds it. Never 0. */
 u64 checks_state_digest(const struct sim_server *server);
 
-/* Looks whether the metadata in memory is what is on the platter, and notes it if so. */
+/* Notes the term and vote that a power cut would leave on the server's disk. */
 void checks_note_saved(const struct sim_server *server, struct judged *judged);
 
 void checks_begins_to_lead(struct cluster *cluster, struct judged *judged);

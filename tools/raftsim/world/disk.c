@@ -599,3 +599,10 @@ size_t disk_peek(const struct disk *disk, const char *path, u64 offset, void *da
     const struct inode *inode = disk_find(disk->seen, path);
     return inode == NULL ? 0 : image_read(&inode->seen, offset, data, size);
 }
+
+size_t disk_peek_platter(const struct disk *disk, const char *path, u64 offset, void *data,
+                         size_t size)
+{
+    const struct inode *inode = disk_find(disk->platter, path);
+    return inode == NULL ? 0 : image_read(&inode->platter, offset, data, size);
+}

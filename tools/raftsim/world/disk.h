@@ -166,6 +166,9 @@ void disk_each_file(const struct disk *disk,
                     void (*each)(void *context, const char *path, u64 size), void *context);
 /* Reads from what readers see; short at the end of the file. */
 size_t disk_peek(const struct disk *disk, const char *path, u64 offset, void *data, size_t size);
+/* The same for what a power cut is sure to leave. */
+size_t disk_peek_platter(const struct disk *disk, const char *path, u64 offset, void *data,
+                         size_t size);
 /* Turns one bit over, on the platter and in the cache. */
 void disk_flip(struct disk *disk, const char *path, u64 offset, u32 bit);
 /* The file ends there, or there is no such file, on the platter and in the cache. Nothing of it may
