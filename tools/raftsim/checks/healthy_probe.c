@@ -109,12 +109,14 @@ struct backlog {
  * snapshot. The log may be compacted during a transfer, so that a second one follows. */
 static u64 read_time_ns(const struct cluster *cluster, const struct raft *leader)
 {
+    /* The file's trailer and the chunk; twice, if another member's turn discards the read-ahead. */
+    enum { READS_PER_CHUNK = 4 };
     u64 reads = 0;
     for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
         u64 held = cluster_last_index(cluster, cluster_set_first(rest));
         reads += leader->log.last_index - u64_min(held, leader->log.last_index);
         if (held < leader->log.base.index)
-            reads += 2 * leader->snapshot.size / leader->message_bytes_max;
+            reads += 2 * leader->snapshot.size / leader->message_bytes_max * READS_PER_CHUNK;
     }
     return reads * cluster->config.disk_read_ns;
 }
