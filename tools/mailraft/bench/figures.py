@@ -46,7 +46,7 @@ PLAN = {
     "recovery": Part("--rounds 3 --data 128", 30),
     "memory": Part("--rounds 2 --keys 10000000", 30),
     "everyday": Part("--rounds 3 --seconds 0.4", 115),
-    "scripts": Part("--rounds 10 --seconds 0.8", 180),
+    "scripts": Part("--rounds 10 --seconds 0.8", 150),
     "replicated": Part("--rounds 10 --seconds 1.5", 275),
     "zones": Part("--rounds 3 --seconds 1", 45),
     "sustained": Part("--sustain 120", 340),
