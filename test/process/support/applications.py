@@ -214,7 +214,8 @@ def common_libraries(python=sys.executable):
                (node_label("ioredis", "ioredis"), in_node, "ioredis"),
                (node_label("node-redis", "@redis/client"), in_node, "node-redis")]
     return [*(Client(label, *program, role) for label, program, role in clients),
-            Client("go-redis 9 (imitation)", *in_python, "go-redis"),
+            # With OpenSSL 3.6, Python repeats one connection's EPIPE on the thread's others, which would cause resends.
+            Client("go-redis 9 (imitation)", sys.executable, SOURCES + "/writer.py", "go-redis"),
             *(Watcher(f"WATCH in {role}", *program, role + "-watch", period=3) for _, program, role in clients),
             *(Subscription(f"Pub/sub in {role}", *program, role + "-pubsub") for _, program, role in clients),
             RecoveringQueue(node_label("BullMQ", "bullmq"), *in_node, "bullmq", period=3)]
