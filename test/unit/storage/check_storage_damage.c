@@ -325,12 +325,16 @@ START_TEST(damage__that_empties_the_newest_segment_is_a_loss)
         u64 offsets[4];
         struct memory_vfs *memory = three_batches(offsets);
         struct storage *storage = open_image(memory, &recovery, NULL);
+        u8 metadata[METADATA_FILE_SIZE];
+        memcpy(metadata, bytes_of(memory, "metadata"), sizeof(metadata));
         while (storage->segment.id == 1)
             ck_assert_int_eq(story_append(storage, &before, before.count + 1, 1, 1, 900, &error),
                              ERROR_NONE);
         bool waited;
         ck_assert_int_eq(preparer_ensure(&storage->preparer, 1, &waited, &error), ERROR_NONE);
         storage_close(storage);
+        /* As after a crash, the end mark lags behind the log, and cannot reveal the loss. */
+        memcpy(bytes_of(memory, "metadata"), metadata, sizeof(metadata));
         if (variant / 2 == 0) /* there is no spare yet */
             ck_assert_int_eq(vfs_remove(&memory->vfs, "log/00000000000000000003.seg", &error),
                              ERROR_NONE);
