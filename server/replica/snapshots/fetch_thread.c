@@ -99,6 +99,17 @@ static enum error_code get_piece(struct fetcher *fetcher, const struct fetch_ord
                               error);
 }
 
+/* Another peer's order would discard the piece that was read ahead. */
+static bool has_other_order(struct fetcher *fetcher, server_id peer)
+{
+    bool found = false;
+    mutex_lock(&fetcher->lock);
+    for (u32 i = 0; i < fetcher->order_count; i++)
+        found |= fetcher->orders[i].peer != peer && fetcher->orders[i].snapshot.last.index != 0;
+    mutex_unlock(&fetcher->lock);
+    return found;
+}
+
 static void read_piece(struct fetcher *fetcher, const struct fetch_order *order)
 {
     struct mail *mail = mail_create(MAIL_PIECE_READ);
@@ -115,7 +126,7 @@ static void read_piece(struct fetcher *fetcher, const struct fetch_order *order)
     }
     u32 size = read->piece.size;
     (void)mail_post(fetcher->slot, mail);
-    if (size > 0)
+    if (size > 0 && !has_other_order(fetcher, order->peer))
         read_ahead(fetcher, order, size);
 }
 

@@ -109,8 +109,7 @@ struct backlog {
  * snapshot. The log may be compacted during a transfer, so that a second one follows. */
 static u64 read_time_ns(const struct cluster *cluster, const struct raft *leader)
 {
-    /* The file's trailer and the chunk; twice, if another member's turn discards the read-ahead. */
-    enum { READS_PER_CHUNK = 4 };
+    enum { READS_PER_CHUNK = 2 }; /* the file's trailer, and the chunk */
     u64 reads = 0;
     for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
         u64 held = cluster_last_index(cluster, cluster_set_first(rest));

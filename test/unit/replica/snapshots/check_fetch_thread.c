@@ -268,4 +268,30 @@ START_TEST(fetcher_order__gives_the_file_whatever_was_read_ahead)
 }
 END_TEST
 
+START_TEST(fetcher_order__reads_each_piece_once_for_two_peers)
+{
+    struct rig rig;
+    struct mailbox mailbox;
+    struct mail_pile pile = {0};
+    rig_init(&rig);
+    mailbox_init(&mailbox, MIB, MIB);
+    rig.fetcher.slot = &mailbox.slot;
+    struct fetch_order order = {.snapshot = {rig.info.last, rig.info.size, rig.info.checksum},
+                                .bytes_max = 1000};
+    /* These two wait before the thread starts. Only the first has a piece behind it. */
+    for (order.peer = 2; order.peer < 4; order.peer++, order.first = rig.info.size - 1)
+        rig.fetcher.orders[rig.fetcher.order_count++] = order;
+    u64 reads = rig.world.memory->reads;
+    ck_assert(fetcher_order(&rig.fetcher, &order));
+    for (u32 pieces = 0; pieces < 3; pieces++) {
+        while (pile.first == NULL)
+            (void)mailbox_collect(&mailbox, &pile, MIB, UINT64_MAX);
+        mail_destroy(mail_pile_take(&pile));
+    }
+    ck_assert_uint_eq(rig.world.memory->reads - reads, 6); /* each piece and the file's trailer */
+    rig_deinit(&rig);
+    mailbox_deinit(&mailbox);
+}
+END_TEST
+
 UNIT_MAIN("fetch")
