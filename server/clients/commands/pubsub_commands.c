@@ -9,8 +9,8 @@
 #include "server/clients/commands/commands.h"
 #include "server/clients/push/audience.h"
 #include "server/clients/requests/publishing.h"
+#include "server/clients/requests/sentinel.h"
 #include "server/clients/requests/suspension.h"
-#include "server/kv/acl/kv_access.h"
 
 static struct subscribers *own_subscribers(const struct call *call)
 {
@@ -38,20 +38,10 @@ static void confirm(struct call *call, enum topic_kind kind, const char *what,
     push_send(&call->clients->feeds.push, call->connection);
 }
 
-/* Sentinel's events, such as +switch-master, are local, and matter most without a leader. */
-static bool starts_at_read_index(const struct call *call)
-{
-    if (call->clients->options.publish_path != PUBLISH_LOG || call->connection->is_sentinel)
-        return false;
-    for (u32 i = 1; i < call->count; i++)
-        if (!kv_is_sentinel_topic(&call->arguments[i]))
-            return true;
-    return false;
-}
-
 static void subscribe(struct call *call, enum topic_kind kind, const char *what)
 {
-    if (starts_at_read_index(call)) {
+    if (call->clients->options.publish_path == PUBLISH_LOG &&
+        !sentinel_owns_topics(call->connection, call->arguments + 1, call->count - 1)) {
         if (!prerequisite_barrier(call))
             return;
         publishing_receive(call->clients, true); /* these messages precede the subscription */

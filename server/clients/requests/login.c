@@ -3,6 +3,7 @@
 
 #include "common/memory.h"
 #include "server/clients/requests/revocation.h"
+#include "server/clients/requests/sentinel.h"
 
 /* By name, because the table of users can change in the meantime. */
 struct saved_login {
@@ -100,6 +101,15 @@ static bool is_broadcast_tracking(const struct kv_argument *arguments, u32 count
     return false;
 }
 
+/* A check would last until the election ends, and so the subscriber would miss its result. */
+static bool subscribes_to_sentinel(const struct connection *connection,
+                                   const struct local_command *local,
+                                   const struct kv_argument *arguments, u32 count)
+{
+    return command_has(local, LOCAL_SENTINEL) && strcmp(local->group, "pubsub") == 0 &&
+           sentinel_owns_topics(connection, arguments + 1, count - 1);
+}
+
 /* These cover the cluster only once this server has caught up (fan_out.h). They must also work
  * while it cannot. */
 static bool delays_fan_out(struct clients *clients, const struct kv_argument *arguments, u32 count)
@@ -189,6 +199,7 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
     if (reroutes(arguments, count))
         return true;
     if (command_has(local, LOCAL_NO_DATA) ||
+        subscribes_to_sentinel(connection, local, arguments, count) ||
         access_right_of(&local->access, arguments + 1, count - 1) == 0)
         return false;
     if (clients->access.guarded)

@@ -4,6 +4,7 @@
 #include "server/clients/requests/locations.h"
 #include "server/clients/requests/master_switch.h"
 #include "server/clients/requests/submit.h"
+#include "server/kv/acl/kv_access.h"
 
 enum { CHECK_INTERVAL_MS = 100, CUT_OFF_ELECTION_TIMEOUTS = 3 };
 /* Longer than a drain with the default stop-grace. */
@@ -178,6 +179,15 @@ bool sentinel_defers_reply(struct clients *clients, const struct connection *con
     bool defers = master_switch_defers_queries(clients);
     clients->master_switch.has_deferred |= defers;
     return defers;
+}
+
+bool sentinel_owns_topics(const struct connection *connection, const struct kv_argument *topics,
+                          u32 count)
+{
+    for (u32 i = 0; i < count && !connection->is_sentinel; i++)
+        if (!kv_is_sentinel_topic(&topics[i]))
+            return false;
+    return true;
 }
 
 bool sentinel_is_cut_off(const struct clients *clients)

@@ -26,6 +26,10 @@ void sentinel_refresh(struct clients *clients);
 void sentinel_greet_peers(struct clients *clients);
 /* Whether the reply to the connection's query must wait for a switch of the master. */
 bool sentinel_defers_reply(struct clients *clients, const struct connection *connection);
+/* Whether a subscription to these channels or patterns covers only Sentinel's events. Those are
+ * local, any user may hear them, and they matter most without a leader. */
+bool sentinel_owns_topics(const struct connection *connection, const struct kv_argument *topics,
+                          u32 count);
 /* Whether this server has been without a leader for longer than an election takes. */
 bool sentinel_is_cut_off(const struct clients *clients);
 /* Called in each round. Returns whether the data connections must be closed now. */

@@ -1,5 +1,6 @@
 """shed-clients, CLIENT commands that cover the cluster, and the open Sentinel port."""
 import re
+import select
 import signal
 from pathlib import Path
 from types import SimpleNamespace
@@ -219,6 +220,34 @@ class SentinelPort(Case):
         self.assertRegex(Wire(self, server)("SENTINEL MASTERS"), "^-NOAUTH")
         self.assertRegex(Wire(self, server)("AUTH (guest) word"), "^-WRONGPASS")
         self.assertEqual([guest("AUTH word"), names(guest)], ["+OK", ["guest"]])
+
+    def test_a_subscriber_to_its_events_needs_no_quorum(self):
+        """So one that arrives during an election hears the result."""
+        port, = free_ports(1)
+        cluster = self.cluster(3, CALM + "requirepass word\nleader-wait 60s\n")
+        cluster.password = "word"
+        cluster.start()
+        old = cluster.wait_for_leader()
+        server, frozen = cluster.others(old)
+        server.kill()
+        server.start(f"--sentinel-port={port}")
+        server.wait_for_port()
+        self.assertIsNone(server.client().get("key"))
+        self.assertEqual(server.client().sentinel_masters()["test"]["port"], old.port)
+        cluster.wait_until_equal()
+        frozen.signal(signal.SIGSTOP)
+        old.kill()
+        channel, data = Wire(self, server, "word"), Wire(self, server, "word")
+        pattern = Wire(self, SimpleNamespace(port=port), "word")
+        data.send("SUBSCRIBE +switch-master news")
+        self.assertEqual(channel("SUBSCRIBE +switch-master"), ["subscribe", "+switch-master", 1])
+        self.assertEqual(pattern("PSUBSCRIBE +switch-*"), ["psubscribe", "+switch-*", 1])
+        self.assertEqual(Wire(self, server, "word")("PING"), "+PONG")
+        self.assertEqual(select.select([data.socket], [], [], 0)[0], [], "another channel needs a confirmed login")
+        frozen.signal(signal.SIGCONT)
+        new = cluster.wait_for_leader()
+        for wire in channel, pattern:
+            self.assertRegex(wire.read()[-1], f" {old.port} .* {new.port}$")
 
     def test_ckquorum(self):
         cluster = self.cluster(3).start()
