@@ -173,6 +173,8 @@ def simulator() -> Iterator[Step]:
 def long_sweeps() -> Iterator[Step]:
     yield from fresh_seeds("sim/three-", 7000, 1750, "--servers 3 --seconds 20")
     yield from fresh_seeds("sim/mixed-", 7000, 1750, "--servers 5 --design mixed --seconds 20")
+    # Only two of seven seeds have a client port otherwise.
+    yield from fresh_seeds("sim/port-", 2000, 1000, "--servers 3 --design mixed --seconds 20 --port always")
     # The seeds of sim/mixed again, in the per-state design alone.
     yield from release_only(fresh_seeds("sim/five-", 7000, 1750, "--servers 5 --seconds 20"))
 
