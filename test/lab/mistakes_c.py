@@ -61,7 +61,7 @@ MISTAKES = {
 
     "vote-not-restored": Mistake(3, "power-cut", "promises survive", "replica/load.c",
                                  "raft.voted_for = server->metadata.voted_for;", "raft.voted_for = SERVER_NONE;"),
-    "vote-not-saved": Mistake(3, "power-cut", "promises survive", PERSIST,
+    "vote-not-saved": Mistake(3, "power-cut", "speak after saving", PERSIST,
                               "raft->current_term, raft->voted_for))", "raft->current_term, SERVER_NONE))"),
     "log-not-saved": Mistake(3, "power-cut", "speak after saving", PERSIST, STORE, "if (0"),
     "ignores-a-failed-write": Mistake(3, "sync-fails", "speak after saving", PERSIST, STORE,
