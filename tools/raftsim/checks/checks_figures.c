@@ -223,6 +223,21 @@ void checks_counters(struct cluster *cluster, const struct sim_server *server)
     look_at_list(cluster, server, &live->forwarding.reads, "of reads for the leader");
 }
 
+/* While ports keep sending barriers, one of them may be on its way through. */
+static u64 count_blocked_reads(const struct cluster *cluster, const struct sim_server *server)
+{
+    const struct ways_back *ways = &server->server->ways_back;
+    if (!cluster->checks.has_endless_reads)
+        return ways_back_waiting(ways);
+    u64 now_ns = skewed_clock_local_ns(&server->clock, cluster->world.now_ns);
+    u64 count = 0;
+    for (const struct way_back *way = ways->ways; way < ways->ways + ways->count; way++) {
+        for (const struct command *read = way->waiting.first; read != NULL; read = read->next)
+            count += now_ns > read->arrived_ns + healthy_wait_limit_ns(cluster);
+    }
+    return count;
+}
+
 static void look_at_rest(struct cluster *cluster, const struct sim_server *server)
 {
     const struct server *live = server->server;
@@ -242,7 +257,7 @@ static void look_at_rest(struct cluster *cluster, const struct sim_server *serve
         {"messages wait for the disk", outbox_is_empty(&live->outbox) ? 0 : 1},
         {"writes wait", lead != NULL ? lead->writes.count : 0},
         {"reads wait", lead != NULL && reads_rest ? lead->reads.count : 0},
-        {"reads wait for reply queue space", ways_back_waiting(&live->ways_back)},
+        {"reads wait for reply queue space", count_blocked_reads(cluster, server)},
         {"commands are held", lead != NULL ? lead->held.count : 0},
         {"bytes are uncommitted", lead != NULL ? lead->leadership.uncommitted_bytes : 0},
         {"bytes are in flight", 0},
