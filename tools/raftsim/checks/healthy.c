@@ -23,6 +23,13 @@ void healthy_disturb(struct cluster *cluster)
     memset(healthy->members, 0, sizeof(healthy->members));
 }
 
+/* A transfer for a priority can choose a leader whose links have a fault. */
+void healthy_note_malformed_entry(struct cluster *cluster, server_id id)
+{
+    if (cluster->checks.healthy.members[id].serving_ns != 0)
+        healthy_disturb(cluster);
+}
+
 /* The next snapshot may then fail until the log is full. That is no fault: writes must not fail.
  * The pin outlasts a file that was removed to free space. */
 static bool keeps_snapshot_for_backup(const struct sim_server *host)

@@ -34,6 +34,8 @@ struct healthy {
 
 /* A fault begins or ends, or an admin request arrives. */
 void healthy_disturb(struct cluster *cluster);
+/* An entry that may stop the server is injected. */
+void healthy_note_malformed_entry(struct cluster *cluster, server_id id);
 /* The server forwards commands to its leader. */
 void healthy_forwarded(struct cluster *cluster, server_id id,
                        const struct forward_request *request);

@@ -110,6 +110,7 @@ static void draw_append(struct copy *copy)
     buffer_deinit(&payload);
     request->count = 1;
     copy->link->cluster->servers[copy->link->to].was_sent_malformed = true;
+    healthy_note_malformed_entry(copy->link->cluster, copy->link->to);
     if (rng_chance(copy->rng, 1, 16))
         break_record(copy);
 }
