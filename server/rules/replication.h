@@ -158,6 +158,8 @@ struct date_mark {
 struct outage {
     bool may_skip;    /* this term has no command or tick yet */
     bool is_anchored; /* its newest tick is an anchor */
+    u64 anchor_ns;    /* its log time, */
+    u64 anchor_ms;    /* and its date; 0: unknown */
     u64 index;        /* of the tick that skipped the outage; 0: none */
     u64 end_ns;       /* that tick's time; 0 once everything due by then has expired */
 };

@@ -9,6 +9,8 @@ enum {
     US_PER_MS = 1000,
     /* How far a stamp may run ahead of the majority's date. */
     AHEAD_MS_MAX = 2,
+    /* A date, its age and a round trip are each rounded down. */
+    ROUNDING_MS = 3,
     /* Smaller offsets cannot be told from network delay. */
     OFFSET_MS_MIN = 250
 };
@@ -88,13 +90,25 @@ bool dates_quorum_has_replied(const struct raft *raft, const struct leadership *
     return trust_quorum_value(raft, replied) != 0;
 }
 
+/* How far the estimate can be behind the member's clock. A report is younger than its request. */
+static u64 uncertainty_ms(const struct raft *raft, const struct leadership *leadership,
+                          const struct progress *member)
+{
+    if (member->id == raft->self)
+        return ROUNDING_MS;
+    u64 led_ns = leadership->awake_ns - leadership->began_ns;
+    return ROUNDING_MS + (member->trip_ns != 0 ? member->trip_ns : led_ns) / NS_PER_MS;
+}
+
 /* Unsigned negation reverses the order of dates, and keeps 0 for an unknown one. */
 u64 dates_majority_ceiling_ms(const struct raft *raft, const struct leadership *leadership)
 {
     u64 dates[SERVERS_MAX] = {0};
     gather_dates(raft, leadership, dates);
-    for (u32 p = 0; p < raft->configuration.count; p++)
-        dates[p] = 0 - dates[p];
+    for (u32 p = 0; p < raft->configuration.count; p++) {
+        if (dates[p] != 0)
+            dates[p] = 0 - (dates[p] + uncertainty_ms(raft, leadership, &leadership->peers[p]));
+    }
     return 0 - trust_quorum_value(raft, dates);
 }
 

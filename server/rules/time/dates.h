@@ -21,7 +21,7 @@ void dates_note_report(const struct raft *raft, struct leadership *leadership,
 
 /* In milliseconds since 1970; 0: too few voters have reported. */
 u64 dates_majority_ms(const struct raft *raft, const struct leadership *leadership);
-/* The same for the earliest date that a majority's clocks have not passed. */
+/* The same for a date that a majority's clocks have not passed, however late their reports were. */
 u64 dates_majority_ceiling_ms(const struct raft *raft, const struct leadership *leadership);
 /* Whether a quorum has replied in this term, with or without dates. */
 bool dates_quorum_has_replied(const struct raft *raft, const struct leadership *leadership);

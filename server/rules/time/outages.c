@@ -17,6 +17,12 @@ bool outages_delay_ticks(const struct raft *raft, const struct leadership *leade
            leadership->awake_ns < leadership->began_ns + raft->election_timeout_ns_min;
 }
 
+/* The wall clock is read after the clock that log time follows. */
+static u64 date_delay_ns(const struct raft *raft, const struct leadership *leadership)
+{
+    return raft->date_ns - u64_min(raft->date_ns, leadership->awake_ns);
+}
+
 static u64 missing_ns(const struct raft *raft, const struct leadership *leadership)
 {
     u64 date_ms = dates_majority_ms(raft, leadership);
@@ -26,6 +32,7 @@ static u64 missing_ns(const struct raft *raft, const struct leadership *leadersh
     if (passed_ms + raft->anchor_time_ns / NS_PER_MS >= INT64_MAX / NS_PER_MS)
         return 0; /* the clocks are wrong by centuries */
     u64 time_ns = raft->anchor_time_ns + passed_ms * NS_PER_MS;
+    time_ns -= u64_min(time_ns, date_delay_ns(raft, leadership));
     return time_ns - u64_min(time_ns, leadership_time_ns(leadership));
 }
 
@@ -45,8 +52,21 @@ void outages_prepare_tick(const struct raft *raft, struct leadership *leadership
     }
     outage->may_skip = false;
     outage->is_anchored = true;
-    store_u64(payload + ANCHOR_AT_DATE, dates_majority_ceiling_ms(raft, leadership));
+    outage->anchor_ns = leadership_time_ns(leadership);
+    outage->anchor_ms = dates_majority_ceiling_ms(raft, leadership);
+    store_u64(payload + ANCHOR_AT_DATE, outage->anchor_ms);
     store_u64(payload + ANCHOR_AT_SKIPPED, skipped_ns);
+}
+
+bool outages_need_anchor(const struct raft *raft, const struct leadership *leadership)
+{
+    const struct outage *outage = &leadership->outage;
+    if (outage->anchor_ms == 0 || leadership->date_mark.entries_since == 0 ||
+        raft->commit_index == raft->log.last_index)
+        return false;
+    u64 now_ns = leadership_time_ns(leadership) + date_delay_ns(raft, leadership);
+    return dates_majority_ms(raft, leadership) >
+           outage->anchor_ms + (now_ns - outage->anchor_ns) / NS_PER_MS;
 }
 
 static bool is_expiring(const struct raft *raft, const struct leadership *leadership)

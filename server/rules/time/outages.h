@@ -12,6 +12,10 @@
  * The outage runs from a date that a majority's clocks had not passed to one that a majority's have
  * reached. A minority of wrong clocks can therefore only shorten it.
  *
+ * Whatever log time loses after an anchor would be skipped too, and shorten the TTLs that were set
+ * after the loss. So log time runs while commands wait for an anchor, and a leader whose clock is
+ * slow or was suspended appends a new anchor right after its next commands.
+ *
  * The payload of an anchor has three u64: the tick's date (ticks.h), the anchor's date, both in
  * milliseconds and 0 if unknown, and the skipped nanoseconds.
  *
@@ -51,6 +55,9 @@ bool outages_delay_ticks(const struct raft *raft, const struct leadership *leade
 /* Call before each tick is appended. Skips the outage if that is due, and completes the payload. */
 void outages_prepare_tick(const struct raft *raft, struct leadership *leadership,
                           u8 payload[ANCHOR_SIZE]);
+
+/* Whether the newest commands need another anchor, because log time has fallen behind the last. */
+bool outages_need_anchor(const struct raft *raft, const struct leadership *leadership);
 
 /* Call in each round. Notes when the last overdue key has expired. */
 void outages_settle(const struct raft *raft, struct leadership *leadership);

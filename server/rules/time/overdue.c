@@ -41,7 +41,7 @@ void overdue_note_poll(const struct raft *raft, struct leadership *leadership, u
 {
     struct overdue *overdue = &leadership->overdue;
     enum command_hold hold = overdue_hold(raft, leadership);
-    if (hold != HOLD_NONE)
+    if (hold == HOLD_EXPIRING || (hold != HOLD_NONE && !leadership->outage.is_anchored))
         leadership->held_ns += now_ns - leadership->awake_ns;
     if (hold == HOLD_EXPIRING)
         overdue->expiring_ns += now_ns - leadership->awake_ns;

@@ -127,7 +127,8 @@ static bool has_room(const struct raft *raft, const struct leadership *leadershi
 u64 ticks_settle(struct raft *raft, struct leadership *leadership)
 {
     outages_settle(raft, leadership);
-    bool marks_date = date_marks_due(raft, leadership) && may_tick(raft, leadership);
+    bool marks_date = (date_marks_due(raft, leadership) || outages_need_anchor(raft, leadership)) &&
+                      may_tick(raft, leadership);
     if (!marks_date && leadership_time_ns(leadership) < tick_due_ns(raft, leadership))
         return 0;
     u32 burst = next_burst(raft, leadership);

@@ -28,8 +28,8 @@
  *
  * Lives may be longer: by what a change of leader leaves out, as long as no quorum commits
  * anything, and by the time for which a leader's host is suspended, as its monotonic clock stands
- * still then. That of a process which is only stopped goes on, as it should. Log time also leaves
- * out the time for which a leader holds all commands (overdue.h).
+ * still then. That of a process which is only stopped goes on, as it should. Log time can also
+ * stand still while a leader holds all commands (overdue.h).
  *
  * **Ticks.** When no client writes, no entry comes whose time could end anything. So the leader
  * appends one without a command, a tick, when the machine has something to do, and, while that is

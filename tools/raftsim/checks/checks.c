@@ -58,7 +58,9 @@ static void log_matching(struct cluster *cluster, const struct sim_server *serve
     struct known_entry *known = checks_known(&cluster->checks, index, term);
     if (known->index == 0 || is_first_founder(cluster, server)) {
         i64 ahead_ns = checks_entry_time(cluster, server, index, term, previous_term);
-        *known = (struct known_entry){index, term, previous_term, crc, crc_known, ahead_ns};
+        i64 commands_ahead_ns = checks_command_time(cluster, server, index, term, previous_term);
+        *known = (struct known_entry){index,     term,     previous_term,    crc,
+                                      crc_known, ahead_ns, commands_ahead_ns};
         return;
     }
     if (known->previous_term != previous_term)

@@ -34,6 +34,7 @@ struct known_entry {
     bool crc_known;
     i64 ahead_ns; /* how far the log's time is ahead of the fastest clock, with this entry or one
                      before it, whichever is less; INT64_MAX: not known */
+    i64 commands_ahead_ns; /* the same for commands only, and without allowance for outages */
 };
 
 struct committed_entry {
@@ -109,7 +110,7 @@ struct term_leader {
 
 struct checks {
     u64 base;       /* the log begins after this index: 0, or about 2^51 after disaster recovery */
-    u64 skipped_ns; /* sum of the outages that applied ticks have skipped */
+    u64 skipped_ns; /* sum of the outages that were skipped since a clock was first wrong */
     struct skewed_clock fastest; /* always as fast as the fastest of the servers' clocks */
     struct judged servers[CLUSTER_SERVERS_MAX + 1];
     struct known_entry *known; /* hash table, a power of two */

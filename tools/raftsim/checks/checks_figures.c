@@ -6,6 +6,7 @@
 #include "server/rules/time/outages.h"
 #include "server/step/node/node.h"
 #include "tools/raftsim/checks/checks_see.h"
+#include "tools/raftsim/checks/dates.h"
 
 /* ---- elections ---- */
 
@@ -119,6 +120,32 @@ i64 checks_entry_time(struct cluster *cluster, const struct sim_server *server, 
     if (server->server->state != RAFT_LEADER || raft->current_term != term)
         return least_ns; /* who knows when it was appended */
     i64 most_ns = time_ns - (i64)checks->servers[server->id].round_ns;
+    return most_ns < least_ns ? most_ns : least_ns;
+}
+
+/* While all clocks are right, skipping an outage must not shorten the TTL of any earlier command.
+ */
+i64 checks_command_time(struct cluster *cluster, const struct sim_server *server, u64 index,
+                        u64 term, u64 previous_term)
+{
+    const struct checks *checks = &cluster->checks;
+    const struct raft *raft = &server->server->raft;
+    const struct known_entry *before = checks_find(checks, index - 1, previous_term);
+    i64 least_ns = before != NULL ? before->commands_ahead_ns : INT64_MAX;
+    if (!log_in_memory(&raft->log, index))
+        return least_ns;
+    const struct entry entry = log_entry(&raft->log, index);
+    i64 ahead_ns =
+        (i64)entry.time_ns - (i64)skewed_clock_local_ns(&checks->fastest, cluster->world.now_ns);
+    if (entry_skipped_ns(&entry) != 0 && ahead_ns > least_ns && !checks_had_wrong_clock(cluster))
+        cluster_fail(cluster, "no early expiry", cluster_set_of(server->id),
+                     "entry " U64 " skips an outage, and shortens an earlier command's TTL by " U64
+                     " us",
+                     index, (u64)(ahead_ns - least_ns) / 1000);
+    if (entry.type != ENTRY_COMMAND || server->server->state != RAFT_LEADER ||
+        raft->current_term != term)
+        return least_ns;
+    i64 most_ns = (i64)entry.time_ns - (i64)checks->servers[server->id].round_ns;
     return most_ns < least_ns ? most_ns : least_ns;
 }
 

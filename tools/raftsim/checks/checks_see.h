@@ -61,6 +61,9 @@ void checks_entries(struct cluster *cluster, const struct sim_server *server, u6
 /* Looks at the time of an entry that nobody else has had, and returns its `ahead_ns`. */
 i64 checks_entry_time(struct cluster *cluster, const struct sim_server *server, u64 index, u64 term,
                       u64 previous_term);
+/* The same for its `commands_ahead_ns`. */
+i64 checks_command_time(struct cluster *cluster, const struct sim_server *server, u64 index,
+                        u64 term, u64 previous_term);
 /* And the term of the last entry. */
 void checks_counters(struct cluster *cluster, const struct sim_server *server);
 

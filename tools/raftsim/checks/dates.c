@@ -70,13 +70,25 @@ static void check_skip(const struct sim_server *server, const struct machine_con
                      context->id.index, context->skipped_ns / NS_PER_MS, outage_ns / NS_PER_MS);
 }
 
+bool checks_had_wrong_clock(const struct cluster *cluster)
+{
+    for (server_id id = 1; id <= cluster->count; id++) {
+        const struct sim_server *server = &cluster->servers[id];
+        if (server->wall_offset_ns_max != 0 || server->wall_offset_ns_min != 0 ||
+            server->had_wrong_rate)
+            return true;
+    }
+    return false;
+}
+
 void checks_outage(const struct sim_server *server, const struct machine *machine,
                    const struct machine_context *context)
 {
     struct cluster *cluster = server->cluster;
     if (context->skipped_ns == 0)
         return;
-    cluster->checks.skipped_ns += context->skipped_ns;
+    if (checks_had_wrong_clock(cluster))
+        cluster->checks.skipped_ns += context->skipped_ns;
     check_skip(server, context, server->witness.inner->anchor(machine));
     if (context->skipped_ns <= cluster->world.now_ns + TOLERANCE_NS || cluster->members.requested ||
         cluster->checks.base != 0 || server->stray)

@@ -5,7 +5,11 @@
 
 #include "server/machine/machine.h"
 
+struct cluster;
 struct sim_server;
+
+/* Whether any server's clock has jumped or run at a wrong rate in this run. */
+bool checks_had_wrong_clock(const struct cluster *cluster);
 
 /* The server is the first to apply an entry with this date; 0: it has none. */
 void checks_date(const struct sim_server *server, const struct machine_context *context,

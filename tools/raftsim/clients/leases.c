@@ -11,7 +11,7 @@
 
 #include "tools/raftsim/checks/checks_see.h"
 
-/* With ttl-counts-outages, a key may expire earlier by the outages that the log has skipped. */
+/* Once a clock has been wrong, a key may expire earlier by the outages that the log has skipped. */
 static u64 ttl_clock_ns(const struct cluster *cluster)
 {
     const struct checks *checks = &cluster->checks;

@@ -154,6 +154,7 @@ struct sim_server {
     struct cluster *cluster;
     struct disk disk;
     struct skewed_clock clock;
+    bool had_wrong_rate;
     i64 wall_offset_ns_max;  /* the furthest that it has jumped ahead */
     i64 wall_offset_ns_min;  /* and back */
     struct process *process; /* NULL: there is none */

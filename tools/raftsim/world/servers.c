@@ -552,6 +552,7 @@ void cluster_clock_rate(struct cluster *cluster, server_id id, u32 ppm)
 {
     struct sim_server *server = &cluster->servers[id];
     skewed_clock_set_rate(&server->clock, cluster->world.now_ns, ppm);
+    server->had_wrong_rate |= ppm != CLOCK_RATE_TRUE;
     if (server->process != NULL)
         process_clock_changed(server->process);
     story_note(cluster, id, "ClockRate");

@@ -219,4 +219,77 @@ START_TEST(outage__holds_no_read_while_the_followers_are_full)
 }
 END_TEST
 
+static void poll_at(u64 led_ms)
+{
+    leadership_note_poll(&raft, &lead.leadership, T_BEGIN + led_ms * T_MS);
+}
+
+static u64 anchor_date_ms(void)
+{
+    return load_u64(log_entry(&raft.log, raft.log.last_index).payload + ANCHOR_AT_DATE);
+}
+
+/* The next leader would skip that wait, and take it from the TTLs that were set after it. */
+START_TEST(outage__log_time_runs_while_commands_wait_for_the_anchor)
+{
+    begin_after_an_outage();
+    hear_date(DATE_MS);
+    apply_all();
+    (void)tick();
+    u64 anchor_ns = leadership_time_ns(&lead.leadership);
+    check_commands_wait(true);
+    poll_at(40);
+    ck_assert_uint_eq(leadership_time_ns(&lead.leadership), anchor_ns + 40 * T_MS);
+    end();
+}
+END_TEST
+
+START_TEST(outage__a_late_report_does_not_backdate_the_anchor)
+{
+    for (u64 trip_ms = 0; trip_ms <= 80; trip_ms += 80) { /* 0: not measured yet */
+        begin_after_an_outage();
+        poll_at(90);
+        raft.date_ms = DATE_MS - 500; /* the leader's own clock is behind */
+        struct progress *peer = leadership_peer(&lead.leadership, 2);
+        peer->trip_ns = trip_ms * T_MS;
+        dates_note_report(&raft, &lead.leadership, peer, DATE_MS - 70, lead.leadership.awake_ns);
+        apply_all();
+        (void)tick();
+        ck_assert_uint_ge(anchor_date_ms(), DATE_MS);
+        ck_assert_uint_lt(anchor_date_ms(), DATE_MS + 30);
+        end();
+    }
+}
+END_TEST
+
+START_TEST(outage__a_slow_clock_gets_a_new_anchor_with_the_next_command)
+{
+    begin_after_an_outage();
+    hear_date(DATE_MS);
+    apply_all();
+    (void)tick();
+    apply_all();
+    ck_assert_int_eq(take_write(0), PENDING_APPENDED);
+    ck_assert_uint_eq(ticks_settle(&raft, &lead.leadership), 0);
+    apply_all();
+    hear_date(DATE_MS + 100);
+    ck_assert_uint_eq(ticks_settle(&raft, &lead.leadership), 0); /* an idle cluster rests */
+    ck_assert_int_eq(take_write(0), PENDING_APPENDED);
+    ck_assert_uint_eq(tick(), 0);
+    ck_assert_uint_ge(anchor_date_ms(), DATE_MS + 100);
+    end();
+}
+END_TEST
+
+START_TEST(outage__a_delayed_reading_of_the_date_does_not_lengthen_it)
+{
+    begin_after_an_outage();
+    hear_date(DATE_MS);
+    raft.date_ns = T_BEGIN + 30 * T_MS;
+    apply_all();
+    ck_assert_uint_eq(tick(), (OUTAGE_MS - 30) * T_MS);
+    end();
+}
+END_TEST
+
 UNIT_MAIN("pending_time")
