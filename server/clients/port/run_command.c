@@ -237,6 +237,15 @@ static bool closes_unconfirmed(struct clients *clients, const struct connection 
            login_has_caught_up(clients);
 }
 
+/* A server that is far behind can take longer to check a login than its client waits. That client
+ * has resent the command elsewhere (thaw.h). */
+static bool has_moved_on(const struct clients *clients, struct connection *connection)
+{
+    return connection->input.takes_turns && suspension_follows(connection, STEP_USERS_BARRIER) &&
+           clients->now_ns > connection->input.heard_ns + clients->tunables.leader_wait_ns &&
+           replies_has_lost_client(&connection->replies);
+}
+
 /* Returns true if the command may run now; otherwise `*result` is what has become of it. */
 static bool confirm_login(struct clients *clients, struct connection *connection,
                           const struct kv_command_info *info, const struct local_command *local,
@@ -251,6 +260,10 @@ static bool confirm_login(struct clients *clients, struct connection *connection
     if (!dispatch_refuses(clients, connection, &why)) {
         if (!login_check_users(clients, connection))
             return false;
+        if (has_moved_on(clients, connection)) {
+            *result = DISPATCH_END;
+            return false;
+        }
         login->is_unavailable = login->check.failed && !login->is_confirmed;
         login->is_confirmed |= !login->check.failed;
         /* A subscriber receives nothing before login_has_caught_up. */
