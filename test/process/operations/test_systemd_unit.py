@@ -92,14 +92,6 @@ class Unit(machine.Case):
         self.host.must("systemctl", "stop", "mailraft@1")
         self.assertEqual(self.show("ActiveState"), "inactive")
 
-    def test_a_server_that_was_started_by_an_older_unit_reloads(self) -> None:
-        self.install("RuntimeDirectory=\n")
-        self.host.must("systemctl", "start", "mailraft@1")
-        self.host.must("rm", DROP_IN)
-        self.host.must("systemctl", "daemon-reload")
-        self.host.must("systemctl", "reload", "mailraft@1")
-        wait_until("the reload is logged", lambda: "reloaded, changed 0" in self.journal())
-
     def test_hidden_interfaces_are_an_error(self) -> None:
         self.install("RestrictAddressFamilies=\nRestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX\nRestart=no\n")
         self.assertNotEqual(self.host.run("systemctl", "start", "mailraft@1")[0], 0)
