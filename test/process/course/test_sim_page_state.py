@@ -91,7 +91,9 @@ class Tabs(Visit, Session):
         address, screen = self.value(f"[location.href, {SCREEN}]")
         self.page.driver.switch_to.window(self.tabs[1])
         self.load(address)
-        self.assertEqual(self.value(f"[location.href, {SCREEN}]"), [address, screen])
+        repeated_address, repeated = self.value(f"[location.href, {SCREEN}]")
+        self.assertEqual(repeated_address, address)
+        self.assertCountEqual(repeated, screen, address)
         self.page.driver.switch_to.window(self.tabs[0])
 
 

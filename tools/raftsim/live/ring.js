@@ -89,7 +89,7 @@ function buildMessage(message, id) {
   const refused = / (no$|refused)/.test(message.words);
   const kind = refused ? "refused" : request === "append" ? (message.entries ? "append" : "heartbeat") :
     ["forward", "snapshot"].includes(request) ? request : "votes";
-  const group = add(by("messages"), "g", {id, class: `message ${kind} ${reply ? "reply" : ""}`}), r = kind === "heartbeat" ? 7 : 11;
+  const group = add(by("messages"), "g", {id, class: `message ${kind}${reply ? " reply" : ""}`}), r = kind === "heartbeat" ? 7 : 11;
   add(group, "path", {d: `M${r + 2} -4l6 4l-6 4z`});
   add(group, "circle", {r});
   add(group, "text", {}, refused ? "✕" : message.entries || (kind !== "votes" ? "" : reply ? "✓" : {"pre-vote": "?", vote: "V"}[request] ?? "!"));
