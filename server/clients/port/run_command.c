@@ -237,15 +237,6 @@ static bool closes_unconfirmed(struct clients *clients, const struct connection 
            login_has_caught_up(clients);
 }
 
-/* A server that is far behind can take longer to check a login than its client waits. That client
- * has resent the command elsewhere (thaw.h). */
-static bool has_moved_on(const struct clients *clients, struct connection *connection)
-{
-    return connection->input.takes_turns && suspension_follows(connection, STEP_USERS_BARRIER) &&
-           clients->now_ns > connection->input.heard_ns + clients->tunables.leader_wait_ns &&
-           replies_has_lost_client(&connection->replies);
-}
-
 /* Returns true if the command may run now; otherwise `*result` is what has become of it. */
 static bool confirm_login(struct clients *clients, struct connection *connection,
                           const struct kv_command_info *info, const struct local_command *local,
@@ -260,10 +251,6 @@ static bool confirm_login(struct clients *clients, struct connection *connection
     if (!dispatch_refuses(clients, connection, &why)) {
         if (!login_check_users(clients, connection))
             return false;
-        if (has_moved_on(clients, connection)) {
-            *result = DISPATCH_END;
-            return false;
-        }
         login->is_unavailable = login->check.failed && !login->is_confirmed;
         login->is_confirmed |= !login->check.failed;
         /* A subscriber receives nothing before login_has_caught_up. */
@@ -318,6 +305,17 @@ static bool is_permitted(struct clients *clients, struct connection *connection,
     if (*result != DISPATCH_WAIT)
         command_log_denial(clients, connection, info, local, arguments, count);
     return false;
+}
+
+/* A server that is far behind can take longer to check its users than a client waits. That client
+ * has resent the command elsewhere (thaw.h). */
+static bool has_moved_on(const struct clients *clients, struct connection *connection)
+{
+    return (suspension_follows(connection, STEP_USERS_VERSION) ||
+            suspension_follows(connection, STEP_USERS_BARRIER)) &&
+           connection->input.takes_turns && clients->configuration.count > 1 &&
+           clients->now_ns > connection->suspension->began_ns + clients->tunables.leader_wait_ns &&
+           replies_has_lost_client(&connection->replies);
 }
 
 /* "PUT /path HTTP/1.1". A web page can make a browser send commands as the body of a request. */
@@ -459,6 +457,8 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
     if (may_be_due && login_is_due(clients, connection, local, arguments, count) &&
         !confirm_login(clients, connection, info, local, arguments, count, &result))
         return result;
+    if (has_moved_on(clients, connection))
+        return DISPATCH_END;
     if (monitors_exist(&clients->feeds.monitors) && is_monitored(info, local, arguments, count))
         monitors_prepare(&clients->feeds.monitors, connection, arguments, count);
     if (info != NULL && command_may_lengthen_string(info->command))
