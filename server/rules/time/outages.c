@@ -61,8 +61,7 @@ void outages_prepare_tick(const struct raft *raft, struct leadership *leadership
 bool outages_need_anchor(const struct raft *raft, const struct leadership *leadership)
 {
     const struct outage *outage = &leadership->outage;
-    if (outage->anchor_ms == 0 || leadership->date_mark.entries_since == 0 ||
-        raft->commit_index == raft->log.last_index)
+    if (outage->anchor_ms == 0 || leadership->date_mark.entries_since == 0)
         return false;
     u64 now_ns = leadership_time_ns(leadership) + date_delay_ns(raft, leadership);
     return dates_majority_ms(raft, leadership) >

@@ -13,8 +13,9 @@
  * reached. A minority of wrong clocks can therefore only shorten it.
  *
  * Whatever log time loses after an anchor would be skipped too, and shorten the TTLs that were set
- * after the loss. So log time runs while commands wait for an anchor, and a leader whose clock is
- * slow or was suspended appends a new anchor right after its next commands.
+ * after the loss. So log time runs while commands wait for an anchor. A leader whose clock is slow
+ * or was suspended appends a new anchor once its followers' dates show that. A command is exposed
+ * until then, for about one commit.
  *
  * The payload of an anchor has three u64: the tick's date (ticks.h), the anchor's date, both in
  * milliseconds and 0 if unknown, and the skipped nanoseconds.

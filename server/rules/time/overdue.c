@@ -41,12 +41,14 @@ void overdue_note_poll(const struct raft *raft, struct leadership *leadership, u
 {
     struct overdue *overdue = &leadership->overdue;
     enum command_hold hold = overdue_hold(raft, leadership);
-    if (hold == HOLD_EXPIRING || (hold != HOLD_NONE && !leadership->outage.is_anchored))
+    bool stops_time =
+        hold == HOLD_EXPIRING || (hold != HOLD_NONE && !leadership->outage.is_anchored);
+    if (stops_time)
         leadership->held_ns += now_ns - leadership->awake_ns;
     if (hold == HOLD_EXPIRING)
         overdue->expiring_ns += now_ns - leadership->awake_ns;
     if (raft->date_ms >= overdue->polled_ms + OUTAGE_MS_MIN) {
-        u64 paused_ns = hold == HOLD_NONE ? now_ns - leadership->awake_ns : 0;
+        u64 paused_ns = stops_time ? 0 : now_ns - leadership->awake_ns;
         bool was_paused = paused_ns >= NS_PER_S; /* otherwise only the date has jumped */
         u64 resumed_ns = leadership_time_ns(leadership) + paused_ns;
         *overdue = (struct overdue){.resumed_ns = was_paused ? resumed_ns : overdue->resumed_ns};

@@ -20,7 +20,8 @@
  *
  * Log time stands still while commands wait. Otherwise a long wait would expire the sessions and
  * locks whose renewals it holds back. After an anchor it stands still only for deletions, because
- * the next leader would take that time for a part of its outage (outages.h).
+ * the next leader would take that time for a part of its outage (outages.h). A renewal then loses
+ * the time of one commit.
  *
  * Thread: as raft.h. Never blocks. */
 #ifndef MAILRAFT_RULES_OVERDUE_H

@@ -244,6 +244,26 @@ START_TEST(outage__log_time_runs_while_commands_wait_for_the_anchor)
 }
 END_TEST
 
+START_TEST(outage__a_pause_before_the_anchor_is_applied_needs_another_tick)
+{
+    begin_after_an_outage();
+    raft.keeps_dates = true;
+    hear_date(DATE_MS);
+    poll_at(0);
+    apply_all();
+    (void)tick();
+    raft.due_ns = leadership_time_ns(&lead.leadership) + 3000 * T_MS;
+    raft.date_ms += 10000;
+    poll_at(10000);
+    apply_all();
+    check_commands_wait(true);
+    (void)tick();
+    apply_all();
+    check_commands_wait(false);
+    end();
+}
+END_TEST
+
 START_TEST(outage__a_late_report_does_not_backdate_the_anchor)
 {
     for (u64 trip_ms = 0; trip_ms <= 80; trip_ms += 80) { /* 0: not measured yet */
@@ -262,7 +282,7 @@ START_TEST(outage__a_late_report_does_not_backdate_the_anchor)
 }
 END_TEST
 
-START_TEST(outage__a_slow_clock_gets_a_new_anchor_with_the_next_command)
+START_TEST(outage__a_slow_clock_gets_a_new_anchor_after_a_command)
 {
     begin_after_an_outage();
     hear_date(DATE_MS);
@@ -272,11 +292,12 @@ START_TEST(outage__a_slow_clock_gets_a_new_anchor_with_the_next_command)
     ck_assert_int_eq(take_write(0), PENDING_APPENDED);
     ck_assert_uint_eq(ticks_settle(&raft, &lead.leadership), 0);
     apply_all();
-    hear_date(DATE_MS + 100);
-    ck_assert_uint_eq(ticks_settle(&raft, &lead.leadership), 0); /* an idle cluster rests */
-    ck_assert_int_eq(take_write(0), PENDING_APPENDED);
+    hear_date(DATE_MS + 100); /* in the reply that commits the write */
     ck_assert_uint_eq(tick(), 0);
     ck_assert_uint_ge(anchor_date_ms(), DATE_MS + 100);
+    apply_all();
+    hear_date(DATE_MS + 200);
+    ck_assert_uint_eq(ticks_settle(&raft, &lead.leadership), 0); /* an idle cluster rests */
     end();
 }
 END_TEST
