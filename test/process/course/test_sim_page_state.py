@@ -110,8 +110,9 @@ class AtRandom(Tabs):
             if not target:
                 self.value("document.querySelector(':popover-open')?.hidePopover()")
                 return None
+            asked = self.value("where.question ?? ''").replace("index", "entry")
             self.click_at(*target[:2])
-            return target[2]
+            return None if f'title="{asked} (' in target[2] else target[2]  # that entry is already chosen
         if luck < 0.54 and self.value("navigation.canGoBack && navigation.entries()[navigation.currentEntry.index - 1]"
                                       ".url !== location.href"):
             self.navigate("history.back()")
