@@ -207,15 +207,11 @@ void command_run_hello(struct call *call)
 void command_run_reset(struct call *call)
 {
     struct connection *connection = call->connection;
-    struct watched watched = replies_take_watched(&connection->replies);
-    buffer_deinit(&watched.keys);
+    command_drop_transaction(call);
     replies_set_name(&connection->replies, NULL);
     client_note_labels(connection);
-    login_end_transaction(call->clients, connection, false);
     login_begin(connection, call->clients->access.first, NULL);
     connection->modes.redirect = call->clients->options.redirect;
-    transaction_destroy(connection->transaction);
-    connection->transaction = NULL;
     connection->modes.quiet = false;
     connection->modes.readonly = false;
     connection->modes.no_evict = false;

@@ -110,7 +110,10 @@ bool connection_is_quiet(struct connection *connection)
 
 bool connection_is_in_transaction(struct connection *connection)
 {
-    return connection->transaction != NULL || replies_measure(&connection->replies).watches_keys;
+    if (connection->transaction != NULL || !connection->input.has_watch)
+        return connection->transaction != NULL;
+    const struct replies_measures measures = replies_measure(&connection->replies);
+    return measures.watches_keys || measures.slots > 0;
 }
 
 void connection_address(const struct connection *connection, bool peer, char *text, size_t size)

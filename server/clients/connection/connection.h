@@ -258,7 +258,8 @@ static inline u64 connection_memory(struct connection *connection)
 struct connection_progress connection_progress(struct connection *connection);
 /* Whether all its commands have replies, and all replies are sent. */
 bool connection_is_quiet(struct connection *connection);
-/* Whether a WATCH or a MULTI waits for its EXEC. */
+/* Whether a WATCH or a MULTI waits for its EXEC. A WATCH counts while it is in flight, and after it
+ * has succeeded. */
 bool connection_is_in_transaction(struct connection *connection);
 
 static inline bool connection_listens(const struct connection *connection)

@@ -158,6 +158,46 @@ START_TEST(clients_drain__lets_a_transaction_and_a_partial_command_finish)
 }
 END_TEST
 
+/* ioredis would send the transaction on a new connection, without the WATCH. */
+START_TEST(clients_drain__lets_a_transaction_finish_whose_watch_has_no_reply_yet)
+{
+    struct rig *rig = rig_create_usual();
+    struct drain drain = {0};
+    int idle = dial_and_ping(rig); /* the oldest connection is cut last */
+    int fd = dial_and_ping(rig);
+    rig_set(rig, &rig->held, true);
+    say(fd, "WATCH a\r\n");
+    rig_wait_posted(rig, 1);
+    drain_start(&drain, rig, LONG_NS, LONG_NS);
+    expect_clean_end(idle);
+    rig_set(rig, &rig->held, false);
+    expect(fd, "+OK\r\n");
+    ask(fd, "MULTI\r\nSET a 1\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
+    expect_clean_end(fd);
+    drain_finish(&drain, 2);
+}
+END_TEST
+
+START_TEST(clients_drain__does_not_wait_for_a_watch_that_has_ended)
+{
+    static const char *const endings[][2] = {{"UNWATCH\r\n", "+OK\r\n"},
+                                             {"RESET\r\n", "+RESET\r\n"},
+                                             {"MULTI\r\nDISCARD\r\n", "+OK\r\n+OK\r\n"}};
+    struct rig *rig = rig_create_usual();
+    struct drain drain = {0};
+    int fds[ARRAY_LENGTH(endings)];
+    for (u32 i = 0; i < ARRAY_LENGTH(endings); i++) {
+        fds[i] = dial(rig);
+        ask(fds[i], "WATCH a\r\n", "+OK\r\n");
+        ask(fds[i], endings[i][0], endings[i][1]);
+    }
+    drain_start(&drain, rig, LONG_NS, LONG_NS);
+    for (u32 i = 0; i < ARRAY_LENGTH(endings); i++)
+        expect_clean_end(fds[i]);
+    drain_finish(&drain, ARRAY_LENGTH(endings));
+}
+END_TEST
+
 START_TEST(clients_drain__cuts_inside_waiting_input_as_a_last_resort)
 {
     struct rig *rig = rig_create_usual();

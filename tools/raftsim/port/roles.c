@@ -38,6 +38,8 @@ static void work(struct actor *actor)
 {
     if (actor->turn == 0 && draw(actor, 0, 2) == 0)
         use_resp3(actor);
+    if (actor->lone_watch != NULL && actor->lone_watch == actor->last)
+        (void)send_ok(actor, "UNWATCH");
     for (u64 count = draw(actor, 0, 1) == 0 ? 1 : draw(actor, 2, 6); count > 0; count--)
         send_mixed(actor);
 }

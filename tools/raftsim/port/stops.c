@@ -87,7 +87,10 @@ static void send_from_idle_clients(void *object, u64 unused)
         if (each->client.socket.port != port || !may_write || !each->is_served ||
             each->pending != NULL || each->is_leaving || each->client.is_closed)
             continue;
-        (void)send_set(each, 0, 0);
+        if (each->role == &roles[ROLE_WORKER] && each->client.socket.number % 2 == 0)
+            each->lone_watch = send_ok(each, "WATCH lone");
+        else
+            (void)send_set(each, 0, 0);
         resp_client_wake(&each->client, 0);
     }
 }
@@ -106,13 +109,17 @@ void stops_race_with_cut(struct sim_port *port)
 /* Libraries that resend a whole pipeline or transaction rely on this. */
 static void check_cut(const struct actor *actor)
 {
+    static const char property[] = "port: a drain cuts where no input waits";
     const struct request *first = actor->pending;
+    const struct request *watch = actor->lone_watch;
+    if (watch != NULL && watch->has_succeeded && first == watch->next)
+        actor_fail(actor, watch, property, "the connection was cut after a WATCH");
     while (first != NULL && first->is_muted)
         first = first->next;
     if (first == NULL || first->kind == REQUEST_POP)
         return;
     if (first->end <= actor->drained_input || first->exec != NULL || first->first != NULL)
-        actor_fail(actor, first, "port: a drain cuts where no input waits",
+        actor_fail(actor, first, property,
                    "the connection was cut inside a pipeline or a transaction");
 }
 

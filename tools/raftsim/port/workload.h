@@ -157,6 +157,7 @@ struct actor {
     struct request *pending;   /* the oldest without a reply */
     struct request *unwritten; /* the oldest that is not completely written */
     struct request *last_write;
+    struct request *lone_watch; /* the last WATCH that it has sent with nothing behind it */
     u64 seen_written;
     u64 progress_ns; /* when its oldest pending request last came closer to its reply */
     u64 lagged_ns;   /* when it last left bytes unread */
