@@ -57,10 +57,12 @@ static void log_matching(struct cluster *cluster, const struct sim_server *serve
     u32 crc = checks_record_crc(server, index, &crc_known);
     struct known_entry *known = checks_known(&cluster->checks, index, term);
     if (known->index == 0 || is_first_founder(cluster, server)) {
-        i64 ahead_ns = checks_entry_time(cluster, server, index, term, previous_term);
-        i64 commands_ahead_ns = checks_command_time(cluster, server, index, term, previous_term);
-        *known = (struct known_entry){index,     term,     previous_term,    crc,
-                                      crc_known, ahead_ns, commands_ahead_ns};
+        *known = (struct known_entry){.index = index,
+                                      .term = term,
+                                      .previous_term = previous_term,
+                                      .crc = crc,
+                                      .crc_known = crc_known};
+        checks_entry_time(cluster, server, known);
         return;
     }
     if (known->previous_term != previous_term)

@@ -96,57 +96,44 @@ void checks_entries(struct cluster *cluster, const struct sim_server *server, u6
 
 /* Of any two entries of one log, the times differ by no more than what has passed between them
  * (ticks.h). So the log's time may fall behind the fastest clock, and never makes up for that. An
- * entry's is from when the leader's round began: it may have waited for its disk since. */
-i64 checks_entry_time(struct cluster *cluster, const struct sim_server *server, u64 index, u64 term,
-                      u64 previous_term)
+ * entry's is from when the leader's round began: it may have waited for its disk since.
+ *
+ * While all clocks are right, skipping an outage must not shorten the TTL of any earlier command.
+ */
+void checks_entry_time(struct cluster *cluster, const struct sim_server *server,
+                       struct known_entry *known)
 {
     enum { ROUNDING_NS = 1000 }; /* of clocks that have changed their rates a thousand times */
     const struct checks *checks = &cluster->checks;
     const struct raft *raft = &server->server->raft;
-    const struct known_entry *before = checks_find(checks, index - 1, previous_term);
-    i64 least_ns = before != NULL ? before->ahead_ns : INT64_MAX;
-    if (!log_in_memory(&raft->log, index))
-        return least_ns;
-    const struct entry entry = log_entry(&raft->log, index);
-    if (least_ns != INT64_MAX)
-        least_ns += (i64)entry_skipped_ns(&entry); /* see checks_outage */
+    const struct known_entry *before = checks_find(checks, known->index - 1, known->previous_term);
+    known->ahead_ns = before != NULL ? before->ahead_ns : INT64_MAX;
+    known->commands_ahead_ns = before != NULL ? before->commands_ahead_ns : INT64_MAX;
+    if (!log_in_memory(&raft->log, known->index))
+        return;
+    const struct entry entry = log_entry(&raft->log, known->index);
+    i64 skipped_ns = (i64)entry_skipped_ns(&entry);
+    if (known->ahead_ns != INT64_MAX)
+        known->ahead_ns += skipped_ns; /* see checks_outage */
     i64 time_ns = (i64)entry.time_ns;
     i64 ahead_ns = time_ns - (i64)skewed_clock_local_ns(&checks->fastest, cluster->world.now_ns);
-    if (least_ns != INT64_MAX && ahead_ns > least_ns + ROUNDING_NS)
+    if (known->ahead_ns != INT64_MAX && ahead_ns > known->ahead_ns + ROUNDING_NS)
         cluster_fail(cluster, "valid log time", cluster_set_of(server->id),
                      "the time of entry " U64 " of server %u is " U64
                      " us ahead of the time elapsed since earlier entries",
-                     index, server->id, (u64)(ahead_ns - least_ns) / 1000);
-    if (server->server->state != RAFT_LEADER || raft->current_term != term)
-        return least_ns; /* who knows when it was appended */
-    i64 most_ns = time_ns - (i64)checks->servers[server->id].round_ns;
-    return most_ns < least_ns ? most_ns : least_ns;
-}
-
-/* While all clocks are right, skipping an outage must not shorten the TTL of any earlier command.
- */
-i64 checks_command_time(struct cluster *cluster, const struct sim_server *server, u64 index,
-                        u64 term, u64 previous_term)
-{
-    const struct checks *checks = &cluster->checks;
-    const struct raft *raft = &server->server->raft;
-    const struct known_entry *before = checks_find(checks, index - 1, previous_term);
-    i64 least_ns = before != NULL ? before->commands_ahead_ns : INT64_MAX;
-    if (!log_in_memory(&raft->log, index))
-        return least_ns;
-    const struct entry entry = log_entry(&raft->log, index);
-    i64 ahead_ns =
-        (i64)entry.time_ns - (i64)skewed_clock_local_ns(&checks->fastest, cluster->world.now_ns);
-    if (entry_skipped_ns(&entry) != 0 && ahead_ns > least_ns && !checks_had_wrong_clock(cluster))
+                     known->index, server->id, (u64)(ahead_ns - known->ahead_ns) / 1000);
+    if (skipped_ns != 0 && ahead_ns > known->commands_ahead_ns && !checks_had_wrong_clock(cluster))
         cluster_fail(cluster, "no early expiry", cluster_set_of(server->id),
                      "entry " U64 " skips an outage, and shortens an earlier command's TTL by " U64
                      " us",
-                     index, (u64)(ahead_ns - least_ns) / 1000);
-    if (entry.type != ENTRY_COMMAND || server->server->state != RAFT_LEADER ||
-        raft->current_term != term)
-        return least_ns;
-    i64 most_ns = (i64)entry.time_ns - (i64)checks->servers[server->id].round_ns;
-    return most_ns < least_ns ? most_ns : least_ns;
+                     known->index, (u64)(ahead_ns - known->commands_ahead_ns) / 1000);
+    if (server->server->state != RAFT_LEADER || raft->current_term != known->term)
+        return; /* the time of its append is unknown */
+    i64 most_ns = time_ns - (i64)checks->servers[server->id].round_ns;
+    if (most_ns < known->ahead_ns)
+        known->ahead_ns = most_ns;
+    if (entry.type == ENTRY_COMMAND && most_ns < known->commands_ahead_ns)
+        known->commands_ahead_ns = most_ns;
 }
 
 /* ---- counters ---- */

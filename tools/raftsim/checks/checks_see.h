@@ -58,12 +58,9 @@ void checks_tell_commit(struct cluster *cluster, const struct sim_server *server
 void checks_campaign(struct cluster *cluster, const struct sim_server *server,
                      struct judged *judged);
 void checks_entries(struct cluster *cluster, const struct sim_server *server, u64 first);
-/* Looks at the time of an entry that nobody else has had, and returns its `ahead_ns`. */
-i64 checks_entry_time(struct cluster *cluster, const struct sim_server *server, u64 index, u64 term,
-                      u64 previous_term);
-/* The same for its `commands_ahead_ns`. */
-i64 checks_command_time(struct cluster *cluster, const struct sim_server *server, u64 index,
-                        u64 term, u64 previous_term);
+/* Checks the time of a new entry, and sets its `ahead_ns` and `commands_ahead_ns`. */
+void checks_entry_time(struct cluster *cluster, const struct sim_server *server,
+                       struct known_entry *known);
 /* And the term of the last entry. */
 void checks_counters(struct cluster *cluster, const struct sim_server *server);
 
