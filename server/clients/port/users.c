@@ -88,10 +88,10 @@ void users_seed(struct clients *clients)
     if (users_timeout_ms(clients) < 0 || clients->stalled ||
         clients->now_ns < clients->users.seed_ns)
         return;
-    clients->users.seed_ns = clients->now_ns + SEED_AGAIN_MS * NS_PER_MS;
     dispatch_take_members(clients);
     if (clients->configuration.feature < FEATURE_USERS)
         return;
+    clients->users.seed_ns = clients->now_ns + SEED_AGAIN_MS * NS_PER_MS;
     const struct kv_user *user = kv_users_find(clients->access.users, &default_name);
     char texts[2][KV_PASSWORD_TEXT_SIZE + 2] = {"#", "#"};
     struct kv_argument words[4] = {{(const u8 *)"seed", 4}, default_name};

@@ -188,6 +188,24 @@ static void rig_knows_owners(struct rig *rig)
     clients_follow_members(rig->clients, &configuration);
 }
 
+/* A new cluster's level is unknown at the start, and ACL SETUSER fails until this is done. */
+START_TEST(password__is_submitted_as_soon_as_the_level_allows_it)
+{
+    struct rig *rig = rig_create_guarded();
+    int fd = dial(rig);
+    ask(fd, "PING\r\n", NOAUTH);
+    ask(fd, "PING\r\n", NOAUTH);
+    ck_assert_uint_eq(rig_posted(rig), 0);
+    rig_set(rig, &rig->held, true);
+    rig_knows_owners(rig);
+    for (u32 round = 0; round < 3; round++)
+        ask(fd, "PING\r\n", NOAUTH);
+    ck_assert_uint_eq(rig_posted(rig), 1);
+    close(fd);
+    rig_destroy(rig);
+}
+END_TEST
+
 #define NEEDS_UPGRADE(name)                                                                 \
     "-" KV_LEVEL_ERROR ": '" name "' needs feature level 7 and the cluster is at level 6; " \
     "upgrade every server to this release, then run raftctl upgrade\r\n"

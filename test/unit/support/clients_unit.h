@@ -134,7 +134,7 @@ UNIT_HELPER const char *rig_status_text(void)
 UNIT_HELPER void rig_answer(struct rig *rig, struct command *command, const struct buffer *answer)
 {
     bool machine = command->class == COMMAND_WRITE || command->class == COMMAND_READ;
-    if (!machine || answer->size > 4096) {
+    if (!machine || answer->size > 4096 || command->sink->ops->answer_all == NULL) {
         command_answer(command, answer->data, answer->size);
         return;
     }
