@@ -94,6 +94,18 @@ void checks_entries(struct cluster *cluster, const struct sim_server *server, u6
     }
 }
 
+/* Apply skips a write that was resent after a change of leader, so that one sets no TTL. */
+static bool is_repeated(const struct log *log, const struct entry *entry)
+{
+    for (u64 index = entry->id.index - 1; entry->session != 0 && log_in_memory(log, index);
+         index--) {
+        const struct entry earlier = log_entry(log, index);
+        if (earlier.session == entry->session && earlier.serial == entry->serial)
+            return true;
+    }
+    return false;
+}
+
 /* Of any two entries of one log, the times differ by no more than what has passed between them
  * (ticks.h). So the log's time may fall behind the fastest clock, and never makes up for that. An
  * entry's is from when the leader's round began: it may have waited for its disk since.
@@ -132,7 +144,8 @@ void checks_entry_time(struct cluster *cluster, const struct sim_server *server,
     i64 most_ns = time_ns - (i64)checks->servers[server->id].round_ns;
     if (most_ns < known->ahead_ns)
         known->ahead_ns = most_ns;
-    if (entry.type == ENTRY_COMMAND && most_ns < known->commands_ahead_ns)
+    if (entry.type == ENTRY_COMMAND && most_ns < known->commands_ahead_ns &&
+        !checks_had_wrong_clock(cluster) && !is_repeated(&raft->log, &entry))
         known->commands_ahead_ns = most_ns;
 }
 

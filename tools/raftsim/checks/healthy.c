@@ -264,14 +264,15 @@ void healthy_forwarded(struct cluster *cluster, server_id id, const struct forwa
 }
 
 /* A leader that rejects a resent write for lack of space cannot know whether it was appended
- * before. The follower waits for its log to tell, until `forward-timeout`. */
+ * before. The follower waits for its log to tell, until `forward-timeout`. A logged read travels as
+ * a write. */
 static bool is_left_open(const struct cluster *cluster, const struct client_call *call)
 {
     const struct checks *checks = &cluster->checks;
     const struct ledger_operation *operation = &checks->oracle.ledger.operations[call->operation];
     const struct server *server = cluster->servers[call->to].server;
     server_id leader = cluster_leader(cluster);
-    if (server == NULL || leader == SERVER_NONE || !operation->writes || operation->execution != 0)
+    if (server == NULL || leader == SERVER_NONE || operation->execution != 0)
         return false;
     u64 resent_ns =
         u64_max(checks->healthy.history[call->to].resent_ns, checks->servers[leader].led_since_ns);

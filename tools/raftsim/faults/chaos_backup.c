@@ -7,7 +7,7 @@
 #include "common/clock.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 
-enum { BACKUP_ONE_IN = 10, RETRY_MS = 7, RETRIED_SEQUENCES = 3 };
+enum { BACKUP_ONE_IN = 10, RETRY_MS = 7, RETRIED_SEQUENCES = 3, RETRIES_IN_FLIGHT = 8 };
 
 /* Whether the leader's directory holds exactly the entries that the model has applied. A server
  * that crashed within a step may have applied entries that were never seen to be committed. */
@@ -67,6 +67,7 @@ static void retry_in_sessions(struct cluster *cluster, server_id via)
 {
     const struct model *model = &cluster->checks.acknowledged.model;
     struct client *client = cluster_client(cluster, "restored");
+    client_pipeline(client, RETRIES_IN_FLIGHT); /* one at a time is too slow on some networks */
     for (u32 i = 0; i < model->session_count; i++) {
         for (u32 sequence = 1; sequence <= RETRIED_SEQUENCES; sequence++) {
             char line[64];

@@ -24,7 +24,10 @@ bool deadlines_may_cut_off(const struct actor *actor)
         return true;
     if (port->full_ns >= actor->opened_ns && !actor->is_served)
         return true;
-    if (actor->is_slow && now_ns >= actor->opened_ns + options->stall_ns_max)
+    /* The time for a login includes the wait for its confirmation, which check_wait limits. */
+    bool logs_in = actor->pending != NULL && actor->pending->kind == REQUEST_LOGIN;
+    if ((actor->is_slow || (logs_in && !actor->is_served)) &&
+        now_ns >= actor->opened_ns + options->stall_ns_max)
         return true;
     /* The server's own pause or fast clock can make a client look stalled. */
     if (port->unwell_ns >= actor->opened_ns &&
