@@ -260,6 +260,20 @@ void fiber_init(struct fiber *fiber, struct fiber_pool *pool, void (*run)(void *
 #endif
 }
 
+#if defined(__SANITIZE_ADDRESS__)
+/* ASan frees a fake stack only when its fiber leaves for the last time, so this feigns that. */
+[[gnu::no_sanitize_address]] static void free_fake_stack(const struct fiber *fiber)
+{
+    void *own_fake_stack = NULL;
+    const void *bottom = NULL;
+    size_t size = 0;
+    __sanitizer_start_switch_fiber(&own_fake_stack, fiber->stack, FIBER_STACK_SIZE);
+    __sanitizer_finish_switch_fiber(fiber->fake_stack, &bottom, &size);
+    __sanitizer_start_switch_fiber(NULL, bottom, size);
+    __sanitizer_finish_switch_fiber(own_fake_stack, NULL, NULL);
+}
+#endif
+
 void fiber_deinit(struct fiber *fiber, struct fiber_pool *pool)
 {
 #if defined(__SANITIZE_THREAD__)
@@ -268,6 +282,7 @@ void fiber_deinit(struct fiber *fiber, struct fiber_pool *pool)
 #if defined(__SANITIZE_ADDRESS__)
     /* Frames that never returned have left their red zones behind. */
     __asan_unpoison_memory_region(fiber->stack, FIBER_STACK_SIZE);
+    free_fake_stack(fiber);
 #endif
     free(fiber->context);
     struct fiber_stack *top = stack_top(fiber->stack);
@@ -282,6 +297,7 @@ void fiber_switch(struct fiber *from, struct fiber *to, bool last)
 #if defined(__SANITIZE_ADDRESS__)
     const void *bottom = to->stack != NULL ? (const void *)to->stack : to->thread_stack;
     size_t size = to->stack != NULL ? FIBER_STACK_SIZE : to->thread_stack_size;
+    from->fake_stack = NULL;
     __sanitizer_start_switch_fiber(last ? NULL : &from->fake_stack, bottom, size);
 #else
     (void)last;
