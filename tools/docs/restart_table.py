@@ -46,7 +46,7 @@ def table(results: dict[str, Any]) -> str:
     rows = [[text for title, text in zip(rows[0], row) if title not in harmless]
             for row in rows if row[0] not in unharmed]
     notes = [f"No library noticed the {title}." for title in harmless]
-    notes += [f"Unaffected by any fault: {', '.join(unharmed)}."] if unharmed else []
+    notes += [f"Unaffected in these runs: {', '.join(unharmed)}."] if unharmed else []
     lines = [f"| {' | '.join(row)} |" for row in rows]
     lines.insert(1, "|---" * len(rows[0]) + "|")
     cores, load = (span([results[name][key] for name in TESTS]) for key in ("cores", "load"))
