@@ -36,7 +36,7 @@ const struct buffer *model_file(const struct model_files *files, const char *pat
 
 void model_put(struct model_files *files, const char *path, const struct buffer *content)
 {
-    u32 i = position_of(files, model_file(files, path) != NULL ? path : "");
+    u32 i = position_of(files, position_of(files, path) < MODEL_FILES_MAX ? path : "");
     ASSERT(i < MODEL_FILES_MAX);
     (void)snprintf(files->items[i].path, sizeof(files->items[i].path), "%s",
                    content != NULL ? path : "");

@@ -191,7 +191,7 @@ static bool read_single(struct reader *reader, const struct edn_node *map, struc
         return fail(reader, "only some operations have a :key");
     if (part->key != NULL)
         return true;
-    bool has_key = is_tuple(part->value, 2) &&
+    bool has_key = part->value != NULL && is_tuple(part->value, 2) &&
                    (part->kind != OPERATION_CAS || is_tuple(edn_next(edn_first(part->value)), 2));
     if (reader->keys == KEYS_UNDECIDED)
         reader->keys = has_key ? KEYS_INDEPENDENT : KEYS_ONE_REGISTER;
