@@ -19,11 +19,12 @@ enum {
     FEATURE_VOLUME = 10,    /* charges for large values; order and expiry of hash fields */
     FEATURE_VERSIONS = 11,  /* versions of custom state machines; activity of consumers */
     FEATURE_DUE_KEYS = 12,  /* a key does not exist once its expiry time has come */
+    FEATURE_EVICTION = 13,  /* eviction; independent random draws */
     FEATURE_END,
     FEATURE_NEWEST = FEATURE_END - 1
 };
 
 /* The handshake refuses a build that lacks this level. A cluster can still run at a lower one. */
-enum { FEATURE_OLDEST_PEER = FEATURE_VERSIONS };
+enum { FEATURE_OLDEST_PEER = FEATURE_DUE_KEYS };
 
 #endif

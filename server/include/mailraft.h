@@ -43,7 +43,7 @@
 extern "C" {
 #endif
 
-#define MAILRAFT_VERSION "0.7.0"
+#define MAILRAFT_VERSION "0.8.0"
 /* The version that the program is linked with. */
 const char *mailraft_version(void);
 /* Identifies how this build of Lua runs scripts at a feature level. Servers that share a cluster

@@ -88,6 +88,8 @@
     .denies_new_channels = true, \
     .renews_scripts = true
 
+#define LEVEL_13 LEVEL_12
+
 const struct kv_level kv_levels[] = {
     [FEATURE_NONE] = {LEVEL_0},
     [FEATURE_IDENTITY] = {LEVEL_0},
@@ -102,6 +104,7 @@ const struct kv_level kv_levels[] = {
     [FEATURE_VOLUME] = {LEVEL_10},
     [FEATURE_VERSIONS] = {LEVEL_11},
     [FEATURE_DUE_KEYS] = {LEVEL_12},
+    [FEATURE_EVICTION] = {LEVEL_13},
 };
 /* clang-format on */
 
