@@ -28,6 +28,8 @@ endif
 # From version 0.4.8, nanopb's headers are in a subdirectory, but still include each other without it.
 NANOPB   := $(filter %/nanopb/pb.h,$(shell $(CC) $(CPPFLAGS) -M -include nanopb/pb.h -xc /dev/null 2>/dev/null))
 INCLUDES := $(strip -I. -I$(B)/proto $(patsubst %/pb.h,-isystem %,$(firstword $(NANOPB))))
+# The pages that programs embed are assembled in the build directory.
+INCLUDES += --embed-dir=$(B)
 # Backtraces need only line tables. CFLAGS=-O0, -Og or -g gives a debugger the variables too.
 UNOPTIMISED := $(filter -O0 -Og,$(lastword $(filter -O%,$(CFLAGS))))
 DEBUG    := $(if $(UNOPTIMISED),-g,-g1)
@@ -182,7 +184,7 @@ $(B)/raftd: $(B)/server/raftd/main.o $(call object,$(WEB_SOURCES)) $(B)/librooms
 	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) $(WEB_LIBS) -o $@
 
 # The page that shows a run is part of the programs that write it.
-PAGE := $(B)/tools/page/page.o $(B)/tools/page/timeline.o $(B)/tools/page/partitions.o
+PAGE := $(B)/tools/page/page.o
 PAGE_PARTS := $(addprefix tools/page/,timeline.html colours.css timeline.css read.js axis.js compare.js labels.js draw.js flow.js tell.js control.js)
 # From these it cuts the lines that handled what is clicked.
 PAGE_SOURCES := $(wildcard server/per_state/*.c server/dispatch/*.c server/step/*.c server/step/node/*.c) server/replica/extensions.c \
@@ -193,9 +195,11 @@ $(B)/tools/page/timeline.html: tools/page/assemble $(PAGE_PARTS) $(PAGE_SOURCES)
 $(B)/tools/page/partitions.html: $(addprefix tools/page/,assemble partitions.html colours.css partitions.css partitions.js)
 	@mkdir -p $(@D)
 	$(Q)$^ >$@
-$(B)/tools/page/timeline.o $(B)/tools/page/partitions.o $(B)/tools/raftsim/live/page.o: $(B)/%.o: $(B)/%.html
-	$(Q)cd $(B) && ld -r -b binary -z noexecstack $*.html -o $*.o
+$(PAGE): $(B)/tools/page/timeline.html
+$(B)/tools/raftsim/partitions/partitions.o: $(B)/tools/page/partitions.html
 $(B)/raftctl $(B)/raftsim: $(PAGE)
+# Before version 4.11, ccache's direct mode overlooks a change of an embedded file.
+$(call object,$(shell grep -rl --include='*.c' '^.embed ' tools)): export CCACHE_NODIRECT = 1
 
 # What raftctl web and raftsim live show; where libmicrohttpd is missing they say so.
 $(B)/raftctl $(B)/raftsim: $(B)/tools/page/$(if $(MICROHTTPD),site,site_absent).o
@@ -254,7 +258,7 @@ $(B)/machine: $(B)/tools/mailraft/bench/machine.o
 # What raftlab links a student's code with: the simulator, the real seams for unit tests, and a crash handler.
 LAB_KIT := $(addprefix $(B)/lab/,libraftsim.a world.o guard.o symbols libraries)
 LAB_OBJECTS := $(call object,$(wildcard tools/raftsim/*.c tools/raftsim/live/*.c tools/lib/*/*.c)) $(ROOMS) $(SIM) \
-	$(LIVE_PRIMER) $(PAGE) $(B)/tools/raftsim/live/page.o $(B)/tools/page/$(if $(MICROHTTPD),site,site_absent).o
+	$(LIVE_PRIMER) $(PAGE) $(B)/tools/page/$(if $(MICROHTTPD),site,site_absent).o
 .PHONY: lab-kit
 lab-kit: $(LAB_KIT)
 $(LAB_KIT) &: $(LAB_OBJECTS) $(WORLD) $(B)/tools/lab/guard.o

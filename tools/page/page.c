@@ -7,9 +7,10 @@
 
 #include "common/process.h"
 
-/* The linker makes these of timeline.html. */
-extern const char _binary_tools_page_timeline_html_start[];
-extern const char _binary_tools_page_timeline_html_end[];
+/* The Makefile assembles this file in the build directory. */
+static const unsigned char timeline[] = {
+#embed "tools/page/timeline.html"
+};
 
 static const char place[] = "@TRACE@\n";
 
@@ -24,33 +25,29 @@ static ssize_t write_escaped(void *file, const char *bytes, size_t size)
     return (ssize_t)size;
 }
 
-static const char *find_place(void)
+static const unsigned char *find_place(void)
 {
-    const char *begin = _binary_tools_page_timeline_html_start;
-    const char *end = _binary_tools_page_timeline_html_end;
-    const char *at = memmem(begin, (uintptr_t)end - (uintptr_t)begin, place, sizeof(place) - 1);
+    const unsigned char *at = memmem(timeline, sizeof(timeline), place, sizeof(place) - 1);
     ASSERT(at != NULL);
     return at;
 }
 
 static int finish_page(void *file)
 {
-    const char *end = _binary_tools_page_timeline_html_end;
-    const char *at = find_place() + sizeof(place) - 1;
-    (void)fwrite(at, 1, (uintptr_t)end - (uintptr_t)at, file);
+    const unsigned char *at = find_place() + sizeof(place) - 1;
+    (void)fwrite(at, 1, (size_t)(timeline + sizeof(timeline) - at), file);
     bool written = ferror(file) == 0;
     return fclose(file) == 0 && written ? 0 : EOF;
 }
 
 enum error_code page_open(const char *path, FILE **page, struct error *error)
 {
-    const char *begin = _binary_tools_page_timeline_html_start;
-    const char *at = find_place();
+    const unsigned char *at = find_place();
     *page = NULL;
     FILE *file = process_create_shared(path);
     if (file == NULL)
         return error_set_errno(error, ERROR_IO, errno, "make %s", path);
-    (void)fwrite(begin, 1, (size_t)(at - begin), file);
+    (void)fwrite(timeline, 1, (size_t)(at - timeline), file);
     const cookie_io_functions_t filter = {.write = write_escaped, .close = finish_page};
     *page = fopencookie(file, "w", filter);
     ASSERT(*page != NULL);

@@ -10,9 +10,10 @@
 
 enum { SCENARIO_BYTES_MAX = 512 * 1024, SERVERS_SHOWN_MAX = 9, USUAL_PORT = 7238 };
 
-/* The linker makes these of the assembled page. */
-extern const char _binary_tools_raftsim_live_page_html_start[];
-extern const char _binary_tools_raftsim_live_page_html_end[];
+/* live.mk assembles this file in the build directory. */
+static const unsigned char live_page[] = {
+#embed "tools/raftsim/live/page.html"
+};
 
 struct arguments {
     u64 port;
@@ -104,8 +105,8 @@ static void serve(const struct arguments *arguments, struct tabs *tabs, struct e
 {
     struct site site = {
         .port = arguments->port_given ? (u16)arguments->port : USUAL_PORT,
-        .page = _binary_tools_raftsim_live_page_html_start,
-        .page_end = _binary_tools_raftsim_live_page_html_end,
+        .page = (const char *)live_page,
+        .page_end = (const char *)live_page + sizeof(live_page),
         .takes_orders = true,
         .order_size_max = (size_t)2 * SCENARIO_BYTES_MAX, /* a tab's script, and a file to open */
         .refusal = "Open the whole address that raftsim live has printed, including the part "

@@ -34,7 +34,9 @@ $(B)/$(LIVE)/page.html: tools/page/assemble tools/page/colours.css $(B)/variants
 		rules.js listing.js decisions.js table.js threads.js primer_code.js code.js strikes.js lessons.js control.js)
 	@mkdir -p $(@D)
 	$(Q)$< $(filter %.html,$^) $(filter %.css %.js,$^) >$@
-$(B)/raftsim: $(LIVE_VARIANTS:.c=.o) $(LIVE_PRIMER) $(call object,$(wildcard $(LIVE)/*.c)) $(B)/$(LIVE)/page.o
+$(B)/$(LIVE)/live.o: $(B)/$(LIVE)/page.html
+lint analyze: | $(B)/$(LIVE)/page.html $(B)/tools/page/timeline.html $(B)/tools/page/partitions.html
+$(B)/raftsim: $(LIVE_VARIANTS:.c=.o) $(LIVE_PRIMER) $(call object,$(wildcard $(LIVE)/*.c))
 $(B)/raftsim: private LINK += $(LIVE_WRAP)
 
 include $(LIVE)/wasm/playground.mk

@@ -12,9 +12,10 @@
 #include "common/quantity.h"
 #include "tools/raftsim/partitions/trial.h"
 
-/* The linker provides the page. */
-extern const char report_page[] __asm__("_binary_tools_page_partitions_html_start");
-extern const char report_page_end[] __asm__("_binary_tools_page_partitions_html_end");
+/* The Makefile assembles this file in the build directory. */
+static const unsigned char report_page[] = {
+#embed "tools/page/partitions.html"
+};
 
 static const char default_playground[] = "playground/index.html";
 
@@ -248,7 +249,7 @@ static bool write_report(const struct request *request, json_t *rows, FILE *file
                            {"columns", json_pack("[ss]", "mailraft", "Paper mode")},
                            {"rows", json_incref(rows)}),
                &data);
-    (void)fwrite(report_page, 1, (uintptr_t)report_page_end - (uintptr_t)report_page, file);
+    (void)fwrite(report_page, 1, sizeof(report_page), file);
     (void)fputs("<script type=\"application/json\" id=\"data\">", file);
     for (size_t i = 0; i < data.size; i++)
         (void)(data.data[i] == '<' ? fputs("\\u003c", file) : fputc(data.data[i], file));
