@@ -103,7 +103,6 @@ static mailraft_AppendRequest append_to_wire(const struct append_request *reques
         .lease_ns = request->lease_ns,
         .checkpoint = request->checkpoint,
         .verdict = request->verdict,
-        .checks_commit = true,
         .has_lacking = request->lacking.index != 0,
         .lacking = id_to_wire(request->lacking),
         .busy_ns = request->busy_ns,
@@ -231,7 +230,6 @@ static void body_to_wire(const struct message *message, mailraft_Message *wire)
         wire->body.install_reply =
             (mailraft_InstallReply){.result = message->as.install_reply.result,
                                     .next_offset = message->as.install_reply.next_offset,
-                                    .marks_copies = true,
                                     .round = message->as.install_reply.round};
         break;
     case mailraft_Message_unrecognised_tag:

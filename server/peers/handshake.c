@@ -240,8 +240,8 @@ static enum error_code check_release(const struct hello *hello, struct error *er
     if (hello->feature >= FEATURE_OLDEST_PEER)
         return ERROR_NONE;
     return error_set(error, ERROR_MISMATCH,
-                     "server %" PRIu32 " runs release 0.4.0 or earlier: upgrade all servers to "
-                     "0.6.0 first, or stop all servers and start them on the new release",
+                     "server %" PRIu32 " runs release 0.6.0 or earlier: upgrade all servers to "
+                     "0.7.0 first, or stop all servers and start them on the new release",
                      hello->from);
 }
 

@@ -16,7 +16,7 @@ SANITIZER_SKIPS = r"sanitizer|loaded first|uses the release build"
 PRIVILEGE_SKIPS = r"\broot\b|can be mounted|no name server can be played"
 HOST_SKIPS = r"core files|no IPv6|no loop devices|no address but loopback|the reference is Redis 7\.0"
 # The make targets and CI pass these variables to the tests, so a command that repeats a failure needs them too.
-INPUTS = ("DESIGN", "PREVIOUS_RAFTD", "RAFTD_0_6_0", "PACKAGES", "EXAMPLES", "ALL_LABS")
+INPUTS = ("DESIGN", "PREVIOUS_RAFTD", "BRIDGE_RAFTD", "PACKAGES", "EXAMPLES", "ALL_LABS")
 
 
 def pytest_addoption(parser):

@@ -116,28 +116,25 @@ examples: all ## the clients of tools/examples in all languages, while servers a
 # The commits of the releases, oldest first. MIXING are those that can share a cluster with this build.
 released = $(shell awk '$(1) && $$2 != "-" && $$3 != "-" { print $$$(2) }' test/compat/releases)
 RELEASE        := $(call released,/^[1-9]/,2)
-MIXING         := $(call released,/^[0-9]/ && $$1 >= 11,2)
+MIXING         := $(call released,/^[0-9]/ && $$1 >= 12,2)
 LATEST         := $(lastword $(MIXING))
 LATEST_VERSION := $(lastword $(call released,/^[0-9]/,3))
-# The release through which older ones upgrade without downtime.
-RELEASE_0_6_0  := $(call released,$$3 == "0.6.0",2)
 # With QUICK=yes, each release gets only these tests. 79b07cd covers older rules for identities, disputes and disks.
 QUICK_ROLLING          := test_cold_upgrade.Cold.test_directories_of
 QUICK_ROLLING_79b07cd  := test_cold_upgrade test_rolling_identity
-QUICK_ROLLING_e0c25c11 := $(QUICK_ROLLING) test_cold_upgrade.Cold.test_a_refused
-QUICK_ROLLING_4f9ea514 := $(QUICK_ROLLING) $(addprefix test_rolling.Rolling.test_,server_by_server snapshots_from)
-QUICK_ROLLING_$(LATEST) := $(QUICK_ROLLING_4f9ea514) test_rolling.Rolling.test_a_held_level
-BUILT_RELEASES := $(sort $(RELEASE) $(LATEST) $(RELEASE_0_6_0))
+QUICK_ROLLING_dbfbf14c := $(QUICK_ROLLING) test_cold_upgrade.Cold.test_a_refused
+QUICK_ROLLING_$(LATEST) := $(QUICK_ROLLING) $(addprefix test_rolling.Rolling.test_,server_by_server snapshots_from a_held_level)
+BUILT_RELEASES := $(sort $(RELEASE) $(LATEST))
 previous_raftd  = $(CURDIR)/build/previous/$(1)/build/release/raftd
 .PHONY: previous rolling released-scenarios abi $(BUILT_RELEASES:%=previous-%) $(RELEASE:%=rolling-%)
 previous: $(BUILT_RELEASES:%=previous-%)
 $(BUILT_RELEASES:%=previous-%): previous-%:
 	@test/build-release $* build/previous/$*
-rolling: $(RELEASE:%=rolling-%) ## cold upgrades from all releases, and rolling ones from 0.5.0 on; from one: RELEASE=79b07cd
+rolling: $(RELEASE:%=rolling-%) ## cold upgrades from all releases, and rolling ones from 0.7.0 on; from one: RELEASE=79b07cd
 $(RELEASE:%=rolling-%): rolling-%: all previous
-	@PREVIOUS_RAFTD=$(call previous_raftd,$*) RAFTD_0_6_0=$(call previous_raftd,$(RELEASE_0_6_0)) \
+	@PREVIOUS_RAFTD=$(call previous_raftd,$*) BRIDGE_RAFTD=$(call previous_raftd,$(firstword $(MIXING))) \
 	    test/run-process -j $(PROCESS_JOBS) $(B) $(if $(QUICK),$(or $(QUICK_ROLLING_$*),$(QUICK_ROLLING)), \
-	    test_cold_upgrade test_rolling_identity $(if $(filter $*,$(MIXING)),test_rolling.) $(if $(filter 4f9ea514,$*),MixedReleases))
+	    test_cold_upgrade test_rolling_identity $(if $(filter $*,$(MIXING)),test_rolling.))
 $(B)/upgrade-notes: docs/CHANGELOG.md test/compat/releases $(B)/flags
 	@test/compat/upgrade-notes $< $(LATEST_VERSION) >$@
 released-scenarios: all $(B)/upgrade-notes ## play the scenario files of the latest release

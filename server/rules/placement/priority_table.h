@@ -19,7 +19,7 @@ struct priority_setting {
 /* What a server reports about itself, in AppendEntries and its reply. */
 struct priority_report {
     u16 value;
-    bool is_known;     /* false: nothing was reported, as by an older release */
+    bool is_known;     /* false: nothing was reported */
     bool is_stopping;  /* it ranks below all other servers */
     bool is_unhealthy; /* likewise: its log has been deleted, or its memory is corrupt */
     bool resigns;      /* it leads, and has begun a planned transfer */

@@ -225,8 +225,6 @@ static enum obstacle find_fault(const struct raft *raft, const struct leadership
         return OBSTACLE_SNAPSHOT;
     if (progress->repairing || progress->backlog_ns != 0)
         return OBSTACLE_LAGS;
-    if (!progress->priority.is_known)
-        return OBSTACLE_OLD_RELEASE;
     if (is_in_change(raft, progress->id))
         return OBSTACLE_MEMBERSHIP;
     if (find_unreached(raft, leadership, progress, now_ns) != SERVER_NONE)

@@ -31,23 +31,22 @@ u64 successor_quorum_sync_ns(const struct raft *raft, const struct leadership *l
 void successor_announce(struct raft *raft, struct leadership *leadership);
 
 /* Why a member that outranks the leader does not lead. X(NAME, word in INFO). */
-#define OBSTACLES(X)              \
-    X(NONE, "none")               \
-    X(LEARNER, "learner")         \
-    X(DOWN, "down")               \
-    X(STOPPING, "stopping")       \
-    X(IDENTITY, "identity")       \
-    X(DIVERGED, "diverged")       \
-    X(UNHEALTHY, "unhealthy")     \
-    X(FULL, "full")               \
-    X(SNAPSHOT, "snapshot")       \
-    X(LAGS, "lags")               \
-    X(OLD_RELEASE, "old-release") \
-    X(MEMBERSHIP, "membership")   \
-    X(LINK, "link")               \
-    X(SLOW_DISK, "slow-disk")     \
-    X(EXPIRY, "expiry")           \
-    X(WAITING, "waiting")         \
+#define OBSTACLES(X)            \
+    X(NONE, "none")             \
+    X(LEARNER, "learner")       \
+    X(DOWN, "down")             \
+    X(STOPPING, "stopping")     \
+    X(IDENTITY, "identity")     \
+    X(DIVERGED, "diverged")     \
+    X(UNHEALTHY, "unhealthy")   \
+    X(FULL, "full")             \
+    X(SNAPSHOT, "snapshot")     \
+    X(LAGS, "lags")             \
+    X(MEMBERSHIP, "membership") \
+    X(LINK, "link")             \
+    X(SLOW_DISK, "slow-disk")   \
+    X(EXPIRY, "expiry")         \
+    X(WAITING, "waiting")       \
     X(BACKOFF, "backoff")
 
 enum obstacle {

@@ -8,9 +8,9 @@ from cluster import CALM, RAFTDUMP, Load, run, wait_until
 from diverging import is_disputed
 from fixtures import newest_level
 from small_disks import MIB, SETTINGS
-from upgrading import FROM_0_1, IS_TOO_OLD, PREVIOUS, SMALL_LOGS, Upgrading, free_space, write_values
+from upgrading import FROM_0_1, IS_TOO_OLD, PREVIOUS, SMALL_LOGS, VERSION, Upgrading, free_space, write_values
 
-ADVICE = "runs release 0.4.0 or earlier: upgrade all servers to 0.6.0 first, or stop all servers and start them"
+ADVICE = "runs release 0.6.0 or earlier: upgrade all servers to 0.7.0 first, or stop all servers and start them"
 
 
 class Cold(Upgrading):
@@ -113,11 +113,11 @@ class Cold(Upgrading):
         self.change_all(cluster)
         self.check_upgraded(cluster)
 
-    def test_a_refused_upgrade_continues_through_0_6_0(self):
+    def test_a_refused_upgrade_continues_through_0_7_0(self):
         cluster = self.refused_cluster()
-        self.change(cluster[3], binary=os.environ["RAFTD_0_6_0"])
+        self.change(cluster[3], binary=os.environ["BRIDGE_RAFTD"])
         load = Load(cluster.servers)
-        for options in {"binary": os.environ["RAFTD_0_6_0"]}, {}:
+        for options in {"binary": os.environ["BRIDGE_RAFTD"]}, {}:
             for server in cluster.servers:
                 self.change(server, **options)
                 self.lead(cluster, server)
@@ -127,4 +127,4 @@ class Cold(Upgrading):
         self.check_upgraded(cluster)
 
     test_a_refused_upgrade_continues_with_all_servers_stopped.__test__ = IS_TOO_OLD
-    test_a_refused_upgrade_continues_through_0_6_0.__test__ = IS_TOO_OLD
+    test_a_refused_upgrade_continues_through_0_7_0.__test__ = IS_TOO_OLD and VERSION >= (0, 5)

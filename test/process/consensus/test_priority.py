@@ -4,13 +4,11 @@ import os
 import shutil
 import signal
 import threading
-import unittest
 
 import pytest
 import redis
 
 from cluster import CALM, RAFTCTL, Case, Load, run, wait_until
-from upgrading import PREVIOUS, VERSION
 
 pytestmark = pytest.mark.extended
 
@@ -128,25 +126,3 @@ class Priority(Case):
         cluster.wait_until_joined()
         self.assertEqual(cluster[1].client().config_get("leader-priority"), {"leader-priority": "5 1=9 4=0"})
         self.assertEqual(cluster[1].info()["raft_priority"], 9)
-
-
-@unittest.skipUnless(VERSION == (0, 5, 0), "make rolling builds 0.5.0, which has no priorities, and runs this")
-@pytest.mark.separate
-class MixedReleases(Case):
-    def test_an_older_release_counts_as_the_default(self):
-        cluster = self.cluster(settings=CALM)
-        for server in cluster.servers:
-            code, text = run(PREVIOUS, *server.words("--bootstrap" if server.number == 1 else "--init")[1:])
-            self.assertEqual(code, 0, text)
-            server.start(binary=PREVIOUS)
-        cluster.wait_for_leader()
-        for number, priority in ((2, 10), (3, 0)):
-            cluster[number].end(signal.SIGTERM)
-            cluster[number].start("--leader-priority=%d" % priority)
-            wait_until("it votes", lambda: cluster[number].info().get("raft_voting"))
-        wait_until("the old release leads", lambda: raftctl(cluster, "transfer", "1")[0] == 0)
-        wait_until_why_says(cluster, "the leader's release is too old")
-        self.assertEqual(raftctl(cluster, "transfer", "3")[0], 0)
-        wait_until_it_leads(cluster, cluster[2])  # so server 1 has replied to its probes
-        cluster[2].end(signal.SIGTERM)
-        wait_until_it_leads(cluster, cluster[1])

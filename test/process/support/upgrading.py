@@ -17,7 +17,7 @@ VERSION = tuple(map(int, run(PREVIOUS, "--version")[1].split()[1].split("."))) i
 # 0.1.0 has no quotas, and compares no digests.
 FROM_0_1 = VERSION == (0, 1, 0)
 # This build refuses such a server in the handshake.
-IS_TOO_OLD = bool(PREVIOUS) and VERSION < (0, 5)
+IS_TOO_OLD = bool(PREVIOUS) and VERSION < (0, 7)
 # Snapshots all the time; and files so small that who was away lacks what the others' logs have let go.
 SMALL_LOGS = "snapshot-log-bytes 64KiB\nsnapshot-ratio 0\ntrailing-entries 20\n"
 SMALL_FILES = ("segment-bytes 1MiB\nclient-input-bytes 512KiB\nmax-value-bytes 256KiB\n"

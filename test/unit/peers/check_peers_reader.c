@@ -228,7 +228,7 @@ END_TEST
 START_TEST(handshake__refuses_a_build_below_the_oldest_level)
 {
     static const char why[] =
-        "server 2 runs release 0.4.0 or earlier: upgrade all servers to 0.6.0 "
+        "server 2 runs release 0.6.0 or earlier: upgrade all servers to 0.7.0 "
         "first, or stop all servers and start them on the new release";
     struct house *house = house_create(2);
     int listener = raw_listen(house->port[1]);

@@ -65,9 +65,6 @@ static void cause(enum obstacle obstacle)
         append_commands(1);
         leadership.awake_ns = T_READY;
         return;
-    case OBSTACLE_OLD_RELEASE:
-        preferred->priority.is_known = false;
-        return;
     case OBSTACLE_MEMBERSHIP:
         raft.configuration.members[1].plan.goal = GOAL_GONE;
         return;

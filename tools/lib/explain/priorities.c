@@ -19,7 +19,6 @@ static const char *const causes[] = {
     [OBSTACLE_FULL] = "it is short of disk space or file descriptors",
     [OBSTACLE_SNAPSHOT] = "it is installing a snapshot",
     [OBSTACLE_LAGS] = "it lags behind the leader",
-    [OBSTACLE_OLD_RELEASE] = "its release is too old to check its links; upgrade it",
     [OBSTACLE_MEMBERSHIP] = "a membership change is in progress",
     [OBSTACLE_LINK] = "it cannot reach server",
     [OBSTACLE_SLOW_DISK] = "its disk is much slower than a majority's",
@@ -36,12 +35,6 @@ static const char *row_of(const struct target *by, const char *list, u64 id, cha
     return info_value(by, key, row);
 }
 
-static bool reports_priority(const struct target *target)
-{
-    char value[WORD_SIZE];
-    return info_value(target, "raft_priority", value)[0] != '\0';
-}
-
 static const struct target *find_valid(const struct raftctl *raftctl, server_id id)
 {
     for (u32 i = 0; i < raftctl->target_count; i++) {
@@ -51,8 +44,7 @@ static const struct target *find_valid(const struct raftctl *raftctl, server_id 
     return NULL;
 }
 
-/* As the leader knows it, or else as the server itself reports. An older release has the default.
- */
+/* As the leader knows it, or else as the server itself reports. */
 static u64 priority_by(const struct raftctl *raftctl, const struct target *leader, server_id id)
 {
     char row[WORD_SIZE];
@@ -60,8 +52,7 @@ static u64 priority_by(const struct raftctl *raftctl, const struct target *leade
     if (field_number(row_of(leader, "raft_peer_", id, row), "priority", &priority))
         return priority;
     const struct target *target = find_valid(raftctl, id);
-    return target != NULL && reports_priority(target) ? info_number(target, "raft_priority")
-                                                      : PRIORITY_DEFAULT;
+    return target != NULL ? info_number(target, "raft_priority") : PRIORITY_DEFAULT;
 }
 
 /* Steps through the leader's raft_member_N lines. `*at` starts at its reply. */
@@ -80,9 +71,6 @@ static bool next_member(const char **at, server_id *id)
 server_id priorities_find_higher(const struct raftctl *raftctl, const struct target *leader,
                                  server_id id)
 {
-    const struct target *holder = find_valid(raftctl, id);
-    if (holder != NULL && !reports_priority(holder))
-        return SERVER_NONE; /* an older release keeps leadership */
     server_id best = id;
     server_id member;
     for (const char *at = leader->info; next_member(&at, &member);) {
@@ -154,10 +142,9 @@ void priorities_explain(const struct raftctl *raftctl, const struct verdict *ver
     server_id id;
     for (const char *at = leader->info; next_member(&at, &id);) {
         char row[WORD_SIZE];
-        char cause[REASON_SIZE] = "the leader's release is too old to know priorities; upgrade it";
+        char cause[REASON_SIZE];
         u64 priority = priority_by(raftctl, leader, id);
-        if (priority <= own || (reports_priority(leader) &&
-                                !describe_obstacle(row_of(leader, "raft_peer_", id, row), cause)))
+        if (priority <= own || !describe_obstacle(row_of(leader, "raft_peer_", id, row), cause))
             continue;
         (void)reasons_add(reasons, REASON_PRIORITY, id,
                           "its leader-priority of %" PRIu64 " exceeds the leader's %" PRIu64
