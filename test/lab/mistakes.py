@@ -17,9 +17,9 @@ CONSISTENT = 'if prev >= self.base and self.term_at(prev) != request["prev_term"
 NEW_TERM = 'self.term, self.vote, self.role = term, None, "follower"'
 
 MISTAKES = {
-    "votes-twice": Mistake(1, "two-candidates", "one vote a term", "self.vote not in (None, candidate) or ", ""),
+    "votes-twice": Mistake(1, "two-candidates", "one vote per term", "self.vote not in (None, candidate) or ", ""),
     "no-vote-for-itself": Mistake(1, "two-candidates", "election safety", 'self.me, "candidate"', 'None, "candidate"'),
-    "heartbeat-clears-vote": Mistake(1, "late-vote-request", "one vote a term",
+    "heartbeat-clears-vote": Mistake(1, "late-vote-request", "one vote per term",
                                      LEADER_ALIVE, "self.reset_election_timer(); self.vote = None"),
     "counts-old-votes": Mistake(1, "stale-votes", "election needs a quorum", STALE_REPLY, "if False:"),
     "counts-old-votes-after-pre-vote": Mistake(1, "stale-votes", "election needs a quorum", STALE_REPLY, "if False:",
@@ -109,13 +109,13 @@ MISTAKES = {
     "failed-check-keeps-timer": Mistake(2, "refused-append", "election timer", LEADER_ALIVE,
                                         'if self.term_at(request["prev"]) == request["prev_term"]: ' + LEADER_ALIVE),
 
-    "vote-not-saved": Mistake(3, "voter-restarts", "promises survive", "self.persist()  # the vote", "pass"),
-    "vote-not-restored": Mistake(3, "voter-restarts", "promises survive",
+    "vote-not-saved": Mistake(3, "voter-restarts", "durability", "self.persist()  # the vote", "pass"),
+    "vote-not-restored": Mistake(3, "voter-restarts", "durability",
                                  "self.snapshot = snapshot", "self.snapshot, self.vote = snapshot, None"),
-    "candidacy-not-saved": Mistake(3, "candidate-restarts", "promises survive",
+    "candidacy-not-saved": Mistake(3, "candidate-restarts", "durability",
                                    "self.persist()  # the candidacy", "pass"),
-    "term-not-saved": Mistake(3, "term-survives", "promises survive", "self.persist()  # the new term", "pass"),
-    "term-not-saved-with-no-op": Mistake(3, "term-survives", "promises survive",
+    "term-not-saved": Mistake(3, "term-survives", "durability", "self.persist()  # the new term", "pass"),
+    "term-not-saved-with-no-op": Mistake(3, "term-survives", "durability",
                                          "self.persist()  # the new term", "pass", NO_OP),
     "follower-does-not-save": Mistake(3, "only-witness", "commit needs a quorum",
                                       "self.persist()  # the follower's copy", "pass"),

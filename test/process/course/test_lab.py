@@ -165,7 +165,7 @@ class ThroughAPipe(Lab):
         self.paper_raft(1)
         self.edit("raft.py", 'return self.term, self.role == "leader"', "return max(9 - self.term, 0), False")
         self.assertIn("broken monotonic terms", self.raftlab("grade", self.lab, "first-election")[1])
-        self.fails("first-election", "terms never fall", "went from term")
+        self.fails("first-election", "monotonic terms", "went from term")
 
     def test_accidents_are_grades(self):
         for command, rule, seen in (("echo ouch >&2; exit 3", "crash", "status 3\nouch"), ("sleep 600", "hang", "flush"),

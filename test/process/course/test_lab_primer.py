@@ -13,7 +13,7 @@ SYNC = "    storage_sync(&server->storage);\n"
 SEND = "        network_send(&server->outbox.first->message);\n"
 # The handout's table: lab, test, rule, and edits.
 BREAKS = {
-    "two votes": (1, "two-candidates", "one vote a term", [("rules.c", "may_vote && is_up", "is_up")]),
+    "two votes": (1, "two-candidates", "one vote per term", [("rules.c", "may_vote && is_up", "is_up")]),
     "fixed timeout": (1, "split-votes", "random timeouts", [("rules.c", "random() % ELECTION_TIMEOUT_MS", "0")]),
     "longer log": (2, "up-to-date", "leader completeness",
                    [("rules.c", "request->last_log_term != last_term", "false")]),

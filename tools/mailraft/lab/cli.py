@@ -11,7 +11,7 @@ from mailraft.lab.lockstep import flows, grader as lockstep
 from mailraft.lab.service import grader as service
 from mailraft.harness import edits, inputs, release
 from mailraft.lab.course import (DESIGNS, EXIT_CANNOT_MAKE, EXIT_DATA, EXIT_IN_USE, EXIT_MISSING, EXIT_USAGE, HEADINGS, HERE,
-                                 JSON_RULES, LABS, PRE_VOTE, PYTHON_ONLY, ROOT, RULES, SERVICE, Failure, Refused, Test, read,
+                                 LABS, PRE_VOTE, PYTHON_ONLY, ROOT, RULES, SERVICE, Failure, Refused, Test, read,
                                  write)
 
 EPILOG = """Example: raftlab new 1 lab1, then raftlab grade lab1.
@@ -191,7 +191,7 @@ def explain(failure):
 def row_of(test, failure, ran):
     """A test's result in grade --json. Only a test that passed has no failure."""
     return {"name": test.name, "points": 0 if failure else test.points, "of": test.points, "ran": ran,
-            "failure": failure and {**vars(failure), "rule": JSON_RULES.get(failure.rule, failure.rule)}}
+            "failure": failure and vars(failure)}
 
 
 def can_run(grader, test):

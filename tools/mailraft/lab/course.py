@@ -196,23 +196,6 @@ RULES = {
     "correct results": "all results fit one order of the operations, as on a single server (§8)",
     "protocol": "see \"Frames\" in tools/lab/README.md, or in the handout of lab 5",
 }
-# Scripts match the "rule" of grade --json, so it keeps the names of earlier releases.
-JSON_RULES = {
-    "durability": "promises survive",
-    "persist before sending": "speak after saving",
-    "no campaign after an identity mismatch": "the unrecognised stand back",
-    "no early election timeout": "who hears a leader waits",
-    "monotonic terms": "terms never fall",
-    "monotonic commit index": "commit never falls",
-    "one vote per term": "one vote a term",
-    "monotonic session registrations": "registrations move forward",
-    "no voter ID before commit": "readmission is earned",
-    "valid entry terms": "terms of entries",
-    "valid log time": "times of entries",
-    "queue accounting": "counters of bytes",
-    "no livelock": "progress of time",
-    "no early expiry": "no lease ends early",
-}
 
 
 def borrowed_files():
