@@ -10,6 +10,7 @@
 #include "common/types.h"
 #include "server/kv/kv_opcodes.h"
 
+enum kv_right : u8; /* acl/kv_rules.h */
 struct kv_argument;
 struct kv_call;
 
@@ -63,7 +64,7 @@ struct kv_key_spec {
     int first;
     int last; /* inclusive; negative: counted from the end, where -1 is the last word */
     int step;
-    u32 uses; /* enum kv_key_use */
+    u32 uses; /* a set of enum kv_key_use */
 };
 
 enum { KV_KEY_SPECS_MAX = 3 };
@@ -71,9 +72,9 @@ enum { KV_KEY_SPECS_MAX = 3 };
 struct kv_command_info {
     /* Every row has these, as Redis reports them. The enums are in kv_traits.h. */
     const char *name; /* lower case; "client|id" for a subcommand */
-    u32 categories;   /* enum kv_category, without those that the traits imply */
-    u32 traits;       /* enum kv_trait, without those that kv_traits_flags derives */
-    u32 tips;         /* enum kv_tip */
+    u32 categories;   /* a set of enum kv_category, without those that the traits imply */
+    u32 traits;       /* a set of enum kv_trait, without those that kv_traits_flags derives */
+    u32 tips;         /* a set of enum kv_tip */
     int arity;        /* of a subcommand, with both words; 0 for a command */
     struct kv_key_spec keys[KV_KEY_SPECS_MAX];
 
@@ -82,9 +83,9 @@ struct kv_command_info {
     u32 level;         /* a new command takes the open level, even a read: EXEC can log it */
     int arguments_min; /* after the name */
     int arguments_max; /* -1: unlimited */
-    u8 right;          /* enum kv_right */
-    bool writes;       /* the right is not KV_MAY_READ, so it goes through the log */
-    u32 flags;         /* enum kv_flag */
+    enum kv_right right;
+    bool writes; /* the right is not KV_MAY_READ, so it goes through the log */
+    u32 flags;   /* a set of enum kv_flag */
     enum kv_cost cost;
     /* Optional: adjusts the level, flags and key uses to the arguments, which may be invalid. */
     void (*refine)(struct kv_call *call);
@@ -104,8 +105,8 @@ struct kv_call {
     const struct kv_argument *arguments;
     u32 count;
     u32 level;    /* that the cluster must have reached */
-    u32 flags;    /* enum kv_flag */
-    u32 key_uses; /* enum kv_key_use, in place of those of a VARIABLE key spec */
+    u32 flags;    /* a set of enum kv_flag */
+    u32 key_uses; /* a set of enum kv_key_use, in place of those of a VARIABLE key spec */
 };
 
 /* Describes the call, or for a valid RAFT.DO the call inside it. Any `count` will do. */

@@ -87,15 +87,6 @@ bool kv_condition_parse(const struct kv_argument words[2], struct kv_condition *
     return true;
 }
 
-bool kv_set_has_condition(const struct kv_argument *arguments, u32 count)
-{
-    struct kv_set_options options;
-    if (count < 4)
-        return false;
-    (void)kv_set_options_parse(arguments + 2, count - 2, &options);
-    return options.condition.operand != NULL;
-}
-
 const char *kv_set_options_parse(const struct kv_argument *arguments, u32 count,
                                  struct kv_set_options *options)
 {

@@ -45,8 +45,6 @@ struct kv_condition {
 
 /* Reads a condition's name and operand. Returns false for any other word. */
 bool kv_condition_parse(const struct kv_argument words[2], struct kv_condition *condition);
-/* Whether these arguments of SET have a condition, even if they also have an error. */
-bool kv_set_has_condition(const struct kv_argument *arguments, u32 count);
 
 struct kv_set_options {
     struct kv_condition condition; /* also set if a later option is wrong */

@@ -19,7 +19,7 @@ struct server_status;
 struct membership_order;
 struct command_list;
 
-enum command_class {
+enum command_class : u8 {
     COMMAND_WRITE,            /* goes through the log */
     COMMAND_READ,             /* linearizable, answered from the machine after a confirming round */
     COMMAND_STATUS,           /* the answer is what this server knows of itself: status.h */

@@ -20,11 +20,10 @@ static const char *const read_words[] = {"linearizable", "local", NULL};        
 static const char *const format_words[] = {"logfmt", "json", NULL};
 
 /* A row is TYPE(name, flags, field of struct settings_values, default, minimum, maximum). */
-#define ROW(type, name, flags, field, text, ...)                                     \
-    {                                                                                \
-        name, type, flags, CONFIG_FIELD(struct settings_values, field), __VA_ARGS__, \
-            .fallback = (text)                                                       \
-    }
+#define ROW(type, name, flags, field, text, ...)               \
+    {name,        type,                                        \
+     flags,       CONFIG_FIELD(struct settings_values, field), \
+     __VA_ARGS__, .fallback = (text)}
 #define NUMBER(...)   ROW(CONFIG_U64, __VA_ARGS__)
 #define BYTES(...)    ROW(CONFIG_BYTES, __VA_ARGS__)
 #define DURATION(...) ROW(CONFIG_DURATION, __VA_ARGS__)
@@ -35,17 +34,19 @@ static const char *const format_words[] = {"logfmt", "json", NULL};
 #define CUSTOM(name, flags, field, text, how) \
     ROW(CONFIG_LINE, name, flags, field, text, .syntax = &(how))
 /* Its parser receives all of struct settings_values. */
-#define LINE(name, flags, how)                                                             \
-    {                                                                                      \
-        name, CONFIG_LINE, flags, .size = sizeof(struct settings_values), .syntax = &(how) \
-    }
+#define LINE(name, flags, how) \
+    {name, CONFIG_LINE, flags, .size = sizeof(struct settings_values), .syntax = &(how)}
 /* Sets FIELD_min and FIELD_max. config_init asserts that they are adjacent. */
 #define AT(field) offsetof(struct settings_values, field)
-#define RANGE(name, flags, field, text, min, max)                                         \
-    {                                                                                     \
-        name, CONFIG_DURATION_RANGE, flags, AT(field##_min),                              \
-            AT(field##_max) + sizeof(u64) - AT(field##_min), min, max, .fallback = (text) \
-    }
+#define RANGE(name, flags, field, text, min, max)     \
+    {name,                                            \
+     CONFIG_DURATION_RANGE,                           \
+     flags,                                           \
+     AT(field##_min),                                 \
+     AT(field##_max) + sizeof(u64) - AT(field##_min), \
+     min,                                             \
+     max,                                             \
+     .fallback = (text)}
 
 static const struct config_key keys[] = {
     STRING("cluster-id", CONFIG_REQUIRED, cluster_id, "mailraft", 1, CLUSTER_ID_SIZE - 1),

@@ -7,8 +7,12 @@ PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/lint/* test/f
 	$(wildcard test/process/*.py test/process/*/*.py test/planted/*.py tools/*/*.py tools/mailraft/*/*.py tools/mailraft/*/*/*.py)
 # cppcheck reads a file again for each #if in its headers. These only add annotations, tracing and extern "C".
 CPPCHECK_OMITS := -U__clang__ -URULE_WITNESS -U__cplusplus
+FORMATTED_BY_14 := $(filter %.c %.h,$(file <.clang-format-ignore))
+format_with = $(if $(2),clang-format-$(1) --dry-run -Werror $(2),true)
+check_format = $(call format_with,22,$(filter-out $(FORMATTED_BY_14),$(1))) && \
+	$(call format_with,14,$(filter $(FORMATTED_BY_14),$(1)))
 lint: lint-structure ## formatting, static analysis and structure of the whole tree (tools/setup lint)
-	clang-format --dry-run -Werror $(C_FILES)
+	@$(call check_format,$(C_FILES))
 	@printf '%s\n' $(C_SOURCES) | xargs -P $(JOBS) -n 8 clang-22 -fsyntax-only -Wthread-safety \
 	    -Wno-unknown-warning-option $(STANDARD) $(INCLUDES) -Iserver/include -Wall -Wextra -Werror
 	@echo "clang -Wthread-safety: clean"
@@ -20,7 +24,7 @@ lint: lint-structure ## formatting, static analysis and structure of the whole t
 CHANGED = $(wildcard $(shell git status --porcelain --untracked-files=all --no-renames 2>/dev/null | cut -c4-))
 .PHONY: lint-quick lint-structure
 lint-quick: lint-structure
-	$(if $(filter %.c %.h,$(CHANGED)),clang-format --dry-run -Werror $(filter %.c %.h,$(CHANGED)))
+	@$(call check_format,$(filter %.c %.h,$(CHANGED)))
 	$(if $(or $(CHANGED),$(if $(wildcard .git),,all)),test/lint-new $(CHANGED))
 lint-structure: all lint-playground ## only the checks of the source's structure
 	@pyflakes3 $(PYTHON_FILES)

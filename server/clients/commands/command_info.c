@@ -7,7 +7,7 @@
 struct listed {
     const char *name;
     int arity;
-    u8 right; /* enum kv_right */
+    enum kv_right right;
     const char *group;
     const char *syntax;
     const char *summary;
@@ -214,8 +214,8 @@ static void put_count(struct call *call)
 
 struct name_filter {
     const struct kv_argument *pattern; /* NULL: any name */
-    u32 categories;                    /* enum kv_category; 0: any */
-    u8 right;                          /* enum kv_right; 0: any, and subcommands too */
+    u32 categories;                    /* a set of enum kv_category; 0: any */
+    enum kv_right right;               /* 0: any, and subcommands too */
 };
 
 /* Returns the number of names that it appended. */

@@ -24,7 +24,7 @@ enum {
 #define PIPELINE_PAUSE_NS (50 * NS_PER_MS)
 
 /* What stands between the socket and the commands (secure.c). */
-enum connection_guard {
+enum connection_guard : u8 {
     GUARD_NONE,
     GUARD_UNDECIDED, /* the first byte will tell */
     GUARD_TLS
@@ -39,13 +39,13 @@ struct input {
     u64 heard_ns;               /* when bytes last came */
     u64 complete_ns;            /* no complete command in `bytes` was read before this */
     u32 string_bytes_max;       /* of any string that its commands so far can store */
-    u8 guard;                   /* enum connection_guard */
-    bool has_ended : 1;         /* nothing more is read */
-    bool hung_up : 1;           /* the client has closed its side, after input that is not read */
-    bool is_reset : 1;          /* the socket has failed, and has left the poller */
-    bool has_effect : 1;        /* the latest pipeline has submitted a write or a message */
-    bool has_message : 1;       /* it has published one that does not go through the log */
-    bool has_watch : 1;         /* a WATCH was submitted for the next transaction */
+    enum connection_guard guard;
+    bool has_ended : 1;       /* nothing more is read */
+    bool hung_up : 1;         /* the client has closed its side, after input that is not read */
+    bool is_reset : 1;        /* the socket has failed, and has left the poller */
+    bool has_effect : 1;      /* the latest pipeline has submitted a write or a message */
+    bool has_message : 1;     /* it has published one that does not go through the log */
+    bool has_watch : 1;       /* a WATCH was submitted for the next transaction */
     bool had_effect : 1;      /* an earlier pipeline had one, and the client has not paused since */
     bool takes_turns : 1;     /* the client has sent more after it had all its replies */
     bool follows_silence : 1; /* the latest bytes may have been retransmitted */
@@ -179,8 +179,8 @@ struct connection {
     bool is_reserved : 1;  /* it came when max-clients was reached: see admission.h */
     bool is_killed : 1;    /* a command has asked the port to close it */
     bool is_monitor : 1;
-    enum connection_patience
-        patience_kind : 8; /* outside `patience`, where it would need padding */
+    enum connection_patience patience_kind
+        : 8; /* outside `patience`, where it would need padding */
 
     const struct kv_user *user; /* of clients->access.users; NULL: it has not authenticated */
     struct login login;

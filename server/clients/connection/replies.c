@@ -61,7 +61,7 @@ static void grow_ring_locked(struct replies *replies, u32 more)
 static u64 give_local_slot_locked(struct replies *replies, enum slot_state state, bool muted)
 {
     grow_ring_locked(replies, 1);
-    *slot_at(replies, replies->end) = (struct slot){.state = (u8)state, .muted = muted};
+    *slot_at(replies, replies->end) = (struct slot){.state = state, .muted = muted};
     return replies->end++;
 }
 
@@ -82,7 +82,7 @@ u32 replies_give_slots(struct replies *replies, struct command *first,
             (struct slot){.then = then,
                           .argument = argument,
                           .state = SLOT_IN_FLIGHT,
-                          .class = (u8) class,
+                          .class = class,
                           .reply_kind = class == COMMAND_READ ? REPLY_DATA : command->reply_kind,
                           .logged_read = command->logged_read,
                           .local_read = command->is_local_read,

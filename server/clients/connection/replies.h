@@ -58,7 +58,7 @@ enum {
     GUESS_DIVISOR = 16  /* the first replies are guessed to take this part of the output limit */
 };
 
-enum slot_state {
+enum slot_state : u8 {
     SLOT_IN_FLIGHT, /* the server has the command */
     SLOT_DEFERRED,  /* a read to be submitted again; `bytes` is its body */
     SLOT_COMPLETED, /* the port has to resume its continuation with `bytes` */
@@ -82,10 +82,10 @@ struct slot {
         const struct continuation *then; /* NULL: none */
         u64 batch;                       /* while SLOT_PUBLISHED, as in struct published */
     };
-    u32 argument;  /* for the continuation; while SLOT_PUBLISHED, the reply */
-    u8 state;      /* enum slot_state */
-    u8 class;      /* enum command_class; COMMAND_READ for a logged read */
-    u8 reply_kind; /* enum reply_kind */
+    u32 argument; /* for the continuation; while SLOT_PUBLISHED, the reply */
+    enum slot_state state;
+    enum command_class class; /* COMMAND_READ for a logged read */
+    enum reply_kind reply_kind;
     bool logged_read : 1;
     bool local_read : 1;  /* while it is in flight for the first time */
     bool after_write : 1; /* of a deferred read */
@@ -108,7 +108,7 @@ struct slot {
 };
 
 /* What has to be true before the next command may be taken. */
-enum connection_wait {
+enum connection_wait : u8 {
     WAIT_NOTHING,
     WAIT_READS,  /* the reads have replies: a write must not overtake them */
     WAIT_ALL,    /* all commands have replies */
@@ -202,7 +202,7 @@ struct replies {
     char *name;             /* of CLIENT SETNAME; NULL: none */
     int fd;                 /* -1: closed */
     u16 publishes;          /* slots in SLOT_PUBLISH */
-    u8 wait;                /* enum connection_wait */
+    enum connection_wait wait;
     unsigned protocol : 2;  /* 2 or 3 */
     bool is_tracked : 1;    /* CLIENT TRACKING is on, so the port is told of every reply */
     bool leaving : 1;       /* the port drains, and sends all replies: each may be the last */

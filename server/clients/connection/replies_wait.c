@@ -58,7 +58,7 @@ struct allowance replies_may_take(struct replies *replies, enum connection_take 
         log->guess_bytes = (u32)u64_max(log->guess_bytes, replies_guess_min_locked(replies, log));
     }
     enum connection_wait wait = wait_for_locked(replies, take);
-    replies->wait = (u8)wait;
+    replies->wait = wait;
     struct allowance allowance =
         wait == WAIT_NOTHING ? allowance_locked(replies, take) : (struct allowance){0};
     mutex_unlock(&replies->lock);
@@ -82,7 +82,7 @@ bool replies_wait_is_over_locked(const struct replies *replies)
 {
     /* A deferred read turns a wait for replies into WAIT_OUTPUT, in which input is read ahead. */
     bool defers = replies->deferrals.count > 0;
-    switch ((enum connection_wait)replies->wait) {
+    switch (replies->wait) {
     case WAIT_NOTHING:
     case WAIT_TURN:
     case WAIT_BLOCKED:
@@ -105,7 +105,7 @@ bool replies_wait_is_over_locked(const struct replies *replies)
 void replies_set_wait(struct replies *replies, enum connection_wait wait)
 {
     mutex_lock(&replies->lock);
-    replies->wait = (u8)wait;
+    replies->wait = wait;
     mutex_unlock(&replies->lock);
 }
 

@@ -4,7 +4,7 @@
 
 #include "server/kv/kv_command_table.h"
 
-enum reply_kind {
+enum reply_kind : u8 {
     REPLY_SHORT, /* a status, a number or an error */
     REPLY_DATA,  /* of any size */
     REPLY_POPPED /* the only copy of data that the command has removed from the store */

@@ -82,7 +82,7 @@ static enum connection_patience patience_for(const struct clients *clients,
         return PATIENCE_NAME;
     if (connection_unparsed(connection) == 0 || connection->input.has_ended)
         return other;
-    switch ((enum connection_wait)connection->replies.wait) {
+    switch (connection->replies.wait) {
     case WAIT_NOTHING:
         return PATIENCE_HALF;
     case WAIT_OUTPUT:

@@ -54,7 +54,7 @@ struct local_command {
     int arity;        /* as in Redis: with the name; negative: at least that many */
     enum connection_take take;
     struct port_access access;
-    u32 flags; /* enum local_flag */
+    u32 flags; /* a set of enum local_flag */
     void (*run)(struct call *call);
     const char *group; /* for COMMAND DOCS */
     const char *syntax;

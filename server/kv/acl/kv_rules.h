@@ -15,7 +15,7 @@
 #include "server/kv/kv_traits.h"
 
 /* The classic categories, as bits. */
-enum kv_right { KV_MAY_READ = 1, KV_MAY_WRITE = 2, KV_MAY_ADMIN = 4, KV_MAY_ALL = 7 };
+enum kv_right : u8 { KV_MAY_READ = 1, KV_MAY_WRITE = 2, KV_MAY_ADMIN = 4, KV_MAY_ALL = 7 };
 
 /* These limits decide what a change does: other values need a feature level. */
 enum {
@@ -24,7 +24,7 @@ enum {
 };
 
 struct kv_rules {
-    u8 rights;      /* enum kv_right: the leading rules. With Redis' categories, none or all */
+    enum kv_right rights; /* the leading rules. With Redis' categories, none or all */
     bool are_redis; /* categories have Redis' meaning; needs FEATURE_REFUSALS, as `text` does */
     u16 size;       /* of `text` */
     u8 text[KV_RULES_SIZE_MAX];      /* the further rules in lower case, each after a space */

@@ -380,7 +380,7 @@ static void append_template(const struct matcher *matcher, struct sandbox_text *
     for (size_t at = 0; at < size; at++) {
         bool escaped = template[at] == '%';
         at += escaped;
-        if (!escaped || !isdigit((u8) template[at])) {
+        if (!escaped || !isdigit((u8)template[at])) {
             sandbox_append(result, template + at, 1);
             continue;
         }

@@ -681,7 +681,7 @@ static void draw_command(struct rng *rng, u32 level, struct buffer *to)
         buffer_append_format(
             to, " %s",
             i == 0 && kv_command_has_keys(info) ? keys[rng_range(rng, 0, ARRAY_LENGTH(keys) - 1)]
-            : rng_chance(rng, 1, 6)             ? keys[rng_range(rng, 0, ARRAY_LENGTH(keys) - 1)]
+            : rng_chance(rng, 1, 6) ? keys[rng_range(rng, 0, ARRAY_LENGTH(keys) - 1)]
                                     : words[rng_range(rng, 0, ARRAY_LENGTH(words) - 1)]);
     buffer_append_string(to, ";");
 }

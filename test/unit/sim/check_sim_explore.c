@@ -10,11 +10,8 @@
 #include "tools/raftsim/explore/search.h"
 #include "tools/raftsim/world/checkpoint.h"
 
-#define S(id) (1 << (id))
-#define MOVE(kind, servers)          \
-    {                                \
-        MOVE_##kind, (servers), 0, 0 \
-    }
+#define S(id)               (1 << (id))
+#define MOVE(kind, servers) {MOVE_##kind, (servers), 0, 0}
 #define PATH(name, ...)                                                             \
     {                                                                               \
         start_of(name), sizeof((struct move[]){__VA_ARGS__}) / sizeof(struct move), \

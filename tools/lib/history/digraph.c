@@ -39,7 +39,7 @@ struct tarjan {
         u32 node;
         u32 arc; /* the next one to follow */
         u32 low; /* the lowest rank of an unassigned node that it reaches */
-    } * frames;
+    } *frames;
     u32 depth;
     u32 *rank; /* of each node: its position in `open`, from 1; 0: not visited */
     u32 *open; /* the visited nodes without a component */

@@ -180,18 +180,21 @@ static enum error_code download(struct fleet *fleet, const struct task *task, st
 }
 
 static enum error_code export(struct fleet *fleet, const struct step *step, struct task *task,
-                              struct error *error) {
+                              struct error *error)
+{
     const struct restore_options *options = &fleet->options->restore;
     bool has_point = options->point != NULL && step->slot == SLOT_RESTORED;
     char date[STAMP_SIZE] = "";
     u64 date_ms = 0;
-    if (has_point && date_parse(options->point, &date_ms)) fleet_stamp(date_ms, date);
-    enum error_code code = fleet_call(fleet, task, "export",
-                                      WORDS(has_point ? options->point_option : NULL,
-                                            options->point, date),
-                                      NULL, error);
-    if (code == ERROR_NONE) code = download(fleet, task, error);
-    if (code == ERROR_NONE) code = take_state(fleet, INCOMING, step->slot, error);
+    if (has_point && date_parse(options->point, &date_ms))
+        fleet_stamp(date_ms, date);
+    enum error_code code = fleet_call(
+        fleet, task, "export",
+        WORDS(has_point ? options->point_option : NULL, options->point, date), NULL, error);
+    if (code == ERROR_NONE)
+        code = download(fleet, task, error);
+    if (code == ERROR_NONE)
+        code = take_state(fleet, INCOMING, step->slot, error);
     (void)unlink(INCOMING);
     return code;
 }

@@ -218,7 +218,8 @@ static void print_state(const struct run *run, const char *label)
 /* ---- the state ---- */
 
 static enum error_code export(struct run *run, const struct task *task, enum slot slot,
-                              struct error *error) {
+                              struct error *error)
+{
     return run_step(run, (struct step){.kind = STEP_EXPORT, .task = task, .slot = slot}, error);
 }
 

@@ -28,8 +28,7 @@ static const struct argp_option option_table[] = {
      0},
     {0}};
 
-struct export
-{
+struct export {
     struct endpoint backup;
     struct key_writer writer;
     struct progress_bar progress;
@@ -78,7 +77,7 @@ static struct kv_argument alias_of(struct export *export, const struct key *key)
     buffer_append_format(&export->alias, "%s", adds_tag ? "{" : "");
     buffer_append(&export->alias, key->name.data, key->name.size);
     buffer_append_format(&export->alias, "%s:raftctl-export", adds_tag ? "}" : "");
-    return (struct kv_argument){export->alias.data, (u32) export->alias.size};
+    return (struct kv_argument){export->alias.data, (u32)export->alias.size};
 }
 
 static void publish_stream(struct key_writer *writer, const struct key *key)

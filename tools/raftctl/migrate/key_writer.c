@@ -14,9 +14,9 @@ enum {
     FRAMING_BYTES = 128 /* a command's name, header and options, at most */
 };
 
-static const char *const add_commands[] = {
-    [KEY_STRING] = "SET", [KEY_LIST] = "RPUSH", [KEY_HASH] = "HSET",
-    [KEY_SET] = "SADD",   [KEY_ZSET] = "ZADD",  [KEY_STREAM] = "XADD"};
+static const char *const add_commands[] = {[KEY_STRING] = "SET", [KEY_LIST] = "RPUSH",
+                                           [KEY_HASH] = "HSET",  [KEY_SET] = "SADD",
+                                           [KEY_ZSET] = "ZADD",  [KEY_STREAM] = "XADD"};
 
 static struct kv_argument number_word(i64 number, u8 digits[VALUE_NUMBER_SIZE])
 {

@@ -282,10 +282,9 @@ static enum error_code restore_all(struct undelete *undelete, struct error *erro
     struct import *import = &restorer->import;
     struct error ignored = {0};
     import->source =
-        (struct endpoint){.name = "backup", .machine = undelete->state.machine, .context = {
-                              .id = undelete->state.head.last,
-                              .level = FEATURE_NEWEST
-                          }};
+        (struct endpoint){.name = "backup",
+                          .machine = undelete->state.machine,
+                          .context = {.id = undelete->state.head.last, .level = FEATURE_NEWEST}};
     if (import_survey(import, error) != ERROR_NONE || restorer_clean(restorer, error) != ERROR_NONE)
         return error->code;
     progress_bar_begin(&import->progress, "undelete", 0, kv_key_count(undelete->state.machine));

@@ -260,7 +260,25 @@ enum exception exception_of(const struct situation *situation, struct move move)
     case MOVE_BULK_WRITE:
     case MOVE_SNAPSHOT:
         return of_snapshot(situation);
-    default:
+    case MOVE_WRITE:
+    case MOVE_READ:
+    case MOVE_WAIT:
+    case MOVE_CRASH:
+    case MOVE_RESTART:
+    case MOVE_ISOLATE:
+    case MOVE_DISCONNECT:
+    case MOVE_FAIL_OVER:
+    case MOVE_HEAL:
+    case MOVE_COPY:
+    case MOVE_PROMOTE:
+    case MOVE_TRANSFER:
+    case MOVE_FILL_DISK:
+    case MOVE_FREE_DISK:
+    case MOVE_REPAIR:
+    case MOVE_UPGRADE:
         return EXCEPTION_NONE;
+    case MOVE_KIND_END:
+        break;
     }
+    UNREACHABLE();
 }

@@ -278,7 +278,7 @@ void move_write(struct situation *situation, struct move move, u32 number, struc
     struct host *host = &situation->hosts[id];
     if (write_plain(move, number, script))
         return;
-    switch (move.kind) {
+    switch ((u8)move.kind) { /* write_plain and write_directory have the other kinds */
     case MOVE_WRITE:
         script_add(script, "async c%u set k v%u via %u\n", number, number, id);
         break;

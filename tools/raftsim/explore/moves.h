@@ -53,7 +53,7 @@ enum theme {
     X(FORCE_NEW, "force new cluster", THEME_RECOVERY)   \
     X(UPGRADE, "upgrade", THEME_UPGRADE)
 
-enum move_kind {
+enum move_kind : u8 {
 #define X(name, word, theme) MOVE_##name,
     MOVE_KINDS(X)
 #undef X

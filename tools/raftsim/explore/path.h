@@ -9,8 +9,10 @@ enum {
     PATH_MOVES_MAX = 32
 };
 
+enum move_kind : u8; /* moves.h */
+
 struct move {
-    u8 kind;    /* enum move_kind */
+    enum move_kind kind;
     u8 servers; /* the set that it acts on; may be empty */
     u8 cut;     /* normal running stops at this state change; 0: it does not */
     u8 victims; /* the servers that crash at the cut; 0: the path ends at that instant */
