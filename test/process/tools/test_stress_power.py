@@ -58,6 +58,19 @@ async def main():
     await (await asyncio.start_server(serve, port=int(port))).serve_forever()
 asyncio.run(main())
 """
+SIGNALS = """\
+import ctypes, signal, subprocess, threading, time
+def sync(*_):
+    if ctypes.CDLL(None).fdatasync(log): print("sync failed", flush=True)
+def keep_syncing(action):
+    while True: action(), time.sleep(0.005)
+for action in sync, lambda: subprocess.run(["sync", data + "/log"]):
+    threading.Thread(target=keep_syncing, args=(action,), daemon=True).start()
+signal.signal(signal.SIGALRM, lambda *_: None)
+signal.setitimer(signal.ITIMER_REAL, 0.0002, 0.0002)
+for _ in range(2000): sync()
+signal.setitimer(signal.ITIMER_REAL, 0.01, 0.01)
+"""
 SQLITE = """\
 config  cluster.conf
 peer    server {{id}} {{host}}:{{peer-port}}
@@ -123,6 +136,14 @@ class Daemons(WithDisks):
         self.assertRegex(self.check(1, self.store("after"), "power:all", *words, "10")[0],
                          r"is linearizable \| BROKEN")
         self.check(0, self.store("before"), "power:all", *words, "2")
+
+    def test_signals_make_no_sync_fail(self):
+        """Python's handlers lack SA_RESTART. The store syncs all the time, also in a thread and in new processes."""
+        target = self.store("before")
+        Path(self.directory, "store.py").write_text(STORE.replace("async def main", SIGNALS + "async def main"))
+        text, _ = self.check(0, target, "power:all", "--servers", "1")
+        self.assertRegex(text, r"[1-9]\d* syncs held \|")
+        self.assertNotIn("sync failed", Path(self.directory, "out/logs.txt").read_text())
 
     def test_the_report_names_the_syncs_that_were_not_held(self):
         text, _ = self.check(0, self.store("open"), "power:all", "--servers", "1")

@@ -1,59 +1,102 @@
-"""Holds the sync calls of a reaper's descendants, whatever their language, with a seccomp listener.
+"""Holds the sync calls of a reaper's descendants, whatever their language, by tracing them just before a power cut.
 
 A sync that has begun completes before a power cut, so a reply sent just before it would never be lost. While syncs are
-held, a correct server acknowledges nothing new."""
+held, a correct server acknowledges nothing new.
+
+A seccomp listener would be simpler, but a signal ends the wait for it, and the sync then fails with EINTR. Only SIGKILL
+ends a tracing stop."""
 import contextlib
 import ctypes
-import fcntl
 import os
 import platform
 import signal
 import struct
-import threading
-from concurrent.futures import ThreadPoolExecutor
+import subprocess
+import time
+from collections.abc import Iterator
 
-HOLD = signal.SIGUSR1  # once this is pending in a reaper, no sync of its descendants begins
-# The audit architecture, the number of seccomp, and those of fsync, fdatasync, msync, sync and syncfs.
-MACHINES = {"x86_64": (0xC000003E, 317, (74, 75, 26, 162, 306)), "aarch64": (0xC00000B7, 277, (82, 83, 227, 81, 267))}
-LOAD, JUMP_IF_EQUAL, RETURN = 0x20, 0x15, 0x06
-NUMBER_OFFSET, ARCHITECTURE_OFFSET = 0, 4  # in struct seccomp_data
-ALLOW, NOTIFY = 0x7FFF0000, 0x7FC00000
-SET_MODE_FILTER, NEW_LISTENER, SPEC_ALLOW = 1, 8, 4
-RECEIVE, SEND, CONTINUE = 0xC0502100, 0xC0182101, 1
-NOTIFICATION_BYTES, ID_BYTES = 80, 8
+from mailraft.stress import process_tree
+
+HOLD = signal.SIGUSR1  # makes a reaper call hold()
+SECONDS = 0.1
+VFORK_SECONDS = 2  # at most, for a child of vfork to release its parent, which cannot stop before that
+# The audit architecture, and the numbers of fsync, fdatasync, msync, sync and syncfs.
+MACHINES = {"x86_64": (0xC000003E, (74, 75, 26, 162, 306)), "aarch64": (0xC00000B7, (82, 83, 227, 81, 267))}
+SYSCALL, SEIZE, INTERRUPT, GET_SYSCALL_INFO = 24, 0x4206, 0x4207, 0x420E
+OPTIONS = 0x10001F  # TRACESYSGOOD, TRACEFORK, TRACEVFORK, TRACECLONE, TRACEEXEC and EXITKILL
+EVENT_VFORK, EVENT_STOP = 2, 128
+SYSCALL_STOP, AT_ENTRY = signal.SIGTRAP | 0x80, 1
+SYSCALL_INFO = struct.Struct("B3xI16xQ")  # the kind of stop, the architecture and the number
+LIBC = ctypes.CDLL(None, use_errno=True)
 
 
-def install() -> int:
-    """Returns a listener for the syncs of this thread, and of what it starts. Raises OSError."""
-    if platform.machine() not in MACHINES:
-        raise OSError(f"the system calls of {platform.machine()} are not known")
-    architecture, seccomp, syncs = MACHINES[platform.machine()]
-    steps = [(LOAD, 0, 0, ARCHITECTURE_OFFSET), (JUMP_IF_EQUAL, 0, len(syncs) + 1, architecture),
-             (LOAD, 0, 0, NUMBER_OFFSET), *((JUMP_IF_EQUAL, len(syncs) - at, 0, call) for at, call in enumerate(syncs)),
-             (RETURN, 0, 0, ALLOW), (RETURN, 0, 0, NOTIFY)]
-    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
-    listener: int = ctypes.CDLL(None, use_errno=True).syscall(
-        seccomp, SET_MODE_FILTER, NEW_LISTENER | SPEC_ALLOW, struct.pack("HP", len(steps), ctypes.addressof(code)))
-    if listener < 0:
-        raise OSError(f"seccomp: {os.strerror(ctypes.get_errno())}")
-    return listener
+def ptrace(request: int, thread: int, address: int = 0, data: int = 0) -> None:
+    if LIBC.ptrace(request, thread, ctypes.c_void_p(address), ctypes.c_void_p(data)) < 0:
+        raise OSError(ctypes.get_errno(), f"ptrace: {os.strerror(ctypes.get_errno())}")
+
+
+def is_at_sync(thread: int) -> bool:
+    info = ctypes.create_string_buffer(SYSCALL_INFO.size)
+    ptrace(GET_SYSCALL_INFO, thread, len(info), ctypes.addressof(info))
+    kind, architecture, number = SYSCALL_INFO.unpack(info.raw)
+    native, syncs = MACHINES[platform.machine()]
+    return kind == AT_ENTRY and architecture == native and number in syncs
 
 
 def try_out() -> None:
-    """Raises OSError unless syncs can be held here. The filter ends with its thread."""
-    with ThreadPoolExecutor(1) as pool:
-        os.close(pool.submit(install).result())
+    """Raises OSError unless syncs can be held here."""
+    if platform.machine() not in MACHINES:
+        raise OSError(f"the system calls of {platform.machine()} are not known")
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as child:
+        try:
+            ptrace(SEIZE, child.pid, 0, OPTIONS)
+            ptrace(INTERRUPT, child.pid)
+            os.waitpid(child.pid, 0)
+            is_at_sync(child.pid)
+        finally:
+            child.kill()
 
 
-def serve(listener: int, tally: int) -> None:
-    """Starts a thread, which writes a byte to `tally` for each sync that it holds. The caller must block HOLD."""
-    def answer() -> None:
-        while True:
-            with contextlib.suppress(OSError):  # the caller was interrupted
-                call = fcntl.ioctl(listener, RECEIVE, bytes(NOTIFICATION_BYTES))
-                if HOLD in signal.sigpending():
-                    os.write(tally, b".")
-                else:
-                    fcntl.ioctl(listener, SEND, call[:ID_BYTES] + struct.pack("qiI", 0, 0, CONTINUE))
+def threads() -> Iterator[int]:
+    for pid in process_tree.descendants([os.getpid()]):
+        with contextlib.suppress(OSError):
+            yield from map(int, os.listdir(f"/proc/{pid}/task"))
 
-    threading.Thread(target=answer, daemon=True).start()
+
+def interrupt_all() -> int:
+    """Traces and stops every thread. Returns the number of living threads that cannot be traced."""
+    untraced = 0
+    for thread in threads():
+        with contextlib.suppress(OSError):  # it may be traced already
+            ptrace(SEIZE, thread, 0, OPTIONS)
+        try:
+            ptrace(INTERRUPT, thread)
+        except OSError:
+            untraced += process_tree.status(f"/proc/{thread}/stat")[:1] not in ([], [b"Z"], [b"X"])
+    return untraced
+
+
+def hold() -> tuple[int, int]:
+    """Lets the descendants run for SECONDS, but lets no sync begin. Then stops them, until they are killed.
+
+    Returns the numbers of held syncs and of threads that could not be traced. The caller must block SIGCHLD."""
+    untraced, held, vforking = interrupt_all(), 0, set[int]()
+    end = time.monotonic() + SECONDS
+    with contextlib.suppress(ChildProcessError):
+        while (left := end + VFORK_SECONDS * bool(vforking) - time.monotonic()) > 0:
+            thread, status = os.waitpid(-1, os.WNOHANG)
+            if not thread:
+                signal.sigtimedwait({signal.SIGCHLD}, left)
+                continue
+            vforking.discard(thread)
+            number, event = os.WSTOPSIG(status), status >> 16
+            if not os.WIFSTOPPED(status) or (event == EVENT_STOP and number != signal.SIGTRAP):
+                continue  # it has exited, or a signal has stopped it
+            with contextlib.suppress(ProcessLookupError):
+                if number == SYSCALL_STOP and is_at_sync(thread):
+                    held += 1
+                    continue
+                ptrace(SYSCALL, thread, 0, 0 if event or number == SYSCALL_STOP else number)
+                vforking |= {thread} if event == EVENT_VFORK else set()
+    interrupt_all()
+    return held, untraced

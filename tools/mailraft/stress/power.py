@@ -20,7 +20,7 @@ LIMITS = ("What power loss cannot show",
           "Before a cut, fsync, fdatasync, msync, sync and syncfs are held, so that a reply sent before them shows.\n"
           "Not held are writes with O_SYNC, O_DSYNC or RWF_DSYNC, and syncs through io_uring or Linux AIO.\n"
           "Files outside {data} lose nothing.")
-HOLD_SECONDS = 0.1
+FINISH_SECONDS = 0.1  # for the operations that are not inserts
 HEAD_START_SECONDS = 2  # at most, of the others before a leader whose syncs were not held
 VOLATILE = ("/proc/", "/sys/", "/dev/", "/tmp/hsperfdata_")  # the last has the counters of every Java process
 
@@ -78,11 +78,13 @@ class Power(Nemesis):
 
     def hold(self, victims: list[Any]) -> None:
         self.cluster.only_inserts.set()
-        time.sleep(HOLD_SECONDS)  # for the other operations to finish
-        for victim in victims:
-            victim.hold_syncs()
-        time.sleep(HOLD_SECONDS)
-        self.cluster.only_inserts.clear()
+        try:
+            time.sleep(FINISH_SECONDS)
+            for victim in victims:
+                victim.hold_syncs()
+            self.holds = [result for victim in victims for result in victim.await_hold()]
+        finally:
+            self.cluster.only_inserts.clear()
 
     def cut(self, victims: list[Any], spared: Any) -> str | None:
         """The victims are frozen, so none can acknowledge a write or see an error of its disk."""
@@ -92,6 +94,8 @@ class Power(Nemesis):
         outside = sorted(path for victim in victims for path in files_outside(victim))
         unheld = sorted({kind for victim in victims for kind in unheld_syncs(victim)})
         unheld += [f"the syncs of server {spared.number}"] if spared in victims else []
+        untraced = sum(count for _, count in self.holds)
+        unheld += [f"the syncs of {untraced} threads that cannot be traced"] if untraced else []
         processes = sum(victim.count_processes() for victim in victims)
         try:
             for disk in disks:
@@ -108,7 +112,7 @@ class Power(Nemesis):
         after = {path: size for disk in disks for path, (size, _) in disk.files().items()}
         shorter = sum(after.get(path, -1) < size for files in before for path, (size, _) in files.items())
         losses = f", {shorter} files shortened or gone" if shorter else ""  # a preallocated log keeps its size
-        held = sum(victim.count_held_syncs() for victim in victims)
+        held = sum(count for count, _ in self.holds)
         proof = f"{processes} processes killed, {len(disks)} disks cut{losses}, {held} syncs held"
         return proof + (f" (not held: {', '.join(unheld)})" if unheld else "") if victims and not self.excuse else None
 

@@ -2,7 +2,7 @@
 
 MARK is only there for the guard, which finds reapers by their command lines. JSON has the command's `words`, its
 `identity` as options of Popen, `may_daemonise`, and a descriptor `started` to close once the command runs. With a
-descriptor `held`, the reaper can hold the command's syncs (held_syncs.py).
+descriptor `held`, the reaper can hold the command's syncs (held_syncs.py), and writes the result there as a line.
 
 If the command may daemonise and exits with status 0, the reaper exits when and as the last process does. Otherwise it
 kills the remaining processes, and exits as the command did. SIGTERM makes it kill all of them."""
@@ -25,10 +25,10 @@ SIGNALS = {signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP}
 FREEZE_SECONDS = 2
 
 
-def wait(command: int, may_daemonise: bool) -> int:
+def wait(command: int, may_daemonise: bool, held: int | None) -> int:
     """Returns the status to exit with, as Popen's returncode."""
     code = 0
-    while signal.sigwait(SIGNALS) == signal.SIGCHLD:
+    while (number := signal.sigwait(SIGNALS | {held_syncs.HOLD})) == signal.SIGCHLD:
         try:
             while (ended := os.waitpid(-1, os.WNOHANG))[0]:
                 code = os.waitstatus_to_exitcode(ended[1])
@@ -38,6 +38,9 @@ def wait(command: int, may_daemonise: bool) -> int:
                     command = 0  # its ID may be reused
         except ChildProcessError:
             return code
+    if number == held_syncs.HOLD and held is not None:
+        os.write(held, b"%d %d\n" % held_syncs.hold())
+        signal.sigwait(SIGNALS - {signal.SIGCHLD})
     return -signal.SIGKILL
 
 
@@ -67,13 +70,10 @@ def main() -> None:
     if ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
         sys.exit("raftstress: this kernel does not support PR_SET_CHILD_SUBREAPER")
     mask = signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS | {held_syncs.HOLD})
-    listener = held_syncs.install() if "held" in order else None
     command = subprocess.Popen(order["words"], start_new_session=True, **order["identity"],
                                preexec_fn=lambda: signal.pthread_sigmask(signal.SIG_SETMASK, mask))
-    if listener is not None:
-        held_syncs.serve(listener, order["held"])
     os.close(order["started"])
-    code = wait(command.pid, order["may_daemonise"])
+    code = wait(command.pid, order["may_daemonise"], order.get("held"))
     kill_all()
     exit_as(code)
 

@@ -38,7 +38,7 @@ class Node(Server):
         os.mkdir(self.data)
         self.disk = None  # the preloaded library works only for raftd
         self.loop_disk = loop_disk.LoopDisk(f"{cluster.images}/{number}", self.data) if cluster.images else None
-        self.held = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC) if self.loop_disk else ()  # a byte for each held sync
+        self.held = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC) if self.loop_disk else ()  # see reaper.py
         self.environment = {"no_proxy": "*", "NO_PROXY": "*",
                             "PATH": os.environ.get("PATH", os.defpath) + os.pathsep + cluster.build}
         self.identity: dict[str, Any] = {}  # options of Popen
@@ -70,15 +70,18 @@ class Node(Server):
         return len(self.pids())
 
     def hold_syncs(self) -> None:
-        """Until its processes are killed."""
+        """Its processes run a little longer, and then stop until they are killed."""
         process_tree.send(self.roots(), held_syncs.HOLD)
 
-    def count_held_syncs(self) -> int:
-        """Since the last call."""
-        with contextlib.suppress(BlockingIOError):
-            for pipe in self.held[:1]:
-                return len(os.read(pipe, 1 << 16))
-        return 0
+    def await_hold(self) -> list[tuple[int, int]]:
+        """The result of held_syncs.hold() in each reaper."""
+        text, patience = b"", Patience(process_tree.FREEZE_SECONDS)
+        while text.count(b"\n") < len(self.roots()):
+            if not patience.is_left():
+                raise NotSetUp(f"the syncs of server {self.number} could not be held")
+            with contextlib.suppress(BlockingIOError):
+                text += os.read(self.held[0], 1 << 16)
+        return [(int(held), int(untraced)) for held, untraced in map(bytes.split, text.splitlines())]
 
     def is_stopped(self) -> bool:
         pids = self.pids()
