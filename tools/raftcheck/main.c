@@ -258,13 +258,19 @@ static enum error_code file_read(struct run *run, struct error *error)
     text_file_skip_bom(file);
     enum history_syntax syntax = history_edn_detect(file);
     struct history_edn_options jepsen = run->options->edn;
+    u32 fall_line = 0;
     jepsen.json |= syntax == HISTORY_JSON_ARRAY;
     if (is_jepsen(run->options, syntax))
-        code = history_edn_read(&run->history, file, name, &jepsen, &reader, error);
+        code = history_edn_read(&run->history, file, name, &jepsen, &reader, &fall_line, error);
     else if (run->options->edn.initial != NULL)
         code = error_set(error, ERROR_USAGE, "--initial applies only to Jepsen's histories");
     else
         code = history_json_read(&run->history, file, name, &reader, error);
+    if (code == ERROR_NONE && fall_line != 0)
+        fprintf(stderr,
+                "raftcheck: %s:%" PRIu32 ": :time falls, so it orders the operations instead of "
+                "the lines; remove it if the clients had different clocks\n",
+                name, fall_line);
     if (!standard)
         fclose(file);
     return code;

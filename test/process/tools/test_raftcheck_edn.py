@@ -93,6 +93,26 @@ class Edn(Case):
         self.check(indexed(call("write", 1) + read("1"), 0, 1, 5, 6), 0)
         self.check(indexed(call("write", 1) + read("nil"), 0, 3, 1, 2), 65, says=":3: :index does not rise")
 
+    def test_joined_logs_are_ordered_by_time(self):
+        def timed(text, *times):
+            return "".join(f"{{:time {time}, {line[1:]}" for line, time in zip(text.splitlines(True), times))
+        stale, fresh = read("nil") + call("write", 1), read("1") + call("write", 1)
+        for spell in (str, lambda n: 1_800_000_000 * 10**9 + n, lambda n: f"{n}N", lambda n: n / 1000, lambda n: n - 20,
+                      lambda n: f'#inst "2027-01-09T10:00:00.{n:03}Z"',
+                      lambda n: f'"2027-01-09 {12 - n // 5:02}:00:{n}{2 - n // 5:+03}:00"'):
+            times = list(map(spell, (30, 31, 10, 11)))
+            self.check(timed(stale, *times), 1, says="history:3: :time falls, so it orders")
+            self.check(timed(fresh, *times), 0)
+        lines = timed(stale, 30, 31, 10, 11).splitlines(True)
+        self.check("".join(f"{{:index {index}, {line[1:]}" for index, line in enumerate(lines)), 1)
+        self.check(timed(call("write", 1) + read("nil"), 10, 31, 30, 32), 0)
+        self.check(timed(stale, 11, 12, 10, 11), 0)  # equal times of different logs are concurrent
+        self.check(timed(call("write", 1) + read("nil") + call("read", "nil", process=1), 5, 6, 6, 7, 1, 2), 1)
+        self.check(timed(read("0") + call("write", 1), 10, 11, 0, 20), 0, "--initial", "0")
+        self.check(timed(call("read", "nil") + call("write", 1), 30, 31, 10, 11), 65,
+                   says=":3: :time falls within one process")
+        self.check(timed(stale, 30, 31, 10, "nil"), 65, says=":3: :time falls, but line 4 has no :time")
+
     NOISY = r'''; a comment
 [#jepsen.history.Op{:index 0, :time 1.5e3, :type :invoke, :process 0, :f :write, :value 1}
  {:type :info, :f :start, :process :nemesis, :value [:isolated {"n1" #{"n2" "n3"}}]}

@@ -6,6 +6,8 @@ import pytest
 
 from cluster import BUILD, run
 
+from mailraft.stress import description
+
 pytestmark = pytest.mark.extended
 
 LEVELS = ("read-committed", "snapshot-isolation", "serializable", "strictly-serializable")
@@ -81,6 +83,16 @@ def test_a_jepsen_history():
     text = "".join("{:process %d, :type :%s, :f :txn, :value [%s]}\n" % event for event in events)
     assert raftcheck(text, "--isolation", LEVELS[1])[0] == 0
     assert "T2, line 2, client 1, committed: read 2 []; append 1 6" in raftcheck(text, "--isolation", LEVELS[2])[1]
+
+
+def test_the_names_of_elle():
+    text = "".join(lines("x+1", "x= later"))
+    for names, level in ((("PL-2",), 0), (("PL-SI", ":snapshot-isolation"), 1), (("PL-3", "conflict-serializable"), 2),
+                         (("PL-SS", "strict-serializable", "strong-serializable", ":strong-serializable"), 3)):
+        for name in names:
+            assert raftcheck(text, "--isolation", name) == raftcheck(text, "--isolation", LEVELS[level])
+            assert description.parse_isolation(name) == LEVELS[level].replace("-", " ")
+    assert raftcheck(text, "--isolation", "strong-session-serializable")[0] == 64
 
 
 def test_transactions_that_do_not_overlap_need_no_process():

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "tools/lib/history/edn.h"
+#include "tools/lib/history/event_times.h"
 
 enum { PEEK_MAX = 256, DIGITS_MAX = 18 };
 
@@ -20,6 +21,7 @@ struct note {
     size_t first; /* the position of the process's open invocation in the history */
     u32 count;    /* its operations; several for a transaction */
     u32 line;     /* of the open invocation; 0: there is none */
+    u32 event;    /* the number of the process's latest map that has a :time; 0: there is none */
     bool key_used;
 };
 
@@ -31,6 +33,7 @@ struct reader {
     struct error *error;
     struct buffer notes;   /* a struct note for each text ID */
     struct buffer scratch; /* the text being built */
+    struct event_times times;
     enum keys keys;
     bool seen_key_field[2]; /* whether a single operation without, and with, :key was read */
     bool is_sequential;     /* the history has transactions without :process */
@@ -355,6 +358,19 @@ static bool read_index(struct reader *reader, const struct edn_node *node)
     return true;
 }
 
+static bool read_time(struct reader *reader, const struct edn_node *node,
+                      const struct text *process)
+{
+    struct note *note = note_of(reader, process);
+    if (!event_times_add(&reader->times, &reader->parser, node))
+        return true;
+    if (note->event != 0 && event_times_fell_since(&reader->times, note->event))
+        return fail(reader, ":time falls within one process; the file must be one test, in which "
+                            "each client has its own :process");
+    note->event = (u32)reader->time;
+    return true;
+}
+
 static bool read_map(struct reader *reader, const struct edn_node *map)
 {
     const struct edn_parser *parser = &reader->parser;
@@ -379,6 +395,8 @@ static bool read_map(struct reader *reader, const struct edn_node *map)
         (process != NULL && !read_text(reader, process, false, &name)))
         return false;
     reader->time++;
+    if (!read_time(reader, edn_get(parser, map, ":time"), name))
+        return false;
     if (edn_is(parser, type, ":invoke"))
         return read_invocation(reader, map, name, client);
     bool failed = edn_is(parser, type, ":fail"), succeeded = edn_is(parser, type, ":ok");
@@ -420,7 +438,8 @@ static size_t size_limit(const struct reader *reader, const struct history_reade
     enum { COPIES = 6 }; /* the parsed map, the text being built and the stored one, twice */
     if (limits == NULL || limits->memory_max == 0)
         return HISTORY_LINE_MAX;
-    size_t used = history_memory(reader->history) + reader->notes.capacity;
+    size_t used =
+        history_memory(reader->history) + reader->notes.capacity + reader->times.values.capacity;
     size_t left = limits->memory_max - u64_min(used, limits->memory_max);
     return u64_min(u64_max(left / COPIES, 64 * KIB), HISTORY_LINE_MAX);
 }
@@ -442,10 +461,12 @@ static enum error_code read_maps(struct reader *reader, const struct history_rea
 
 enum error_code history_edn_read(struct history *history, FILE *file, const char *name,
                                  const struct history_edn_options *options,
-                                 const struct history_reader *limits, struct error *error)
+                                 const struct history_reader *limits, u32 *fall_line,
+                                 struct error *error)
 {
     struct reader reader = {.history = history, .options = options, .error = error};
     buffer_init(&reader.notes);
+    event_times_init(&reader.times);
     buffer_init(&reader.scratch);
     buffer_reserve(&reader.scratch, 1);
     edn_init(&reader.parser, file, 0);
@@ -457,6 +478,10 @@ enum error_code history_edn_read(struct history *history, FILE *file, const char
         error_add(error, "%s:%" PRIu32, name, reader.parser.value_line);
     else if (reader.time == 0)
         code = error_set(error, ERROR_FORMAT, "%s: the history has no client operations", name);
+    else
+        code = event_times_apply(&reader.times, history, name, error);
+    *fall_line = reader.times.fall_line;
+    event_times_deinit(&reader.times);
     edn_deinit(&reader.parser);
     buffer_deinit(&reader.scratch);
     buffer_deinit(&reader.notes);

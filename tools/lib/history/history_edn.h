@@ -4,8 +4,9 @@
  *   {:process 0, :type :ok, :f :cas, :value [1 2]}
  *
  * An invocation is completed by its process's next map: :ok, :fail (did not happen) or :info
- * (unknown, as is a missing completion). The order of the file is the order in time; :time is
- * ignored, and an :index must rise. Processes that are keywords, such as :nemesis, are ignored.
+ * (unknown, as is a missing completion). The order of the file is the order in time, unless :time
+ * falls (event_times.h). An :index must rise. Processes that are keywords, such as :nemesis, are
+ * ignored.
  * A history of transactions that do not overlap may omit :process throughout.
  *
  * :f is :read or :get, :write or :put or :set, :cas, :append, :delete, or :txn with a value such as
@@ -35,10 +36,11 @@ enum history_syntax { HISTORY_OTHER, HISTORY_EDN, HISTORY_JSON_ARRAY };
 /* What the file begins like. Consumes nothing. */
 enum history_syntax history_edn_detect(FILE *file);
 
-/* As history_json_read. A file without client operations is an ERROR_FORMAT. */
+/* As history_json_read. A file without client operations is an ERROR_FORMAT. Sets `fall_line` to
+ * the first line at which :time falls, or 0. */
 WARN_UNUSED enum error_code history_edn_read(struct history *history, FILE *file, const char *name,
                                              const struct history_edn_options *options,
-                                             const struct history_reader *limits,
+                                             const struct history_reader *limits, u32 *fall_line,
                                              struct error *error);
 
 #endif

@@ -22,11 +22,26 @@ static bool is_spelling_of(const char *given, const char *name)
 
 bool isolation_parse(const char *name, enum isolation *level)
 {
+    static const struct {
+        const char *name;
+        enum isolation level;
+    } synonyms[] = {{"pl 2", ISOLATION_READ_COMMITTED},
+                    {"pl si", ISOLATION_SNAPSHOT},
+                    {"pl 3", ISOLATION_SERIALIZABLE},
+                    {"conflict serializable", ISOLATION_SERIALIZABLE},
+                    {"pl ss", ISOLATION_STRICT},
+                    {"strict serializable", ISOLATION_STRICT},
+                    {"strong serializable", ISOLATION_STRICT}};
+    name += name[0] == ':';
     for (*level = 0; *level < ISOLATION_COUNT; (*level)++)
         if (is_spelling_of(name, isolation_name(*level)))
             return true;
-    *level = ISOLATION_STRICT;
-    return is_spelling_of(name, "strict serializable"); /* Jepsen's name */
+    for (size_t i = 0; i < ARRAY_LENGTH(synonyms); i++) {
+        *level = synonyms[i].level;
+        if (is_spelling_of(name, synonyms[i].name))
+            return true;
+    }
+    return false;
 }
 
 static const struct {

@@ -79,7 +79,7 @@ void isolation_result_deinit(struct isolation_result *result);
 /* Such as "snapshot isolation". */
 const char *isolation_name(enum isolation level);
 
-/* Ignores case, and accepts hyphens and underscores for spaces. */
+/* Also accepts Elle's names. Ignores case, and accepts hyphens and underscores for spaces. */
 WARN_UNUSED bool isolation_parse(const char *name, enum isolation *level);
 
 enum isolation anomaly_level(enum anomaly anomaly);

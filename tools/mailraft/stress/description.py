@@ -28,6 +28,8 @@ PLACEHOLDER = re.compile(r"(?<!\$)\{([\w-]+)\}")
 QUOTED = r"""\\.|'[^']*'|"(?:\\.|[^"\\])*\""""
 CLOSED_QUOTES = re.compile(rf"(?:{QUOTED}|[^'\"\\])*")
 BEFORE_COMMENT = re.compile(rf"(?:{QUOTED}|(?<=\S)#|[^#])*")
+ELLE_LEVELS = {"pl 2": "read committed", "pl si": "snapshot isolation", "pl 3": "serializable", "pl ss": STRICT,
+               "conflict serializable": "serializable", "strict serializable": STRICT, "strong serializable": STRICT}
 STATEMENT = re.compile(r"([^\s=:]*)\s*[=:]?\s*(.*)")
 
 
@@ -68,7 +70,8 @@ def split(key: str, value: str) -> list[str]:
 
 def parse_isolation(value: str) -> str:
     """Raises ValueError."""
-    level = re.sub(r"[-_ ]+", " ", value.lower()).replace("strict serializable", STRICT)
+    level = re.sub(r"[-_ ]+", " ", value.lower().removeprefix(":"))
+    level = ELLE_LEVELS.get(level, level)
     if level == "repeatable read":
         raise ValueError('systems differ in what "repeatable read" promises; write "snapshot isolation" if yours '
                          'promises that, and otherwise "read committed"')
