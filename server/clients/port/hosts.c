@@ -8,9 +8,12 @@
 #include "common/memory.h"
 #include "common/sockets.h"
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 /* The address is that of IPv4, or the first half of one of IPv6. */
 struct host {
-    struct host *next; /* in its bucket */
+    struct topic_link link;
     u64 address;
     bool is_v4;
     u32 connections;
@@ -19,15 +22,11 @@ struct host {
 void hosts_init(struct hosts *hosts, u32 connections_max)
 {
     *hosts = (struct hosts){.connections_max = connections_max};
-    if (connections_max > 0)
-        hosts->buckets = memory_alloc_zero(HOST_BUCKETS, sizeof(*hosts->buckets));
 }
 
 void hosts_deinit(struct hosts *hosts)
 {
-    for (u32 i = 0; hosts->buckets != NULL && i < HOST_BUCKETS; i++)
-        ASSERT(hosts->buckets[i] == NULL);
-    memory_free(hosts->buckets);
+    ASSERT(hosts->table.count == 0);
 }
 
 static bool read_address(int fd, struct host *host)
@@ -50,9 +49,19 @@ static bool read_address(int fd, struct host *host)
     return host->is_v4 || peer.ss_family == AF_INET6;
 }
 
-static struct host **bucket_of(const struct hosts *hosts, u64 address)
+static struct host *find_or_add(struct hosts *hosts, const struct host *wanted)
 {
-    return &hosts->buckets[(address * 0x9E3779B97F4A7C15U) >> 54];
+    u64 hash = XXH3_64bits(&wanted->address, sizeof(wanted->address));
+    for (struct topic_link *link = topic_table_first(&hosts->table, hash); link != NULL;
+         link = topic_table_next(link)) {
+        struct host *host = CONTAINER_OF(link, struct host, link);
+        if (host->address == wanted->address && host->is_v4 == wanted->is_v4)
+            return host;
+    }
+    struct host *host = memory_alloc(sizeof(*host));
+    *host = *wanted;
+    topic_table_add(&hosts->table, &host->link, hash);
+    return host;
 }
 
 bool hosts_enter(struct hosts *hosts, int fd, struct host **host)
@@ -61,16 +70,7 @@ bool hosts_enter(struct hosts *hosts, int fd, struct host **host)
     *host = NULL;
     if (hosts->connections_max == 0 || !read_address(fd, &wanted))
         return true;
-    struct host **bucket = bucket_of(hosts, wanted.address);
-    struct host *found = *bucket;
-    while (found != NULL && (found->address != wanted.address || found->is_v4 != wanted.is_v4))
-        found = found->next;
-    if (found == NULL) {
-        found = memory_alloc(sizeof(*found));
-        *found = wanted;
-        found->next = *bucket;
-        *bucket = found;
-    }
+    struct host *found = find_or_add(hosts, &wanted);
     if (found->connections == hosts->connections_max)
         return false;
     found->connections++;
@@ -82,10 +82,7 @@ void hosts_leave(struct hosts *hosts, struct host *host)
 {
     if (host == NULL || --host->connections > 0)
         return;
-    struct host **link = bucket_of(hosts, host->address);
-    while (*link != host)
-        link = &(*link)->next;
-    *link = host->next;
+    topic_table_remove(&hosts->table, &host->link);
     memory_free(host);
 }
 

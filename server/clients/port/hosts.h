@@ -7,15 +7,13 @@
 #ifndef MAILRAFT_CLIENTS_HOSTS_H
 #define MAILRAFT_CLIENTS_HOSTS_H
 
-#include "common/types.h"
-
-enum { HOST_BUCKETS = 1024 };
+#include "server/clients/push/topic_table.h"
 
 struct host;
 
 struct hosts {
     u32 connections_max; /* of each; 0: there is no bound */
-    struct host **buckets;
+    struct topic_table table;
 };
 
 void hosts_init(struct hosts *hosts, u32 connections_max);

@@ -1,4 +1,4 @@
-/* topic_table.h - an intrusive hash table, for the channels and keys that clients wait on.
+/* topic_table.h - an intrusive hash table, for channels, awaited keys and clients' addresses.
  *
  * The caller computes hashes and compares names. All zeros is an empty table. */
 #ifndef MAILRAFT_CLIENTS_TOPIC_TABLE_H

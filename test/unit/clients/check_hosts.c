@@ -42,9 +42,9 @@ START_TEST(enter__without_a_bound_nothing_is_counted)
     struct hosts hosts;
     struct host *host;
     hosts_init(&hosts, 0);
-    ck_assert_ptr_null(hosts.buckets);
     ck_assert(hosts_enter(&hosts, -1, &host));
     ck_assert_ptr_null(host);
+    ck_assert_uint_eq(hosts.table.count, 0);
     hosts_leave(&hosts, host);
     hosts_deinit(&hosts);
 }
