@@ -263,13 +263,13 @@ static void kill_all(struct call *call, const struct kill_filter *filter, enum f
     struct connection *next;
     for (struct connection *at = call->clients->connections; at != NULL; at = next) {
         next = at->next;
-        if (at->is_killed || !is_to_kill(call, at, filter))
+        if (at->replies.ending == END_KILLED || !is_to_kill(call, at, filter))
             continue;
         killed++;
         if (at == call->connection)
-            call->closes = true;
+            connection_end(at, END_QUIT);
         else
-            clients_kill(call->clients, at);
+            call_kill(call, at);
     }
     fan_out_finish(call, client_id_server(filter->id),
                    (struct fan_out_result){.form = form, .count = killed});

@@ -35,7 +35,7 @@ bool cluster_member_is_down(const struct clients *clients, const struct server_s
             return true;
     }
     /* Once the port is stopping, the peers may have been destroyed. */
-    return options->peers.is_connected != NULL && !clients->stopping &&
+    return options->peers.is_connected != NULL && !service_is_stopped(&clients->service) &&
            !options->peers.is_connected(options->peers.judge_context, id);
 }
 

@@ -56,7 +56,7 @@ static void write_reply(struct fan_out_result *result, struct reply *reply)
 static bool is_reachable(const struct clients *clients, server_id peer)
 {
     const struct clients_options *options = &clients->options;
-    return !clients->stopping && options->peers.is_connected != NULL &&
+    return !service_is_stopped(&clients->service) && options->peers.is_connected != NULL &&
            options->peers.is_connected(options->peers.judge_context, peer);
 }
 
@@ -194,7 +194,7 @@ static void take_result(struct clients *clients, server_id from, u64 number,
 static bool must_wait(const struct clients *clients, const struct fan_out_request *request)
 {
     const struct connection *connection = request->command->owner;
-    if (connection->replies.closed ||
+    if (connection_is_closed(connection) ||
         clients->now_ns - request->command->arrived_ns >=
             DEADLINE_ELECTION_TIMEOUTS * clients->tunables.election_ns)
         return false;
@@ -208,7 +208,7 @@ static bool must_wait(const struct clients *clients, const struct fan_out_reques
 static void complete(struct clients *clients, struct fan_out_request *request)
 {
     const struct connection *connection = request->command->owner;
-    for (u32 i = 0; i < request->awaited_count && !connection->replies.closed; i++)
+    for (u32 i = 0; i < request->awaited_count && !connection_is_closed(connection); i++)
         note_silence(clients, request->awaited[i]);
     struct buffer value;
     buffer_init(&value);

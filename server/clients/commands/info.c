@@ -315,7 +315,7 @@ static void write_followers(const struct clients *clients, const struct server_s
 static void write_role(const struct clients *clients, const struct server_status *status,
                        struct buffer *to)
 {
-    bool is_cut_off = clients->shedding.is_cut_off;
+    bool is_cut_off = service_is_cut_off(&clients->service);
     if (clients->options.mode == REDIS_MODE_STANDALONE && !is_cut_off) {
         buffer_append_string(to, "role:master\r\nconnected_slaves:0\r\n");
         return;

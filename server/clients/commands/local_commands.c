@@ -123,7 +123,7 @@ void command_run_waitaof(struct call *call)
 void command_run_quit(struct call *call)
 {
     reply_simple(&call->reply, "OK");
-    call->closes = true;
+    connection_end(call->connection, END_QUIT);
 }
 
 void command_run_http(struct call *call)
@@ -131,7 +131,7 @@ void command_run_http(struct call *call)
     REPORT_LIMITED(call->clients->report, &call->clients->lines.strangers, REPORT_WARN, "clients",
                    "client %llu sent HTTP, possibly a cross-protocol attack: connection closed",
                    (unsigned long long)call->connection->id);
-    clients_kill(call->clients, call->connection);
+    call_kill(call, call->connection);
 }
 
 /* ---- who the client is, and how it wants its answers ---- */
@@ -153,7 +153,7 @@ static void write_hello(struct completion *completion)
     reply_string(reply, "role");
     bool is_standalone = completion->clients->options.mode == REDIS_MODE_STANDALONE;
     bool is_master = (is_standalone || status_leads(completion->status)) &&
-                     !completion->clients->shedding.is_cut_off;
+                     !service_is_cut_off(&completion->clients->service);
     reply_string(reply, is_master ? "master" : "replica");
     reply_string(reply, "modules");
     reply_array(reply, 0);

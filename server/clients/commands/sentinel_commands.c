@@ -186,8 +186,8 @@ static void submit_query(struct call *call, enum query query)
     static const struct continuation members = {.resume = write_members};
     if (query == QUERY_REPLICAS || query == QUERY_SENTINELS)
         call_request_status(call, &members, query);
-    else if (clients->stalled || drain_refuses(clients) || sentinel_is_cut_off(clients) ||
-             replies_refuse_pipeline(&call->connection->replies, NULL))
+    else if (service_is_stalled(&clients->service) || service_is_cut_off(&clients->service) ||
+             dispatch_refuses(clients, call->connection, NULL))
         write_master(clients, query, &call->reply, &call->outcome);
     else
         ask_for_master(call, query);
@@ -235,7 +235,7 @@ static void write_quorum(struct completion *completion)
         reply_error(&completion->reply,
                     "NOQUORUM %u usable Sentinels. A failover needs %u of the %u voters", usable,
                     voters / 2 + 1, voters);
-    else if (completion->clients->shedding.is_cut_off)
+    else if (service_is_cut_off(&completion->clients->service))
         reply_error(&completion->reply,
                     "NOQUORUM %u usable Sentinels. This server is leaderless, stalled or diverged",
                     usable);
@@ -317,7 +317,7 @@ static void write_role(struct completion *completion)
     const struct server_status *status = completion->status;
     struct reply *reply = &completion->reply;
     bool is_standalone = clients->options.mode == REDIS_MODE_STANDALONE;
-    bool is_cut_off = clients->shedding.is_cut_off;
+    bool is_cut_off = service_is_cut_off(&clients->service);
     if ((is_standalone || status_leads(status)) && !is_cut_off) {
         reply_array(reply, 3);
         reply_string(reply, "master");

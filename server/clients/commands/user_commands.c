@@ -103,7 +103,7 @@ void command_log_denial(struct clients *clients, struct connection *connection,
                         const struct kv_argument *arguments, u32 count)
 {
     const struct kv_user *user = connection->user;
-    if (user == NULL || connection->replies.closed)
+    if (user == NULL || connection_is_closed(connection))
         return;
     const struct access_verdict verdict =
         permission_check(clients, user, info, local, arguments, count);

@@ -37,6 +37,7 @@ enum { SIZE_CLASSES = 6 }; /* up to 64 KiB, each four times the previous, and ab
 struct account {
     u64 output_max;             /* of one connection's unsent replies, and of its unsent pushes */
     bool is_audited;            /* see replies_audit_locked */
+    _Atomic bool port_sends;    /* all replies, because it may have to hold one back */
     _Atomic u64 memory_max;     /* bytes that all connections together may hold */
     _Atomic u64 spare_bytes;    /* what the quota leaves of the host's memory; 0: unknown */
     _Atomic u64 memory;         /* bytes that they hold */

@@ -35,6 +35,33 @@ void connection_release(struct connection *connection, u32 count)
     memory_free(connection);
 }
 
+void connection_end(struct connection *connection, enum end_reason why)
+{
+    if (why <= connection->replies.ending || connection_is_closed(connection))
+        return;
+    connection_hold_input(connection, false);
+    replies_set_phase(&connection->replies, end_phase(why), why);
+}
+
+void connection_hold_input(struct connection *connection, bool holds)
+{
+    if (connection->replies.phase != (holds ? PHASE_OPEN : PHASE_HELD))
+        return;
+    if (connection_is_holding(connection))
+        replies_set_wait(&connection->replies, WAIT_OVER);
+    replies_set_phase(&connection->replies, holds ? PHASE_HELD : PHASE_OPEN, END_NONE);
+}
+
+bool connection_has_left(struct connection *connection)
+{
+    struct replies *replies = &connection->replies;
+    mutex_lock(&replies->lock);
+    bool has_left = replies->phase == PHASE_CLOSED || replies->link != LINK_UP ||
+                    sockets_has_hung_up(replies->fd);
+    mutex_unlock(&replies->lock);
+    return has_left;
+}
+
 void connection_give_slots(struct connection *connection, struct command *first,
                            const struct continuation *then, u32 argument)
 {

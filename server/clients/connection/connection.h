@@ -40,20 +40,11 @@ struct input {
     u64 complete_ns;            /* no complete command in `bytes` was read before this */
     u32 string_bytes_max;       /* of any string that its commands so far can store */
     enum connection_guard guard;
-    bool has_ended : 1;       /* nothing more is read */
-    bool hung_up : 1;         /* the client has closed its side, after input that is not read */
-    bool is_reset : 1;        /* the socket has failed, and has left the poller */
-    bool has_effect : 1;      /* the latest pipeline has submitted a write or a message */
-    bool has_message : 1;     /* it has published one that does not go through the log */
     bool has_watch : 1;       /* a WATCH was submitted for the next transaction */
-    bool had_effect : 1;      /* an earlier pipeline had one, and the client has not paused since */
     bool takes_turns : 1;     /* the client has sent more after it had all its replies */
     bool follows_silence : 1; /* the latest bytes may have been retransmitted */
     bool uses_data : 1;       /* it has sent a data, transaction or publishing command */
-    bool is_held : 1;      /* its data commands wait for a switch of the master (master_switch.h) */
-    bool asks_master : 1;  /* a Sentinel query for the master is in flight */
-    bool is_unblocked : 1; /* by the drain: further commands get an error */
-    bool is_cut : 1;       /* by the drain: what is held is not parsed either */
+    bool asks_master : 1;     /* a Sentinel query for the master is in flight */
 };
 
 /* How far a client has come. */
@@ -64,7 +55,7 @@ struct connection_progress {
 };
 
 /* What the port waits for from a client, until client-stall-timeout. */
-enum connection_patience {
+enum connection_patience : u8 {
     PATIENCE_NONE,
     PATIENCE_HALF,   /* the rest of a command */
     PATIENCE_ANSWER, /* that it reads replies, so that its next command can be taken */
@@ -86,7 +77,7 @@ struct idleness {
     u64 bytes;    /* received and sent by then */
 };
 
-/* drain.c */
+/* steering.c */
 struct departure {
     u64 quiet_ns; /* since when all its replies have been sent; 0: they have not */
     u64 held_at;  /* input.received when its last reply was held back; 0: none is held */
@@ -104,8 +95,6 @@ struct turn {
 struct delivery_state {
     struct connection *next; /* in the list of those that are served in this round */
     bool is_scheduled;       /* it is in that list */
-    bool is_too_slow;        /* a message did not fit, so it is disconnected */
-    bool has_gap;            /* it may have missed a message, so it is disconnected */
     bool is_throttled;       /* it is in publishing.throttled */
     bool is_unconfirmed;     /* it is in publishing.unconfirmed */
     bool has_published;
@@ -177,10 +166,8 @@ struct connection {
     bool is_suspended : 1; /* nothing is dispatched until all slots have replies */
     bool is_sentinel : 1;  /* it came to the Sentinel port */
     bool is_reserved : 1;  /* it came when max-clients was reached: see admission.h */
-    bool is_killed : 1;    /* a command has asked the port to close it */
     bool is_monitor : 1;
-    enum connection_patience patience_kind
-        : 8; /* outside `patience`, where it would need padding */
+    enum connection_patience patience_kind; /* outside `patience`, where it would need padding */
 
     const struct kv_user *user; /* of clients->access.users; NULL: it has not authenticated */
     struct login login;
@@ -224,6 +211,32 @@ static inline size_t connection_unparsed(const struct connection *connection)
 static inline bool connection_is_muted(const struct connection *connection)
 {
     return connection->modes.quiet || connection->modes.quiet_this;
+}
+
+/* The one way in which a connection ends (phase.h). END_NONE is a no-op. The port must serve the
+ * connection afterwards, which closes it when that is due. */
+void connection_end(struct connection *connection, enum end_reason why);
+/* Moves between PHASE_OPEN and PHASE_HELD. The port must serve it after a hold. */
+void connection_hold_input(struct connection *connection, bool holds);
+/* Whether either side has closed, even behind unread input. A client that has closed only its
+ * sending side looks the same. Thread: any. */
+bool connection_has_left(struct connection *connection);
+
+static inline bool connection_is_closed(const struct connection *connection)
+{
+    return connection->replies.phase == PHASE_CLOSED;
+}
+
+/* Whether it takes no more commands. */
+static inline bool connection_has_ended(const struct connection *connection)
+{
+    return connection->replies.phase >= PHASE_LINGERING;
+}
+
+/* Whether a command waits for the end of a hold. */
+static inline bool connection_is_holding(const struct connection *connection)
+{
+    return connection->replies.wait == WAIT_BLOCKED && connection->blocked == NULL;
 }
 
 /* As replies_give_slots. Each command gets the connection as its owner, with a reference. */

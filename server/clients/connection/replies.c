@@ -27,7 +27,7 @@ void replies_init(struct replies *replies, int fd, struct account *account, u64 
 
 void replies_deinit(struct replies *replies)
 {
-    ASSERT(replies->closed);
+    ASSERT(replies->phase == PHASE_CLOSED);
     replies_audit_locked(replies);
     account_add(replies->account, -replies->charged);
     for (u64 n = replies->first; n != replies->end; n++)
@@ -38,6 +38,12 @@ void replies_deinit(struct replies *replies)
     buffer_deinit(&replies->watched.keys);
     memory_free(replies->name);
     mutex_deinit(&replies->lock);
+}
+
+static void raise_effect_locked(struct replies *replies, enum pipeline_effect effect)
+{
+    if (atomic_load_explicit(&replies->effect, memory_order_relaxed) < effect)
+        atomic_store_explicit(&replies->effect, effect, memory_order_relaxed);
 }
 
 /* ---- giving slots ---- */
@@ -94,6 +100,8 @@ u32 replies_give_slots(struct replies *replies, struct command *first,
         replies->flying_bytes += slot->command_bytes;
         replies->lanes[slot_lane(slot)].awaited += slot->reply_kind != REPLY_SHORT;
     }
+    if (replies->ordering.writes > 0)
+        raise_effect_locked(replies, EFFECT_SUBMITTED);
     replies_unlock(replies);
     return count;
 }
@@ -147,8 +155,8 @@ static size_t send_directly_locked(struct replies *replies, const struct slot *s
     if (size < DIRECT_SEND_MIN || size > DIRECT_SEND_MAX || replies->first + 1 != replies->end ||
         !slot_is_unlogged_read(slot) || replies->output.size > 0)
         return 0;
-    if (replies->tls != NULL || replies->leaving || replies->is_tracked || replies->loss != 0 ||
-        replies->refusals.reason != 0 || replies->closed)
+    if (replies->tls != NULL || replies->account->port_sends || replies->is_tracked ||
+        replies->loss != 0 || replies->refusals.reason != 0 || replies->phase == PHASE_CLOSED)
         return 0;
     ssize_t sent = sockets_send(replies->fd, reply, size);
     if (sent <= 0)
@@ -178,7 +186,8 @@ void replies_settle_locked(struct replies *replies, u64 number, const struct slo
         replies_begin_refusing(replies, reply->outcome.why);
     } else if (slot->command_bytes > 0 && slot->class == COMMAND_WRITE) {
         refusals->executed_end = u64_max(refusals->executed_end, number + 1);
-        refusals->has_effect |= reply->size > 0 || slot->muted; /* else a pop has found nothing */
+        if (reply->size > 0 || slot->muted) /* else a pop has found nothing */
+            raise_effect_locked(replies, EFFECT_DONE);
     }
     if (number == replies->first && !slot->refused && slot->revision == 0) {
         size_t sent = send_directly_locked(replies, slot, reply->value, size);
@@ -189,25 +198,29 @@ void replies_settle_locked(struct replies *replies, u64 number, const struct slo
     advance_locked(replies);
 }
 
-void replies_release_refusals_locked(struct replies *replies)
+bool replies_refusal_is_due(struct replies *replies)
 {
-    while (replies->refusals.count > 0 && replies->ordering.writes == 0) {
-        struct slot *slot = slot_at(replies, replies->first);
-        if (!slot->refused)
-            return;
-        if (replies->refusals.is_final ||
-            (replies->refusals.may_close && !replies->refusals.has_effect)) {
-            replies->refusals.is_final = replies->closing = true;
-            return;
-        }
-        slot->refused = false;
-        replies->refusals.count--;
-        if (replies->refusals.executed_end > replies->first) {
-            memory_free(take_bytes_locked(replies, slot));
-            replies_store_locked(replies, slot, overtaken_text, strlen(overtaken_text));
-        }
-        advance_locked(replies);
+    if (!replies_refuse_pipeline(replies, NULL) || replies->ending >= END_REFUSED)
+        return false;
+    mutex_lock(&replies->lock);
+    bool is_due = replies->refusals.count > 0 && replies->ordering.writes == 0 &&
+                  replies->completed == 0 && slot_at(replies, replies->first)->refused;
+    mutex_unlock(&replies->lock);
+    return is_due;
+}
+
+void replies_release_refusal(struct replies *replies)
+{
+    mutex_lock(&replies->lock);
+    struct slot *slot = slot_at(replies, replies->first);
+    slot->refused = false;
+    replies->refusals.count--;
+    if (replies->refusals.executed_end > replies->first) {
+        memory_free(take_bytes_locked(replies, slot));
+        replies_store_locked(replies, slot, overtaken_text, strlen(overtaken_text));
     }
+    advance_locked(replies);
+    replies_unlock(replies);
 }
 
 /* ---- the port's replies ---- */

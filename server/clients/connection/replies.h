@@ -36,7 +36,7 @@
  * promises that no write which was sent with it runs either. The port refuses further commands
  * until it has consumed all input, and only the port releases the reply: after the connection's
  * writes in flight have ended, and as -BUSY if one of those may have been executed. If the
- * whole pipeline has had no effect, the port may close the connection instead (shedding.h).
+ * whole pipeline has had no effect, the port may close the connection instead (verdict.h).
  *
  * Thread: the port's, except where noted. Every function takes the lock. */
 #ifndef MAILRAFT_CLIENTS_REPLIES_H
@@ -47,6 +47,7 @@
 #include "server/clients/connection/ordering.h"
 #include "server/clients/connection/output.h"
 #include "server/clients/connection/reply_kind.h"
+#include "server/clients/policy/phase.h"
 #include "server/status/status.h"
 
 struct tls_stream;
@@ -129,7 +130,7 @@ enum connection_notice {
     NOTICE_PORT = 2   /* hand it to the port */
 };
 
-enum connection_sent {
+enum connection_sent : u8 {
     SENT_ALL,
     SENT_PARTLY, /* the port has to wait for room in the socket */
     SENT_RESET,  /* the socket has failed: all output is dropped from now on */
@@ -155,12 +156,9 @@ struct deferrals {
 };
 
 struct refusals {
-    u16 count;       /* slots that are `refused` */
-    bool has_effect; /* a write of the latest pipeline may have been executed */
-    bool is_final;   /* the first slot is refused, and a close replaces it and all later replies */
-    _Atomic u16 reason;     /* 1 + the failure for further commands; 0: none */
-    _Atomic bool may_close; /* a refusal is final unless `has_effect` */
-    u64 executed_end;       /* 1 + the slot of the newest write that may have been executed */
+    u16 count;          /* slots that are `refused` */
+    _Atomic u16 reason; /* 1 + the failure for further commands; 0: none */
+    u64 executed_end;   /* 1 + the slot of the newest write that may have been executed */
 };
 
 /* `lock` guards all but the atomics, which the port also reads without it. */
@@ -189,10 +187,11 @@ struct replies {
 
     u32 logged_bytes_max; /* of the newest logged reply; see replies_guess_min_locked */
 
-    u8 loss;         /* SENT_RESET or SENT_LAST once output is dropped; otherwise 0 */
-    bool port_sends; /* the server thread leaves the socket to the port */
-    bool is_dirty;   /* NOTICE_DIRTY was returned, and replies_flush has not followed */
-    bool wants_port; /* NOTICE_PORT was returned, and replies_note_taken has not followed */
+    _Atomic enum pipeline_effect effect;
+    enum connection_sent loss; /* why output is dropped; SENT_ALL: it is not */
+    bool port_sends : 1;       /* the server thread leaves the socket to the port */
+    bool is_dirty : 1;         /* NOTICE_DIRTY was returned, and replies_flush has not followed */
+    bool wants_port : 1; /* NOTICE_PORT was returned, and replies_note_taken has not followed */
 
     /* Only the port changes the rest, so it reads them without the lock. They begin a new word,
      * because the compiler may read neighbouring flags with one load. */
@@ -202,13 +201,12 @@ struct replies {
     char *name;             /* of CLIENT SETNAME; NULL: none */
     int fd;                 /* -1: closed */
     u16 publishes;          /* slots in SLOT_PUBLISH */
-    enum connection_wait wait;
-    unsigned protocol : 2;  /* 2 or 3 */
-    bool is_tracked : 1;    /* CLIENT TRACKING is on, so the port is told of every reply */
-    bool leaving : 1;       /* the port drains, and sends all replies: each may be the last */
-    bool closing : 1;       /* to be closed when all replies are sent */
-    bool leaves_socket : 1; /* closing only shuts the socket's output */
-    bool closed : 1;
+    enum connection_wait wait : 3;
+    enum connection_phase phase : 3;
+    enum client_link link : 2;
+    enum end_reason ending : 5;
+    unsigned protocol : 2; /* 2 or 3 */
+    bool is_tracked : 1;   /* CLIENT TRACKING is on, so the port is told of every reply */
 };
 
 /* ---- replies.c: slots ---- */
@@ -272,6 +270,11 @@ static inline void replies_begin_refusing(struct replies *replies, enum command_
 {
     replies->refusals.reason = (u16)(1 + why);
 }
+
+/* Whether the next reply is a refusal, and no write is in flight. */
+bool replies_refusal_is_due(struct replies *replies);
+/* Lets that reply leave. */
+void replies_release_refusal(struct replies *replies);
 
 /* ---- replies_server.c: what the server thread delivers. These return enum connection_notice. */
 
@@ -350,16 +353,9 @@ bool replies_push(struct replies *replies, const struct push_message *message, b
 u32 replies_flush(struct replies *replies, u64 *sent_bytes);
 /* Sends what the socket takes. `holds_input`: the port has input that it has not parsed. */
 enum connection_sent replies_send(struct replies *replies, bool holds_input);
-/* Whether either side has closed, even behind unread input. Thread: any. */
-bool replies_has_lost_client(struct replies *replies);
 /* The socket has failed. */
 void replies_note_reset(struct replies *replies);
-/* From now on the server thread leaves all sending to the port. */
-void replies_begin_leaving(struct replies *replies);
-void replies_close_when_done(struct replies *replies);
-/* replies_close will end the stream, and leave the descriptor to the caller. */
-void replies_give_up_socket(struct replies *replies);
-/* Closes the socket. Later replies are dropped. */
+/* Closes the socket. In PHASE_LINGERING, ends its output and leaves it to the caller. */
 void replies_close(struct replies *replies);
 
 /* ---- replies_state.c: settings and measures ---- */
@@ -372,15 +368,17 @@ void replies_set_tracked(struct replies *replies, bool is_tracked);
 void replies_set_tls(struct replies *replies, struct tls_stream *tls);
 void replies_set_input_bytes(struct replies *replies, u64 bytes);
 
-/* Whether a patient write is in flight. If so, sets for how long the oldest one has been. */
+/* Sets for how long the oldest patient write has been in flight, if there is one. Returns whether
+ * there is, and no other command has been refused meanwhile. */
 bool replies_await_outcome(struct replies *replies, u64 now_ns, u64 *waited_ns);
-/* Whether one is in flight, and no other command has been refused meanwhile. */
-bool replies_only_await_outcome(struct replies *replies);
 
 /* Hands over what was watched; the caller owns the buffer. No WATCH may be in flight. */
 struct watched replies_take_watched(struct replies *replies);
-/* The client has had all its replies, and begins a new pipeline. */
-void replies_forget_effects(struct replies *replies);
+/* Lowering it requires that no write is in flight. */
+void replies_set_effect(struct replies *replies, enum pipeline_effect effect);
+void replies_set_link(struct replies *replies, enum client_link link);
+/* Only for the transitions in phase.h. */
+void replies_set_phase(struct replies *replies, enum connection_phase phase, enum end_reason why);
 /* A WATCH was rejected, so the next EXEC aborts. */
 void replies_fail_watch(struct replies *replies);
 

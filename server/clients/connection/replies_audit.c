@@ -36,6 +36,16 @@ static void count_slot(struct tally *tally, const struct slot *slot)
     tally->ordering.writes += slot->class == COMMAND_WRITE;
 }
 
+static void audit_phase(const struct replies *replies)
+{
+    enum end_reason why = replies->ending;
+    ASSERT((replies->phase == PHASE_CLOSED) == (replies->fd < 0));
+    ASSERT(replies->phase == PHASE_CLOSED ||
+           (why == END_NONE ? replies->phase <= PHASE_HELD : replies->phase == end_phase(why)));
+    ASSERT(replies->ordering.writes == 0 || replies->effect >= EFFECT_SUBMITTED);
+    ASSERT(why != END_REFUSED || (replies->ordering.writes == 0 && replies->effect != EFFECT_DONE));
+}
+
 void replies_audit_locked(const struct replies *replies)
 {
     struct tally tally = {0};
@@ -66,5 +76,6 @@ void replies_audit_locked(const struct replies *replies)
     for (u32 i = 0; i < LANE_COUNT; i++)
         ASSERT(tally.awaited[i] == replies->lanes[i].awaited && replies->lanes[i].done_bytes == 0);
     ASSERT(replies_memory_locked(replies) - replies->charged + CHARGE_STEP <= 2 * CHARGE_STEP);
+    audit_phase(replies);
     output_audit(&replies->output);
 }

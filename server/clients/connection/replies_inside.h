@@ -81,8 +81,6 @@ static inline u32 replies_ask_for_port_locked(struct replies *replies)
 void replies_store_locked(struct replies *replies, struct slot *slot, const void *bytes,
                           size_t size);
 void replies_settle_locked(struct replies *replies, u64 number, const struct slot_reply *reply);
-/* Lets the refused slots leave whose pipeline has no write in flight. */
-void replies_release_refusals_locked(struct replies *replies);
 bool replies_wait_is_over_locked(const struct replies *replies);
 
 #endif

@@ -35,7 +35,7 @@ bool replies_push(struct replies *replies, const struct push_message *message, b
 {
     u64 size = message->head_size + (message->tail != NULL ? message->tail->size : 0);
     mutex_lock(&replies->lock);
-    bool is_wanted = !replies->closed && replies->loss == 0;
+    bool is_wanted = replies->phase != PHASE_CLOSED && replies->loss == 0;
     bool fits = !is_wanted || push_fits_locked(replies, size, has_flushed);
     if (is_wanted && fits) {
         output_push(&replies->output, message->head, message->head_size, message->tail);
@@ -82,7 +82,7 @@ static enum connection_sent send_locked(struct replies *replies, u64 *sent_bytes
     if (replies->loss == 0)
         result = replies->tls != NULL ? send_tls_locked(replies) : send_plain_locked(replies);
     if (result == SENT_RESET || result == SENT_LAST) {
-        replies->loss = (u8)result;
+        replies->loss = result;
         output_deinit(&replies->output);
     }
     *sent_bytes += replies->sent - before;
@@ -90,8 +90,8 @@ static enum connection_sent send_locked(struct replies *replies, u64 *sent_bytes
     if (replies_unsent_locked(replies) == 0)
         replies->popped_bytes = 0;
     replies_charge_locked(replies, 0);
-    bool owes_replies = replies->first != replies->end && !replies->refusals.is_final;
-    bool is_done = replies->closing && !owes_replies && result != SENT_PARTLY;
+    bool owes_replies = replies->first != replies->end && replies->ending != END_REFUSED;
+    bool is_done = replies->phase == PHASE_FINISHING && !owes_replies && result != SENT_PARTLY;
     return is_done ? SENT_LAST : result;
 }
 
@@ -100,9 +100,10 @@ u32 replies_flush(struct replies *replies, u64 *sent_bytes)
     bool needs_port = false;
     mutex_lock(&replies->lock);
     replies->is_dirty = false;
-    if (replies->closed || replies->port_sends) {
+    if (replies->phase == PHASE_CLOSED || replies->port_sends) {
         replies_charge_locked(replies, 0);
-    } else if (replies->output.size > INLINE_SEND_MAX || replies->tls != NULL || replies->leaving) {
+    } else if (replies->output.size > INLINE_SEND_MAX || replies->tls != NULL ||
+               replies->account->port_sends) {
         replies->port_sends = needs_port = true;
         replies_charge_locked(replies, 0);
     } else {
@@ -118,7 +119,6 @@ u32 replies_flush(struct replies *replies, u64 *sent_bytes)
  * submitted write has its slot, because the port is between two commands. */
 static void end_refusals_locked(struct replies *replies, bool holds_input)
 {
-    replies_release_refusals_locked(replies);
     if (replies->refusals.count == 0 && replies->deferrals.count == 0 && replies->publishes == 0 &&
         !holds_input && !sockets_has_input(replies->fd))
         replies->refusals.reason = 0;
@@ -140,40 +140,11 @@ enum connection_sent replies_send(struct replies *replies, bool holds_input)
 
 /* ---- the end ---- */
 
-bool replies_has_lost_client(struct replies *replies)
-{
-    mutex_lock(&replies->lock);
-    bool is_lost = replies->closed || sockets_has_hung_up(replies->fd);
-    mutex_unlock(&replies->lock);
-    return is_lost;
-}
-
 void replies_note_reset(struct replies *replies)
 {
     mutex_lock(&replies->lock);
     if (replies->loss == 0)
         replies->loss = SENT_RESET;
-    mutex_unlock(&replies->lock);
-}
-
-void replies_begin_leaving(struct replies *replies)
-{
-    mutex_lock(&replies->lock);
-    replies->leaving = true;
-    mutex_unlock(&replies->lock);
-}
-
-void replies_close_when_done(struct replies *replies)
-{
-    mutex_lock(&replies->lock);
-    replies->closing = true;
-    mutex_unlock(&replies->lock);
-}
-
-void replies_give_up_socket(struct replies *replies)
-{
-    mutex_lock(&replies->lock);
-    replies->leaves_socket = true;
     mutex_unlock(&replies->lock);
 }
 
@@ -191,22 +162,22 @@ static void discard_input(int fd)
 void replies_close(struct replies *replies)
 {
     mutex_lock(&replies->lock);
-    ASSERT(!replies->closed);
-    replies->closed = true;
+    ASSERT(replies->phase != PHASE_CLOSED);
     if (replies->tls != NULL && replies->loss == 0) {
         tls_close(replies->tls);
         (void)!tls_send(replies->tls, replies->fd);
     }
     tls_stream_destroy(replies->tls);
     replies->tls = NULL;
-    if (replies->leaves_socket) {
+    if (replies->phase == PHASE_LINGERING) {
         sockets_shut_output(replies->fd);
     } else {
-        if (replies->closing && replies->loss == 0)
+        if (!end_is_abrupt(replies->ending) && replies->loss == 0)
             discard_input(replies->fd);
         sockets_close(replies->fd);
     }
     replies->fd = -1;
+    replies->phase = PHASE_CLOSED;
     output_deinit(&replies->output);
     atomic_fetch_sub_explicit(&replies->account->connections, 1, memory_order_relaxed);
     replies_charge_locked(replies, 0);

@@ -84,7 +84,7 @@ static struct slot *replied_slot_locked(struct replies *replies, u64 number, siz
         return NULL;
     struct slot *slot = slot_at(replies, number);
     land_locked(replies, slot, size, outcome);
-    return replies->closed ? NULL : slot;
+    return replies->phase == PHASE_CLOSED ? NULL : slot;
 }
 
 /* ---- replies that do not fit ---- */

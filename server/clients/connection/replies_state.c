@@ -50,11 +50,27 @@ struct watched replies_take_watched(struct replies *replies)
     return watched;
 }
 
-void replies_forget_effects(struct replies *replies)
+void replies_set_effect(struct replies *replies, enum pipeline_effect effect)
 {
     mutex_lock(&replies->lock);
-    replies->refusals.has_effect = false;
+    atomic_store_explicit(&replies->effect, effect, memory_order_relaxed);
+    replies_unlock(replies);
+}
+
+void replies_set_link(struct replies *replies, enum client_link link)
+{
+    mutex_lock(&replies->lock);
+    replies->link = link;
     mutex_unlock(&replies->lock);
+}
+
+void replies_set_phase(struct replies *replies, enum connection_phase phase, enum end_reason why)
+{
+    mutex_lock(&replies->lock);
+    ASSERT(phase >= replies->phase || replies->phase == PHASE_HELD);
+    replies->phase = phase;
+    replies->ending = why;
+    replies_unlock(replies);
 }
 
 void replies_fail_watch(struct replies *replies)
@@ -80,14 +96,7 @@ bool replies_await_outcome(struct replies *replies, u64 now_ns, u64 *waited_ns)
     const struct slot *slot = oldest_patient_locked(replies);
     if (slot != NULL)
         *waited_ns = (u64)((u32)(now_ns / NS_PER_MS) - slot->given_ms) * NS_PER_MS;
-    mutex_unlock(&replies->lock);
-    return slot != NULL;
-}
-
-bool replies_only_await_outcome(struct replies *replies)
-{
-    mutex_lock(&replies->lock);
-    bool awaits = replies->refusals.count == 0 && oldest_patient_locked(replies) != NULL;
+    bool awaits = slot != NULL && replies->refusals.count == 0;
     mutex_unlock(&replies->lock);
     return awaits;
 }

@@ -212,7 +212,7 @@ bool flow_may_read(struct flow *flow, struct connection *connection)
         return false;
     }
     if (connection->replies.wait != WAIT_OUTPUT || (connection->interest & EPOLLOUT) == 0 ||
-        connection->input.hung_up)
+        connection->replies.link != LINK_UP)
         return false;
     if (has_room_to_read_ahead(flow->account))
         return true;

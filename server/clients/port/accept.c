@@ -85,7 +85,7 @@ static void admit(struct clients *clients, int fd, bool is_sentinel)
     clients->connection_count++;
     clients->counters.accepted++;
     if (!poller_add(&clients->poller, fd, EPOLLIN, connection))
-        port_close(clients, connection);
+        port_close(clients, connection, END_RESET);
     else
         bounds_note(clients, connection);
 }

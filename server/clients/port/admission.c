@@ -41,18 +41,18 @@ void admission_refuse(struct clients *clients, struct connection *connection)
 {
     clients->counters.rejected++;
     connection_reply(connection, (const u8 *)ADMISSION_ERROR, strlen(ADMISSION_ERROR));
-    replies_close_when_done(&connection->replies);
+    connection_end(connection, END_CLIENT_LIMIT);
 }
 
 /* A client that has sent commands would take an error for the reply to its next one. */
 static void dismiss(struct clients *clients, struct connection *connection)
 {
-    if (connection->commands == 0 && !connection->replies.closing &&
+    if (connection->commands == 0 && !connection_has_ended(connection) &&
         connection->replies.tls == NULL) {
         admission_refuse(clients, connection);
         (void)connection_send(connection);
     }
-    port_close(clients, connection);
+    port_close(clients, connection, END_CLIENT_LIMIT);
 }
 
 bool admission_make_room(struct clients *clients)
@@ -137,7 +137,7 @@ void admission_work(struct clients *clients)
                 dismiss(clients, at);
         } else if (timeout_s > 0 && has_been_idle(clients, at, timeout_s)) {
             clients->counters.idle++;
-            port_close(clients, at);
+            port_close(clients, at, END_IDLE);
         }
     }
 }

@@ -80,7 +80,8 @@ static enum connection_patience patience_for(const struct clients *clients,
         connection->interest & EPOLLOUT ? PATIENCE_HOST : PATIENCE_NONE;
     if (is_stranger(clients, connection))
         return PATIENCE_NAME;
-    if (connection_unparsed(connection) == 0 || connection->input.has_ended)
+    if (connection_unparsed(connection) == 0 || connection_has_ended(connection) ||
+        connection->replies.link == LINK_RESET)
         return other;
     switch (connection->replies.wait) {
     case WAIT_NOTHING:
@@ -100,7 +101,7 @@ static enum connection_patience patience_for(const struct clients *clients,
 
 void bounds_note(struct clients *clients, struct connection *connection)
 {
-    if (connection->replies.closed) /* of which less is left than what follows looks at */
+    if (connection_is_closed(connection)) /* of which less is left than what follows looks at */
         return;
     connection_note_input(connection);
     enum connection_patience patience = patience_for(clients, connection);
@@ -154,7 +155,7 @@ static void end_impatiently(struct clients *clients, struct connection *connecti
                    "client %llu at %s disconnected: for %s (client-stall-timeout) %s",
                    (unsigned long long)connection->id, address,
                    quantity_format_duration(clients->options.stall_ns_max, patience), why);
-    port_close(clients, connection);
+    port_close(clients, connection, END_STALLED);
 }
 
 static void look_at_patience(struct clients *clients)
@@ -229,7 +230,7 @@ static void evict(struct clients *clients, struct connection *connection)
                    quantity_format_bytes(clients->account.memory_max, all),
                    (unsigned long long)connection_memory(connection),
                    (unsigned long long)((clients->now_ns - connection->active_ns) / NS_PER_S));
-    port_close(clients, connection);
+    port_close(clients, connection, END_MEMORY);
     connection_drop_input(connection); /* now, for the account says whether more have to go */
     push_trim(&clients->feeds.push);
 }

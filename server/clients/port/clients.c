@@ -213,7 +213,7 @@ static struct clients *make_clients(const struct clients_options *options, struc
     clients->slot = slot;
     clients->report = report;
     clients->started_ns = clock_monotonic_ns();
-    clients->shedding.failing_since_ns = clients->started_ns;
+    clients->service = service_initial(clients->started_ns);
     if (options->peers.publish != NULL) /* there can be other servers */
         clients->port->last_id = client_id_first(options->self, clock_wall_ns() / NS_PER_MS);
     clients_set_tls(clients, options->secure.mode);

@@ -5,19 +5,14 @@
  * everything that it executes. It only chooses where to *cut* a connection, that is, to stop
  * reading. A cut connection gets its outstanding replies, and is closed.
  *
- *   PERIOD_GRACE   Cuts a client that waits silently for its last reply. That reply is held back,
- *                  and travels in one TCP segment with the end of the stream: a pool finds the
- *                  connection closed before its next use. Replies that the port gives by itself end
- *                  nothing, since AUTH, HELLO and PING prepare a command. An idle connection stays,
- *                  because its next command could cross the close.
- *   PERIOD_PAUSED  Cuts where no input waits and none has just come. Only a connection whose
- *                  pipeline has had an effect gets this period, which lasts until shortly before
- *                  the deadline. A connection that is merely busy with writes looks the same.
- *                  There is no such period if a balancer would close the connection first.
- *   PERIOD_EMPTY   Cuts wherever no input waits.
- *   PERIOD_LAST    Cuts inside waiting input, before a load balancer resets the connection. This is
- *                  the last resort: redis-py and go-redis resend a whole pipeline, including the
- *                  commands that have a reply.
+ * policy/service.h lists the periods, and steering.c cuts. In the grace period, a client's last
+ * reply travels in one TCP segment with the end of the stream: a pool finds the connection closed
+ * before its next use. Replies that the port gives by itself end nothing, since AUTH, HELLO and
+ * PING prepare a command. An idle connection stays, because its next command could cross the close.
+ *
+ * A pipeline that has had an effect is read until shortly before the deadline, unless a balancer
+ * would close it first: redis-py and go-redis resend a whole pipeline, including the commands that
+ * have a reply. A connection that is merely busy with writes looks the same.
  *
  * An open transaction or a partial command counts as waiting input. A blocked client with no pop in
  * flight counts as idle, and gets no reply, because an error would stop Celery and RQ. But if its
@@ -36,14 +31,10 @@
  * Thread: the port's. It polls, because no event reports silence or an acknowledgement. */
 #include <errno.h>
 
-#include "common/clock.h"
 #include "common/memory.h"
-#include "common/tls.h"
 #include "server/clients/port/port.h"
-#include "server/clients/requests/blocked.h"
-#include "server/clients/requests/master_switch.h"
+#include "server/clients/requests/conditions.h"
 
-#define IDLE_MIN_NS (100 * NS_PER_MS)
 /* After the default grace period, this leaves 250 ms before an impatient HAProxy can give up. */
 #define PERIOD_EMPTY_MIN_NS (250 * NS_PER_MS)
 /* For the replies to the commands that are in flight at the last cut. */
@@ -54,8 +45,6 @@
 #define SENDER_PATIENCE_NS (2 * NS_PER_S)
 
 enum { POLL_MS = 10, DISCARDS_MAX = 16 /* reads of one lingering socket in a round */ };
-
-enum period { PERIOD_GRACE, PERIOD_PAUSED, PERIOD_EMPTY, PERIOD_LAST };
 
 struct lingering {
     struct lingering *next;
@@ -71,15 +60,15 @@ static void close_and_linger(struct clients *clients, struct connection *connect
 {
     struct lingering *socket = memory_alloc(sizeof(*socket));
     *socket = (struct lingering){
-        .next = clients->drain.lingering,
+        .next = clients->port->drain.lingering,
         .fd = connection->replies.fd,
-        .has_effect = connection->input.has_effect && connection->departure.held_at != 0,
+        .has_effect =
+            connection->replies.effect >= EFFECT_SUBMITTED && connection->departure.held_at != 0,
         .quiet_ns = connection->departure.quiet_ns,
     };
-    clients->drain.lingering = socket;
+    clients->port->drain.lingering = socket;
     poller_remove(&clients->poller, connection->replies.fd);
-    replies_give_up_socket(&connection->replies);
-    port_close(clients, connection);
+    port_close(clients, connection, END_DRAINED);
 }
 
 /* An acknowledgement is not enough: a balancer or client whose send fails drops the replies that it
@@ -92,10 +81,10 @@ static bool has_lingered_enough(struct clients *clients, struct lingering *socke
             return true;
         if (size < 0)
             break;
-        clients->drain.late_senders += socket->has_effect && !socket->has_sent;
+        clients->port->drain.late_senders += socket->has_effect && !socket->has_sent;
         socket->has_sent = true;
     }
-    if (socket->has_effect && clients->now_ns < clients->drain.grace_ends_ns)
+    if (socket->has_effect && clients->now_ns < clients->conditions.drain.grace_ends_ns)
         return false;
     return sockets_unacknowledged(socket->fd) == 0 &&
            clients->now_ns >=
@@ -104,7 +93,7 @@ static bool has_lingered_enough(struct clients *clients, struct lingering *socke
 
 static void close_lingering(struct clients *clients, bool all)
 {
-    for (struct lingering **link = &clients->drain.lingering; *link != NULL;) {
+    for (struct lingering **link = &clients->port->drain.lingering; *link != NULL;) {
         struct lingering *socket = *link;
         if (!has_lingered_enough(clients, socket) && !all) {
             link = &socket->next;
@@ -116,182 +105,89 @@ static void close_lingering(struct clients *clients, bool all)
     }
 }
 
-/* ---- where to cut ---- */
-
-static enum period current_period(const struct clients *clients,
-                                  const struct connection *connection)
-{
-    const struct drain_state *drain = &clients->drain;
-    if (drain->refuses || clients->now_ns < drain->grace_ends_ns)
-        return PERIOD_GRACE;
-    if (!connection->input.has_effect && !connection->input.had_effect)
-        return clients->now_ns < drain->last_resort_ns ? PERIOD_EMPTY : PERIOD_LAST;
-    if (clients->now_ns < drain->late_empty_ns)
-        return PERIOD_PAUSED;
-    return clients->now_ns < drain->late_last_resort_ns ? PERIOD_EMPTY : PERIOD_LAST;
-}
-
-/* The commands behind a blocked one may never get their turn, so they do not count. */
-static bool has_waiting_input(struct connection *connection)
-{
-    if (connection->blocked != NULL && replies_measure(&connection->replies).slots == 0)
-        return false;
-    return connection_unparsed(connection) > 0 || connection->input.parser != NULL ||
-           connection_is_in_transaction(connection) ||
-           (connection->replies.tls != NULL && tls_has_input(connection->replies.tls)) ||
-           sockets_has_input(connection->replies.fd);
-}
-
-static void note_whether_quiet(struct connection *connection)
-{
-    struct departure *departure = &connection->departure;
-    if (!connection_is_quiet(connection) ||
-        (connection->replies.tls != NULL && tls_unsent(connection->replies.tls) > 0))
-        departure->quiet_ns = 0;
-    else if (departure->quiet_ns == 0)
-        departure->quiet_ns = clock_monotonic_ns();
-}
-
-static bool has_fallen_silent(const struct clients *clients, const struct connection *connection)
-{
-    const struct departure *departure = &connection->departure;
-    if (departure->held_at != 0)
-        return clients->now_ns >= connection->input.heard_ns + PIPELINE_PAUSE_NS;
-    return clients->drain.refuses && departure->quiet_ns != 0 &&
-           clients->now_ns >=
-               u64_max(departure->quiet_ns, connection->input.heard_ns) + IDLE_MIN_NS;
-}
-
-static bool should_cut(const struct clients *clients, struct connection *connection)
-{
-    switch (current_period(clients, connection)) {
-    case PERIOD_GRACE:
-        return has_fallen_silent(clients, connection) && !has_waiting_input(connection);
-    case PERIOD_PAUSED:
-        return clients->now_ns >= connection->input.heard_ns + PIPELINE_PAUSE_NS &&
-               !has_waiting_input(connection);
-    case PERIOD_EMPTY:
-        return !has_waiting_input(connection);
-    case PERIOD_LAST:
-        return true;
-    }
-    UNREACHABLE();
-}
-
-static void cut(struct clients *clients, struct connection *connection)
-{
-    bool is_last_resort = current_period(clients, connection) == PERIOD_LAST;
-    bool owes_error = connection->blocked != NULL && connection->blocked->follows_effect;
-    if (owes_error && !is_last_resort) {
-        blocked_fail_stopping(clients, connection); /* a later round cuts after the errors */
-        return;
-    }
-    if (is_last_resort && (owes_error || has_waiting_input(connection)))
-        clients->drain.forced_cuts++;
-    connection->input.is_cut = connection->input.has_ended = true;
-    (void)sockets_cork(connection->replies.fd, true);
-}
-
-static void attend_to(struct clients *clients, struct connection *connection, bool may_cut)
-{
-    struct departure *departure = &connection->departure;
-    if (!connection->input.is_cut && departure->held_at != 0 &&
-        departure->held_at != connection->input.received) {
-        departure->held_at = 0; /* that was not the last reply */
-        (void)sockets_cork(connection->replies.fd, false);
-    }
-    note_whether_quiet(connection);
-    if (may_cut && !connection->input.is_cut && should_cut(clients, connection))
-        cut(clients, connection);
-    if (!connection->input.is_cut || departure->quiet_ns == 0)
-        return;
-    if (connection->input.is_reset)
-        port_close(clients, connection);
-    else
-        close_and_linger(clients, connection);
-}
-
-void drain_note_answer(struct clients *clients, struct connection *connection)
-{
-    const struct replies_measures measures = replies_measure(&connection->replies);
-    connection->departure.quiet_ns = 0;
-    if (!clients->drain.refuses && measures.slots == 0 && measures.output_bytes > 0 &&
-        !has_waiting_input(connection) && sockets_cork(connection->replies.fd, true))
-        connection->departure.held_at = connection->input.received;
-}
-
 /* ---- the whole port ---- */
 
 /* node-redis looks for the master when its subscription to Sentinel's events ends, and then resends
  * the commands in flight. So such a subscription ends after the other connections. */
 static bool leaves_last(const struct clients *clients, const struct connection *connection)
 {
-    return clients->sentinel.in_use && !clients->drain.refuses &&
+    return clients->sentinel.in_use && clients->service.period != PERIOD_IDLE &&
            connection->listens.count[TOPIC_PATTERN] > 0 &&
            (connection->is_sentinel || clients->options.mode == REDIS_MODE_ALL);
 }
 
-static void attend_to_all(struct clients *clients)
+bool drain_spares(const struct clients *clients, const struct connection *connection)
 {
-    bool has_others = false;
-    for (const struct connection *at = clients->connections; at != NULL; at = at->next)
-        has_others |= !leaves_last(clients, at);
-    struct connection *next;
-    for (struct connection *at = clients->connections; at != NULL; at = next) {
-        next = at->next;
-        attend_to(clients, at, !has_others || !leaves_last(clients, at));
-    }
+    return clients->port->drain.has_others && leaves_last(clients, connection);
+}
+
+void drain_note_cut(struct clients *clients, struct connection *connection)
+{
+    clients->port->drain.forced_cuts += connection->replies.ending == END_STOP_TIMEOUT;
+    (void)sockets_cork(connection->replies.fd, true);
 }
 
 static void begin(struct clients *clients, const struct drain_plan *plan)
 {
-    struct drain_state *drain = &clients->drain;
+    struct drain_times *drain = &clients->conditions.drain;
     while (port_accept(clients)) /* closing the listeners would reset these */
         continue;
     port_close_listeners(clients);
     watch_send_progress(&clients->feeds.watches, clients->now_ns);
-    drain->active = true;
-    drain->refuses = plan->refuses;
+    drain->is_removed = plan->refuses;
     drain->grace_ends_ns = u64_max(plan->began_ns + plan->grace_ns, clients->now_ns);
     u64 left_ns = plan->deadline_ns - u64_min(plan->deadline_ns, drain->grace_ends_ns);
     drain->last_resort_ns = drain->grace_ends_ns +
                             u64_min(u64_max(PERIOD_EMPTY_MIN_NS, plan->grace_ns / 4), left_ns / 2);
     u64 spare_ns = plan->deadline_ns - u64_min(plan->deadline_ns, drain->last_resort_ns);
     u64 reserve_ns = u64_max(PERIOD_LAST_MIN_NS, spare_ns / 8);
-    u64 extension_ns =
+    drain->extension_ns =
         balancer_is_impatient(clients) ? 0 : spare_ns - u64_min(spare_ns, reserve_ns);
-    drain->late_empty_ns = drain->grace_ends_ns + extension_ns;
-    drain->late_last_resort_ns = drain->last_resort_ns + extension_ns;
-    for (struct connection *at = clients->connections; at != NULL; at = at->next)
-        replies_begin_leaving(&at->replies);
+    clients->account.port_sends = true;
+    conditions_refresh(clients);
 }
 
 static bool may_begin(struct clients *clients, const struct drain_plan *plan)
 {
-    struct drain_state *drain = &clients->drain;
+    struct drain_state *drain = &clients->port->drain;
     if (drain->asked_ns == 0)
         drain->asked_ns = clients->now_ns;
-    if (master_switch_holds_input(clients) && clients->now_ns < plan->began_ns + plan->grace_ns)
+    if (clients->service.hold >= HOLD_ALL && clients->now_ns < plan->began_ns + plan->grace_ns)
         return false;
     return !clients->sentinel.in_use ||
            clients->now_ns >= drain->asked_ns + u64_min(SENTINEL_DELAY_NS, plan->grace_ns);
 }
 
-void drain_work(struct clients *clients)
+void drain_prepare(struct clients *clients)
 {
-    if (!clients->shared.drain_asked)
+    if (!clients->shared.drain_asked || service_is_stopped(&clients->service))
         return;
     mutex_lock(&clients->shared.lock);
-    bool asked = !clients->shared.drained;
     struct drain_plan plan = clients->shared.drain_plan;
     mutex_unlock(&clients->shared.lock);
-    if (!asked || clients->stopping || !(clients->drain.active || may_begin(clients, &plan)))
-        return;
-    if (!clients->drain.active)
+    if (clients->service.period == PERIOD_NONE && may_begin(clients, &plan))
         begin(clients, &plan);
-    attend_to_all(clients);
+    struct drain_state *drain = &clients->port->drain;
+    drain->has_others = false;
+    for (const struct connection *at = clients->connections; at != NULL; at = at->next)
+        drain->has_others |= clients->service.period != PERIOD_NONE && !leaves_last(clients, at);
+}
+
+void drain_work(struct clients *clients)
+{
+    if (clients->service.period == PERIOD_NONE || service_is_stopped(&clients->service))
+        return;
+    for (struct connection *at = clients->connections, *next; at != NULL; at = next) {
+        next = at->next;
+        if (at->replies.phase != PHASE_LINGERING || at->departure.quiet_ns == 0)
+            continue;
+        if (at->replies.link == LINK_RESET)
+            port_close(clients, at, END_RESET);
+        else
+            close_and_linger(clients, at);
+    }
     close_lingering(clients, false);
-    if (clients->connections != NULL || clients->drain.lingering != NULL)
+    if (clients->connections != NULL || clients->port->drain.lingering != NULL)
         return;
     mutex_lock(&clients->shared.lock);
     clients->shared.drained = true;
@@ -301,20 +197,20 @@ void drain_work(struct clients *clients)
 
 int drain_timeout_ms(struct clients *clients)
 {
-    return clients->drain.asked_ns != 0 ? POLL_MS : -1;
+    return clients->port->drain.asked_ns != 0 ? POLL_MS : -1;
 }
 
 void drain_end(struct clients *clients)
 {
     close_lingering(clients, true);
-    if (clients->drain.forced_cuts > 0)
+    if (clients->port->drain.forced_cuts > 0)
         REPORT(clients->report, REPORT_WARN, "clients",
                "connections cut inside a pipeline or transaction: %u; their clients may repeat "
                "commands, which a longer stop-timeout or stop-grace avoids",
-               clients->drain.forced_cuts);
-    if (clients->drain.late_senders > 0)
+               clients->port->drain.forced_cuts);
+    if (clients->port->drain.late_senders > 0)
         REPORT(clients->report, REPORT_INFO, "clients",
                "clients that sent more after a write and the cut of their connection: %u; one that "
                "had paused inside a pipeline may repeat that write",
-               clients->drain.late_senders);
+               clients->port->drain.late_senders);
 }

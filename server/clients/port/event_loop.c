@@ -4,8 +4,7 @@
 #include "server/clients/commands/fan_out.h"
 #include "server/clients/port/admission.h"
 #include "server/clients/port/pushes.h"
-#include "server/clients/port/shedding.h"
-#include "server/clients/port/thaw.h"
+#include "server/clients/requests/conditions.h"
 #include "server/clients/requests/master_switch.h"
 #include "server/clients/requests/peer_health.h"
 #include "server/clients/requests/publishing.h"
@@ -20,8 +19,10 @@ static void begin_round(struct clients *clients)
     clients->now_ns = clock_monotonic_ns();
     crowd_look(&clients->port->crowd, clients->now_ns);
     info_note_rate(clients);
-    stall_look(clients);
-    shedding_refresh(clients);
+    clients->conditions.has_patient_balancer = balancer_is_patient(clients);
+    conditions_refresh(clients);
+    atomic_store_explicit(&clients->port->balancer.drains_from_ns, clients->service.unready_ns,
+                          memory_order_relaxed);
     flow_update(&clients->flow, clients->tunables.leader_wait_ns, clients->now_ns);
 }
 
@@ -39,7 +40,8 @@ static void serve_events(struct clients *clients)
 
 static void stop_input(struct clients *clients)
 {
-    clients->stopping = true;
+    clients->conditions.is_stopped = true;
+    conditions_refresh(clients);
     pubsub_flush(&clients->feeds.pubsub);
     clients->feeds.pubsub.send = NULL; /* the peers may now be destroyed */
     clients->options.peers.is_unreachable = NULL;
@@ -58,7 +60,7 @@ static void serve_handed_over(struct clients *clients)
     mutex_lock(&clients->shared.lock);
     struct connection *first = clients->shared.port_first;
     clients->shared.port_first = NULL;
-    bool stops = clients->shared.stop_asked && !clients->stopping;
+    bool stops = clients->shared.stop_asked && !service_is_stopped(&clients->service);
     clients->port->has_ended = clients->shared.end_asked;
     mutex_unlock(&clients->shared.lock);
     if (stops)
@@ -67,14 +69,13 @@ static void serve_handed_over(struct clients *clients)
         struct connection *connection = first;
         first = connection->port_next;
         replies_note_taken(&connection->replies);
-        if (!connection->replies.closed) {
-            if (clients->drain.active)
-                drain_note_answer(clients, connection);
+        if (!connection_is_closed(connection)) {
+            steering_note_reply(clients, connection);
             bool was_blocked = connection->blocked != NULL;
             bool has_relayed =
                 !sentinel_defers_reply(clients, connection) && dispatch_resume(clients, connection);
-            if (clients->drain.active && has_relayed && !was_blocked) /* such as EXEC's reply */
-                drain_note_answer(clients, connection);
+            if (has_relayed && !was_blocked) /* such as EXEC's reply */
+                steering_note_reply(clients, connection);
             port_serve(clients, connection);
         }
         connection_release(connection, 1);
@@ -83,7 +84,7 @@ static void serve_handed_over(struct clients *clients)
 
 static void serve_turns(struct clients *clients)
 {
-    bool refuses_all = clients->stopping || clients->stall_is_long || drain_refuses(clients);
+    bool refuses_all = clients->service.refusal.failed;
     for (struct connection *next; (next = flow_next_turn(&clients->flow, refuses_all)) != NULL;)
         port_serve(clients, next);
 }
@@ -103,7 +104,7 @@ struct chore {
 
 /* Every round runs all of them, in this order. */
 static const struct chore chores[] = {
-    {begin_round, NULL},
+    {begin_round, conditions_timeout_ms},
     {thaw_work, thaw_timeout_ms},
     {accept_work, accept_timeout_ms},
     {users_take, NULL},
@@ -121,8 +122,6 @@ static const struct chore chores[] = {
     {pushes_serve_watches, pushes_watches_timeout_ms},
     {pushes_invalidate_caches, pushes_caches_timeout_ms},
     {pushes_notify, pushes_notify_timeout_ms},
-    {held_input_work, master_switch_timeout_ms},
-    {shedding_work, shedding_timeout_ms},
     {pushes_send, pushes_send_timeout_ms},
     {fan_out_work, fan_out_timeout_ms},
 
@@ -132,6 +131,8 @@ static const struct chore chores[] = {
     {dispatch_post, NULL},
 
     {stall_work, stall_timeout_ms},
+    {drain_prepare, NULL},
+    {steering_work, master_switch_timeout_ms},
     {drain_work, drain_timeout_ms},
     {bounds_work, bounds_timeout_ms},
     {admission_work, admission_timeout_ms},
@@ -139,7 +140,8 @@ static const struct chore chores[] = {
     {pushes_count_subscribers, pushes_census_timeout_ms},
     {publishing_end_round, publishing_timeout_ms},
     {port_release_buried, NULL},
-    {figures_work, NULL}};
+    {figures_work, NULL},
+    {port_audit, NULL}};
 
 static int next_timeout_ms(struct clients *clients)
 {
@@ -173,8 +175,9 @@ static void close_all(struct clients *clients)
 {
     drop_handed_over(clients);
     while (clients->connections != NULL) {
+        steering_release_refusals(clients, clients->connections);
         (void)connection_send(clients->connections);
-        port_close(clients, clients->connections);
+        port_close(clients, clients->connections, END_EXIT);
     }
     while (clients->feeds.push.scheduled != NULL)
         connection_release(push_take(&clients->feeds.push), 1);

@@ -7,7 +7,6 @@
 #include "common/memory.h"
 #include "server/clients/port/port.h"
 #include "server/clients/requests/budgets.h"
-#include "server/clients/requests/master_switch.h"
 #include "server/clients/requests/submit.h"
 
 enum {
@@ -21,22 +20,6 @@ enum {
 
 static const struct resp_limits stranger_limits = {STRANGER_ARGUMENTS_MAX, STRANGER_BYTES_MAX,
                                                    true};
-
-void input_end(struct connection *connection)
-{
-    connection->input.has_ended = true;
-    replies_close_when_done(&connection->replies);
-}
-
-/* A first command has not been sent elsewhere: its client may be `printf ... | nc`. */
-void input_end_if_abandoned(struct clients *clients, struct connection *connection)
-{
-    if (connection->commands == 0 || connection->replies.closing ||
-        !sockets_has_hung_up(connection->replies.fd))
-        return;
-    input_end(connection);
-    push_schedule(&clients->feeds.push, connection);
-}
 
 bool input_may_finish(const struct clients *clients, const struct connection *connection)
 {
@@ -61,7 +44,7 @@ static void refuse_input(struct clients *clients, struct connection *connection,
     buffer_append_string(&clients->reply, parser->error);
     buffer_append_string(&clients->reply, "\r\n");
     connection_reply(connection, clients->reply.data, clients->reply.size);
-    input_end(connection);
+    connection_end(connection, END_PROTOCOL_ERROR);
 }
 
 /* The parser of the command that the connection has begun, or the common one. */
@@ -151,9 +134,8 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
             break;
         if (is_anonymous(clients, connection) &&
             connection_unread(connection) > STRANGER_OUTPUT_MAX)
-            dispatched = DISPATCH_END;
-        if (dispatched == DISPATCH_END) {
-            input_end(connection);
+            connection_end(connection, END_UNREAD_OUTPUT);
+        if (connection_has_ended(connection)) {
             done = size;
             break;
         }
@@ -171,7 +153,7 @@ void input_parse_held(struct clients *clients, struct connection *connection)
 {
     struct buffer *input = &connection->input.bytes;
     if (connection_unparsed(connection) == 0 || connection->replies.wait != WAIT_NOTHING ||
-        connection->input.is_cut)
+        connection_has_ended(connection))
         return;
     connection->input.start += parse(clients, connection, input->data + connection->input.start,
                                      input->size - connection->input.start);
@@ -205,17 +187,18 @@ static void note_pipeline(const struct clients *clients, struct connection *conn
 {
     struct input *input = &connection->input;
     bool is_unknown = !input->takes_turns && connection->commands > 0;
-    if ((input->has_effect || is_unknown) && has_ended_pipeline(connection)) {
+    bool has_paused = clients->now_ns >= input->heard_ns + PIPELINE_PAUSE_NS;
+    enum pipeline_effect effect = connection->replies.effect;
+    if ((effect >= EFFECT_SUBMITTED || is_unknown) && has_ended_pipeline(connection)) {
         input->takes_turns = true;
-        input->had_effect |= input->has_effect;
-        input->has_effect = input->has_message = false;
-        replies_forget_effects(&connection->replies);
+        effect = effect != EFFECT_NONE ? EFFECT_EARLIER : EFFECT_NONE;
+        replies_set_effect(&connection->replies, effect);
     }
-    if (clients->now_ns >= input->heard_ns + PIPELINE_PAUSE_NS)
-        input->had_effect = false;
-    if (master_switch_holds(clients, connection) && connection_unparsed(connection) == 0 &&
-        input->parser == NULL && !connection_is_in_transaction(connection))
-        input->is_held = true;
+    if (effect == EFFECT_EARLIER && has_paused)
+        replies_set_effect(&connection->replies, EFFECT_NONE);
+    if (clients->service.hold != HOLD_NOBODY &&
+        steering_verdict(clients, connection, AT_INPUT).action == ACTION_HOLD)
+        connection_hold_input(connection, true);
 }
 
 static enum got receive(struct clients *clients, struct connection *connection, u8 *to, size_t room,
@@ -270,7 +253,7 @@ void input_read(struct clients *clients, struct connection *connection)
         got = receive(clients, connection, clients->port->scratch, SCRATCH_SIZE, &size);
         if (got == GOT_BYTES) {
             size_t done = parse(clients, connection, clients->port->scratch, size);
-            if (done < size && !connection->replies.closed)
+            if (done < size && !connection_is_closed(connection))
                 buffer_append(&connection->input.bytes, clients->port->scratch + done, size - done);
         }
     } else if (connection->input.bytes.capacity < SCRATCH_SIZE) {
@@ -289,8 +272,9 @@ void input_read(struct clients *clients, struct connection *connection)
             input_parse_held(clients, connection);
         }
     }
-    if (got == GOT_END && connection->replies.wait != WAIT_NOTHING)
-        connection->input.hung_up = true; /* the end is read again after the commands that wait */
-    else if (got == GOT_END)
-        input_end(connection);
+    if (got != GOT_END)
+        return;
+    replies_set_link(&connection->replies, LINK_HUNG_UP);
+    if (connection->replies.wait == WAIT_NOTHING) /* else the end is read again after the wait */
+        connection_end(connection, END_CLIENT_LEFT);
 }

@@ -4,6 +4,7 @@
 #ifndef MAILRAFT_CLIENTS_PORT_H
 #define MAILRAFT_CLIENTS_PORT_H
 
+#include "server/clients/policy/verdict.h"
 #include "server/clients/port/crowd.h"
 #include "server/clients/port/hosts.h"
 #include "server/clients/requests/state.h"
@@ -14,6 +15,8 @@ enum {
 };
 
 enum { ADMISSION_RESERVE_MAX = 16 };
+
+static constexpr u64 IDLE_MIN_NS = 100 * NS_PER_MS; /* of a connection that a drain finds idle */
 
 /* admission.c */
 struct admission {
@@ -37,11 +40,20 @@ struct eviction {
 
 /* balancer.c. Any thread reads and writes it. */
 struct balancer {
-    _Atomic u64 drains_from_ns; /* shedding.c: when new connections should stop; 0: not due */
+    _Atomic u64 drains_from_ns; /* service.unready_ns */
     _Atomic u64 impatient_ns;   /* the latest check by a balancer that cannot drain; 0: none */
     _Atomic u64 patient_ns;     /* the same for one that can */
     _Atomic bool is_open;       /* by the latest advice to the latter */
     _Atomic bool has_failed; /* that advice was to close, which counts only when it is repeated */
+};
+
+/* drain.c */
+struct drain_state {
+    u64 asked_ns;     /* when the port noticed the request; 0: it has not */
+    u32 forced_cuts;  /* inside waiting input */
+    u32 late_senders; /* that were cut after a write, and then sent more */
+    bool has_others;  /* than the connections that leave last */
+    struct lingering *lingering;
 };
 
 struct port {
@@ -57,6 +69,8 @@ struct port {
     struct crowd crowd;
     struct eviction eviction;
     struct balancer balancer;
+    struct drain_state drain;
+    u64 swept_ns;               /* of the latest sweep that looked for patient writes */
     struct connection *buried;  /* closed in this round; events may still refer to them */
     u8 *scratch;                /* SCRATCH_SIZE bytes of input */
     struct resp_parser *parser; /* for connections without a partial command */
@@ -93,10 +107,6 @@ void port_serve_event(struct clients *clients, struct connection *connection, u3
 void input_read(struct clients *clients, struct connection *connection);
 /* Dispatches the commands that the connection holds. */
 void input_parse_held(struct clients *clients, struct connection *connection);
-/* Nothing more is read or dispatched, and the connection closes after its replies. */
-void input_end(struct connection *connection);
-/* The same, if the client has closed its side and may have sent that input to another server. */
-void input_end_if_abandoned(struct clients *clients, struct connection *connection);
 /* Whether commands are still dispatched after a reset (serve.c). A late one could undo what the
  * client has since done on another connection. */
 bool input_may_finish(const struct clients *clients, const struct connection *connection);
@@ -105,8 +115,7 @@ bool input_may_finish(const struct clients *clients, const struct connection *co
 
 enum dispatched {
     DISPATCH_DONE,
-    DISPATCH_WAIT, /* the command stays in the input; `replies.wait` says why */
-    DISPATCH_END   /* nothing more is read of this connection */
+    DISPATCH_WAIT /* the command stays in the input; `replies.wait` says why */
 };
 
 /* Carries out one parsed command, or sends it to the server. If `error` is not NULL, the command
@@ -116,11 +125,14 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
 
 /* ---- close.c ---- */
 
-/* Closes the connection without another reply. It is freed at the end of the round. */
-void port_close(struct clients *clients, struct connection *connection);
+/* Closes the connection without another reply, for this reason unless it is finishing already. It
+ * is freed at the end of the round. */
+void port_close(struct clients *clients, struct connection *connection, enum end_reason why);
 /* Closes the connections that commands have killed. */
 void port_close_killed(struct clients *clients);
 void port_release_buried(struct clients *clients);
+/* With `is_audited`, asserts what each connection's phase implies at the end of a round. */
+void port_audit(struct clients *clients);
 
 /* ---- bounds.c ---- */
 
@@ -180,18 +192,34 @@ bool balancer_is_patient(const struct clients *clients);
 /* Handles a peer's control message (push/control.h). */
 void control_take(struct clients *clients, const struct kv_argument *message);
 
-/* ---- held_input.c ---- */
+/* ---- thaw.c ---- */
 
-/* Resumes the commands and replies that have waited for a switch of the master. */
-void held_input_work(struct clients *clients);
+/* Call it in each round, before any input is read. */
+void thaw_work(struct clients *clients);
+int thaw_timeout_ms(struct clients *clients);
+
+/* ---- steering.c ---- */
+
+struct port_verdict steering_verdict(const struct clients *clients, struct connection *connection,
+                                     enum occasion occasion);
+/* Lets the refusals leave that are due, or replaces them by a close. Call it before sending. */
+void steering_release_refusals(struct clients *clients, struct connection *connection);
+/* The server has replied: during a drain, holds the reply back if it may be the last. */
+void steering_note_reply(struct clients *clients, struct connection *connection);
+/* Sweeps over all connections, as often as the service requires. */
+void steering_work(struct clients *clients);
 
 /* ---- drain.c ---- */
 
-/* Begins to drain if that was requested, and cuts and closes the connections that are due. */
+/* Begins to drain if that was requested. Call it before steering_work. */
+void drain_prepare(struct clients *clients);
+/* Whether the connection must outlast the others. */
+bool drain_spares(const struct clients *clients, const struct connection *connection);
+/* The connection has entered PHASE_LINGERING. */
+void drain_note_cut(struct clients *clients, struct connection *connection);
+/* Closes the connections and sockets that have lingered enough. */
 void drain_work(struct clients *clients);
 int drain_timeout_ms(struct clients *clients);
-/* The server has replied during a drain: holds the reply back, if it may be the last. */
-void drain_note_answer(struct clients *clients, struct connection *connection);
 /* When the thread ends: closes the sockets that still linger, and logs the forced cuts. */
 void drain_end(struct clients *clients);
 

@@ -1,11 +1,9 @@
 /* pushes.c - see pushes.h. */
 #include "server/clients/port/pushes.h"
 
-#include "common/quantity.h"
-#include "server/clients/port/shedding.h"
+#include "server/clients/port/port.h"
 #include "server/clients/push/blocking_steps.h"
 #include "server/clients/requests/blocking.h"
-#include "server/clients/requests/master_switch.h"
 #include "server/clients/requests/publishing.h"
 #include "server/clients/requests/sentinel.h"
 
@@ -19,7 +17,7 @@ static int sooner(int one, int other)
 
 void pushes_resume_blocked(struct clients *clients)
 {
-    if (clients->feeds.waiters.count == 0 || master_switch_holds_input(clients))
+    if (clients->feeds.waiters.count == 0 || clients->service.hold >= HOLD_ALL)
         return;
     waiters_deliver(&clients->feeds.waiters);
     users_take(clients); /* a change of users may precede the push that wakes a client */
@@ -28,10 +26,10 @@ void pushes_resume_blocked(struct clients *clients)
 
 int pushes_blocked_timeout_ms(struct clients *clients)
 {
-    if (master_switch_holds_input(clients))
+    if (clients->service.hold >= HOLD_ALL)
         return -1;
     return blocking_steps_timeout_ms(&clients->feeds.waiters, clients->now_ns,
-                                     stall_stale_from_ns(clients));
+                                     clients->service.stale_from_ns);
 }
 
 void pushes_serve_watches(struct clients *clients)
@@ -53,13 +51,13 @@ void pushes_invalidate_caches(struct clients *clients)
     struct tracking_table *table = &clients->feeds.tracking.table;
     table->keys_max = clients->tunables.tracked_keys_max;
     table->bytes_max = clients->account.memory_max / 2;
-    tracking_work(&clients->feeds.tracking, clients->now_ns, stall_stale_from_ns(clients));
+    tracking_work(&clients->feeds.tracking, clients->now_ns, clients->service.stale_from_ns);
 }
 
 int pushes_caches_timeout_ms(struct clients *clients)
 {
     return tracking_table_timeout_ms(&clients->feeds.tracking.table, clients->now_ns,
-                                     stall_stale_from_ns(clients));
+                                     clients->service.stale_from_ns);
 }
 
 void pushes_notify(struct clients *clients)
@@ -68,8 +66,7 @@ void pushes_notify(struct clients *clients)
     watched_keys_work(&clients->feeds.watched_keys);
     feeds_hold_history(&clients->feeds, clients->now_ns);
     raft_events_work(&clients->feeds.events);
-    if (sentinel_work(clients))
-        shedding_close_connections(clients);
+    sentinel_work(clients);
 }
 
 int pushes_notify_timeout_ms(struct clients *clients)
@@ -88,7 +85,8 @@ void pushes_count_subscribers(struct clients *clients)
     if (clients->configuration.feature < level)
         dispatch_take_members(clients);
     if (clients->configuration.feature >= level)
-        census_work(census, clients->now_ns, clients->stopping ? NULL : options->peers.is_connected,
+        census_work(census, clients->now_ns,
+                    service_is_stopped(&clients->service) ? NULL : options->peers.is_connected,
                     options->peers.judge_context);
 }
 
@@ -99,33 +97,6 @@ int pushes_census_timeout_ms(struct clients *clients)
 
 /* ---- sending ---- */
 
-static void disconnect_slow_subscriber(struct clients *clients, struct connection *connection)
-{
-    char address[SOCKET_NAME_SIZE];
-    char most[QUANTITY_TEXT_SIZE];
-    clients->counters.slow_subscribers++;
-    connection_address(connection, true, address, sizeof(address));
-    REPORT_LIMITED(clients->report, &clients->feeds.push.slow_lines, REPORT_WARN, "clients",
-                   "client %llu at %s disconnected: slow subscriber with %llu bytes pending "
-                   "(client-output-bytes: %s)",
-                   (unsigned long long)connection->id, address,
-                   (unsigned long long)connection_memory(connection),
-                   quantity_format_bytes(clients->account.output_max, most));
-    port_close(clients, connection);
-}
-
-static void disconnect_after_gap(struct clients *clients, struct connection *connection)
-{
-    char address[SOCKET_NAME_SIZE];
-    clients->counters.gap_subscribers++;
-    connection_address(connection, true, address, sizeof(address));
-    REPORT_LIMITED(clients->report, &clients->feeds.push.slow_lines, REPORT_WARN, "clients",
-                   "client %llu at %s disconnected: the subscriber may have missed messages",
-                   (unsigned long long)connection->id, address);
-    (void)connection_send(connection);
-    port_close(clients, connection);
-}
-
 void pushes_send(struct clients *clients)
 {
     struct push *push = &clients->feeds.push;
@@ -135,10 +106,6 @@ void pushes_send(struct clients *clients)
     /* A connection may publish while it is served, and so schedule others. */
     while (push->scheduled != NULL) {
         struct connection *connection = push_take(push);
-        if (!connection->replies.closed && connection->delivery.is_too_slow)
-            disconnect_slow_subscriber(clients, connection);
-        if (!connection->replies.closed && connection->delivery.has_gap)
-            disconnect_after_gap(clients, connection);
         port_serve(clients, connection);
         connection_release(connection, 1);
     }

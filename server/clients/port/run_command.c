@@ -19,6 +19,12 @@ static void answer(struct clients *clients, struct connection *connection)
     dispatch_reply(clients, connection, (struct command_outcome){0});
 }
 
+static enum dispatched end(struct connection *connection, enum end_reason why)
+{
+    connection_end(connection, why);
+    return DISPATCH_DONE;
+}
+
 /* If the rejected command is a WATCH, the next EXEC aborts: it may already be in the pipeline. */
 static void fail_watch(struct connection *connection, const struct kv_command_info *rejected)
 {
@@ -59,8 +65,8 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     const struct kv_command_info *executed = kv_sort_as_read(info, arguments, count);
     struct blocking_form form;
     bool blocks = good && blocking_form_parse(info, arguments, count, &form);
-    if (blocks && connection->input.is_reset) /* nothing is popped for a client that has left */
-        return DISPATCH_END;
+    if (blocks && connection->replies.link == LINK_RESET) /* nothing is popped for it */
+        return end(connection, END_CLIENT_LEFT);
     struct submission submission = {
         .class = kv_command_is_logged(executed, arguments, count) ? COMMAND_WRITE : COMMAND_READ,
         .then = info->command == KV_WATCH ? &remember_watched : NULL,
@@ -139,8 +145,9 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
         return DISPATCH_WAIT;
     connection->last_command = command->name;
     if (command->access.keys == PORT_KEYS_CHANNEL) {
-        connection->delivery.has_published = connection->input.has_effect = true;
-        connection->input.has_message |= !is_logged;
+        connection->delivery.has_published = true;
+        if (!is_logged && connection->replies.effect != EFFECT_DONE)
+            replies_set_effect(&connection->replies, EFFECT_DONE);
     }
     buffer_clear(&clients->reply);
     struct call call = {
@@ -157,15 +164,15 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
     else if (argument_limit_check(&call))
         command->run(&call);
     port_close_killed(clients);
-    if (connection->replies.closed)
-        return DISPATCH_END;
+    if (connection_is_closed(connection))
+        return DISPATCH_DONE;
     if (suspension_is_in_flight(connection))
         return DISPATCH_WAIT;
     if (!call.submitted) {
         call_note(&call, began_ns);
         dispatch_reply(clients, connection, call.outcome);
     }
-    return call.closes ? DISPATCH_END : DISPATCH_DONE;
+    return DISPATCH_DONE;
 }
 
 static enum dispatched dispatch_unknown(struct clients *clients, struct connection *connection,
@@ -228,7 +235,7 @@ static enum dispatched dispatch_denied(struct clients *clients, struct connectio
     return DISPATCH_DONE;
 }
 
-/* Pub/sub gets no error, for the reasons of dispatch_shed. */
+/* Pub/sub gets no error, as in dispatch_shed. */
 static bool closes_unconfirmed(struct clients *clients, const struct connection *connection,
                                const struct local_command *local)
 {
@@ -263,7 +270,7 @@ static bool confirm_login(struct clients *clients, struct connection *connection
     if (login_is_waived(clients, connection, local, arguments, count))
         return true;
     if (closes_unconfirmed(clients, connection, local)) {
-        *result = DISPATCH_END;
+        *result = end(connection, END_SHED);
         return false;
     }
     fail_watch(connection, info);
@@ -278,7 +285,7 @@ static bool confirm_login(struct clients *clients, struct connection *connection
  * cut off does not try. */
 static bool awaits_users(struct clients *clients, struct connection *connection)
 {
-    if (clients->options.logins.users == NULL || clients->shedding.is_cut_off ||
+    if (clients->options.logins.users == NULL || service_is_cut_off(&clients->service) ||
         connection->login.checked_at == connection->input.received ||
         dispatch_refuses(clients, connection, NULL))
         return false;
@@ -308,14 +315,13 @@ static bool is_permitted(struct clients *clients, struct connection *connection,
 }
 
 /* A server that is far behind can take longer to check its users than a client waits. That client
- * has resent the command elsewhere (thaw.h). */
+ * has resent the command elsewhere (thaw.c). */
 static bool has_moved_on(const struct clients *clients, struct connection *connection)
 {
-    return (suspension_follows(connection, STEP_USERS_VERSION) ||
-            suspension_follows(connection, STEP_USERS_BARRIER)) &&
-           connection->input.takes_turns && clients->configuration.count > 1 &&
+    return suspension_checks_users(connection) && connection->input.takes_turns &&
+           clients->configuration.count > 1 &&
            clients->now_ns > connection->suspension->began_ns + clients->tunables.leader_wait_ns &&
-           replies_has_lost_client(&connection->replies);
+           connection_has_left(connection);
 }
 
 /* "PUT /path HTTP/1.1". A web page can make a browser send commands as the body of a request. */
@@ -365,22 +371,26 @@ static enum dispatched dispatch_over_limit(struct clients *clients, struct conne
         return DISPATCH_WAIT;
     dispatch_row_ends(clients);
     admission_refuse(clients, connection);
-    return DISPATCH_END;
+    return DISPATCH_DONE;
 }
 
-/* Ends a connection that sends a data or pub/sub command while the server sheds its clients.
- * Pub/sub gets no error: libraries repeat a subscription only if the connection has failed, and
- * socket.io does not handle an error from PUBLISH. A pipeline that has had an effect gets all its
- * errors first. */
+/* For a data or pub/sub command while the server sheds its clients. */
 static enum dispatched dispatch_shed(struct clients *clients, struct connection *connection,
                                      const struct kv_command_info *info)
 {
-    if (info == NULL)
-        return checks_may_take(clients, connection, TAKE_LOCAL) ? DISPATCH_END : DISPATCH_WAIT;
-    fail_watch(connection, info);
-    enum dispatched result = dispatch_denied(
-        clients, connection, slot_reply_of_failure(&clients->reply, clients->shedding.why).outcome);
-    return result == DISPATCH_DONE && !connection->input.has_effect ? DISPATCH_END : result;
+    if (!checks_may_take(clients, connection, TAKE_LOCAL))
+        return DISPATCH_WAIT;
+    struct port_verdict verdict =
+        steering_verdict(clients, connection, info != NULL ? AT_COMMAND : AT_PUBSUB);
+    if (verdict.action == ACTION_REFUSE) {
+        fail_watch(connection, info);
+        if (connection->transaction != NULL)
+            connection->transaction->spoilt = true;
+        dispatch_reply(
+            clients, connection,
+            slot_reply_of_failure(&clients->reply, clients->service.failure.why).outcome);
+    }
+    return end(connection, verdict.why);
 }
 
 static bool is_data_command(const struct kv_command_info *info, const struct local_command *local)
@@ -389,7 +399,7 @@ static bool is_data_command(const struct kv_command_info *info, const struct loc
                                               local->run == command_run_multi));
 }
 
-/* held_input_work ends the wait. */
+/* connection_hold_input ends the wait. */
 static enum dispatched dispatch_held(struct clients *clients, struct connection *connection)
 {
     dispatch_row_ends(clients);
@@ -400,7 +410,7 @@ static enum dispatched dispatch_held(struct clients *clients, struct connection 
 static bool is_shed(const struct clients *clients, const struct kv_command_info *info,
                     const struct local_command *local)
 {
-    return clients->shedding.is_active &&
+    return clients->service.sheds &&
            (info != NULL || (local != NULL && strcmp(local->group, "pubsub") == 0));
 }
 
@@ -418,8 +428,8 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
                                     const struct kv_argument *arguments, u32 count)
 {
     if (connection->commands == 0 && is_http_request(arguments, count)) {
-        port_close(clients, connection);
-        return DISPATCH_END;
+        port_close(clients, connection, END_KILLED);
+        return DISPATCH_DONE;
     }
     const struct kv_command_info *info =
         connection->is_sentinel ? NULL : kv_command_find(arguments[0].data, arguments[0].size);
@@ -442,7 +452,7 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
     }
     if (is_data_command(info, local)) {
         connection->input.uses_data = true;
-        if (connection->input.is_held && !connection_is_in_transaction(connection))
+        if (connection->replies.phase == PHASE_HELD && !connection_is_in_transaction(connection))
             return dispatch_held(clients, connection);
     }
     if (is_shed(clients, info, local))
@@ -458,7 +468,7 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
         !confirm_login(clients, connection, info, local, arguments, count, &result))
         return result;
     if (has_moved_on(clients, connection))
-        return DISPATCH_END;
+        return end(connection, END_CLIENT_LEFT);
     if (monitors_exist(&clients->feeds.monitors) && is_monitored(info, local, arguments, count))
         monitors_prepare(&clients->feeds.monitors, connection, arguments, count);
     if (info != NULL && command_may_lengthen_string(info->command))
@@ -502,10 +512,11 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
         connection->is_suspended = false;
         users_take(clients);
     }
-    if (connection->replies.closed ||
-        (connection->input.is_reset && !input_may_finish(clients, connection)))
-        return DISPATCH_END;
-    if (connection->input.is_unblocked)
+    if (connection->replies.link == LINK_RESET && !input_may_finish(clients, connection))
+        connection_end(connection, END_CLIENT_LEFT);
+    if (connection_has_ended(connection))
+        return DISPATCH_DONE;
+    if (connection->replies.phase == PHASE_REFUSING)
         error = BLOCKED_STOPPING_ERROR;
     /* CLIENT REPLY SKIP itself sets it again for the next command. */
     bool is_quiet = modes->quiet_this = modes->quiet_next;

@@ -7,7 +7,7 @@
  * before its last commands have had their turn. So a connection outlives its socket until the
  * complete commands that were read are dispatched, or are too old. Nothing more
  * is read: a server that was frozen would run an old write over a newer one. */
-#include "server/clients/port/shedding.h"
+#include "server/clients/port/port.h"
 #include "server/clients/requests/blocked.h"
 #include "server/clients/requests/publishing.h"
 
@@ -18,7 +18,7 @@ enum {
 
 static void watch(struct clients *clients, struct connection *connection, u32 interest)
 {
-    if (connection->interest != interest && !connection->input.is_reset &&
+    if (connection->interest != interest && connection->replies.link != LINK_RESET &&
         poller_change(&clients->poller, connection->replies.fd, interest, connection))
         connection->interest = interest;
 }
@@ -26,8 +26,8 @@ static void watch(struct clients *clients, struct connection *connection, u32 in
 /* Whether the input has to rest: a command waits, or nothing more is wanted. */
 static bool input_rests(struct clients *clients, struct connection *connection)
 {
-    return clients->stopping || connection->input.has_ended || connection->replies.closing ||
-           !flow_may_read(&clients->flow, connection);
+    return service_is_stopped(&clients->service) || connection_has_ended(connection) ||
+           connection->replies.link == LINK_RESET || !flow_may_read(&clients->flow, connection);
 }
 
 /* For a connection that can send no more. Messages in its slots always leave first, because the
@@ -36,18 +36,19 @@ static void close_when_finished(struct clients *clients, struct connection *conn
                                 enum connection_sent sent)
 {
     const struct replies *replies = &connection->replies;
-    bool has_commands = sent == SENT_RESET && replies->wait != WAIT_NOTHING && !replies->closing &&
-                        connection->blocked == NULL && input_may_finish(clients, connection);
+    bool has_commands = sent == SENT_RESET && replies->wait != WAIT_NOTHING &&
+                        !connection_has_ended(connection) && connection->blocked == NULL &&
+                        input_may_finish(clients, connection);
     if (!has_commands && replies->publishes == 0) {
-        port_close(clients, connection);
+        port_close(clients, connection, sent == SENT_RESET ? END_RESET : END_MEMORY);
         return;
     }
-    if (!connection->input.is_reset)
+    if (replies->link != LINK_RESET)
         poller_remove(&clients->poller, replies->fd);
     connection->interest = 0;
-    connection->input.is_reset = connection->input.has_ended = true;
+    replies_set_link(&connection->replies, LINK_RESET);
     if (!has_commands)
-        input_end(connection);
+        connection_end(connection, END_CLIENT_LEFT);
 }
 
 /* Returns whether the connection may have more to send. */
@@ -55,24 +56,26 @@ static bool send_and_parse(struct clients *clients, struct connection *connectio
 {
     struct replies *replies = &connection->replies;
     (void)publishing_release(clients, connection);
-    shedding_choose_refusal(clients, connection);
+    steering_release_refusals(clients, connection);
     enum connection_sent sent =
         connection->tracked != NULL ? tracking_flush(connection) : connection_send(connection);
-    if (publishing_release(clients, connection)) /* the flush has released a held reply */
+    /* The flush may have released a held reply. */
+    if (publishing_release(clients, connection) || replies_refusal_is_due(replies))
         return true;
     if (sent == SENT_RESET || sent == SENT_LAST)
         close_when_finished(clients, connection, sent);
-    if (replies->closed)
+    if (replies->phase == PHASE_CLOSED)
         return false;
     if ((connection->interest & EPOLLOUT) == 0)
         connection->drained_ns = clients->now_ns;
     watch(clients, connection,
           (connection->interest & ~(u32)EPOLLOUT) | (sent == SENT_PARTLY ? EPOLLOUT : 0U));
-    if (replies->deferrals.count > 0 && !clients->stopping)
+    if (replies->deferrals.count > 0 && !service_is_stopped(&clients->service))
         submit_deferred(clients, connection);
     if (replies->wait == WAIT_OUTPUT && !input_rests(clients, connection))
         watch(clients, connection, connection->interest | EPOLLIN);
-    if (!replies_end_wait(replies) || replies->closing || clients->stopping)
+    if (!replies_end_wait(replies) || connection_has_ended(connection) ||
+        service_is_stopped(&clients->service))
         return false;
     watch(clients, connection, connection->interest | EPOLLIN);
     input_parse_held(clients, connection);
@@ -81,7 +84,9 @@ static bool send_and_parse(struct clients *clients, struct connection *connectio
 
 void port_serve(struct clients *clients, struct connection *connection)
 {
-    while (!connection->replies.closed && send_and_parse(clients, connection))
+    if (end_is_abrupt(connection->replies.ending))
+        port_close(clients, connection, connection->replies.ending);
+    while (!connection_is_closed(connection) && send_and_parse(clients, connection))
         continue;
     bounds_note(clients, connection);
 }
@@ -89,7 +94,8 @@ void port_serve(struct clients *clients, struct connection *connection)
 /* Nothing may be popped for a blocked client that has left, even if unread input hides the end. */
 static void suspend_input(struct clients *clients, struct connection *connection)
 {
-    u32 hang_up = connection->blocked != NULL && !connection->input.hung_up ? EPOLLRDHUP : 0U;
+    u32 hang_up =
+        connection->blocked != NULL && connection->replies.link == LINK_UP ? EPOLLRDHUP : 0U;
     watch(clients, connection, (connection->interest & ~(u32)EPOLLIN) | hang_up);
 }
 
@@ -103,7 +109,7 @@ static void read_before_replying(struct clients *clients, struct connection *con
         return;
     u64 end = input->received + READ_FIRST_MAX;
     for (u64 before = 0; before < input->received && input->received < end;) {
-        if (connection->replies.closed || connection->replies.wait != WAIT_NOTHING ||
+        if (connection_is_closed(connection) || connection->replies.wait != WAIT_NOTHING ||
             connection_unread(connection) == 0 || input_rests(clients, connection))
             return;
         before = input->received;
@@ -113,18 +119,20 @@ static void read_before_replying(struct clients *clients, struct connection *con
 
 void port_serve_event(struct clients *clients, struct connection *connection, u32 events)
 {
-    if (connection->replies.closed)
+    if (connection_is_closed(connection))
         return;
     if (events & (EPOLLERR | EPOLLHUP)) {
         bounds_note_failure(clients, connection);
         replies_note_reset(&connection->replies);
         events = 0;
     }
+    if (connection->replies.link == LINK_RESET) /* since the poll */
+        events = 0;
     if (events & EPOLLRDHUP) {
         watch(clients, connection, connection->interest & ~(u32)EPOLLRDHUP);
-        connection->input.hung_up = true;
+        replies_set_link(&connection->replies, LINK_HUNG_UP);
         if (blocked_is_waiting(connection))
-            input_end(connection);
+            connection_end(connection, END_CLIENT_LEFT);
     }
     if (events & EPOLLOUT)
         connection->drained_ns = clients->now_ns;

@@ -17,7 +17,7 @@ enum { CHECK_INTERVAL_MS = 50 };
 
 void stall_work(struct clients *clients)
 {
-    if (!clients->stalled || clients->stopping)
+    if (!service_is_stalled(&clients->service))
         return;
     struct server_status status;
     status_take_stalled(clients->options.liveness, clients->now_ns, &status);
@@ -25,7 +25,8 @@ void stall_work(struct clients *clients)
         .now_ns = clients->now_ns,
         .timeout_ns = atomic_load(&clients->options.liveness->patience_ns),
         .internal_timeout_ns = STATUS_PATIENCE_NS,
-        .status_only = !clients->stall_is_long,
+        .status_only =
+            !clients->service.refusal.failed || clients->service.refusal.why != COMMAND_STALLED,
         .status = &status,
     };
     for (struct connection *at = clients->connections; at != NULL; at = at->next) {
@@ -38,5 +39,5 @@ void stall_work(struct clients *clients)
 
 int stall_timeout_ms(struct clients *clients)
 {
-    return clients->stalled ? CHECK_INTERVAL_MS : -1;
+    return service_is_stalled(&clients->service) ? CHECK_INTERVAL_MS : -1;
 }

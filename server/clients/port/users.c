@@ -50,7 +50,7 @@ static void follow(struct clients *clients, struct connection *connection)
     if (connection->transaction != NULL)
         connection->transaction->spoilt = true;
     if (now == NULL || connection_is_streaming(connection) || tracking_is_broadcast(connection))
-        port_close(clients, connection);
+        port_close(clients, connection, END_USER_REVOKED);
     else if (connection->user == NULL)
         bounds_note(clients, connection); /* starts the timeout for AUTH */
 }
@@ -78,14 +78,14 @@ void users_take(struct clients *clients)
 int users_timeout_ms(struct clients *clients)
 {
     bool seeds = clients->options.logins.password.is_set && !clients->access.is_of_log &&
-                 clients->options.logins.users != NULL && !clients->drain.active &&
-                 !clients->stopping;
+                 clients->options.logins.users != NULL && clients->service.period == PERIOD_NONE &&
+                 !service_is_stopped(&clients->service);
     return seeds ? SEED_AGAIN_MS / 4 : -1;
 }
 
 void users_seed(struct clients *clients)
 {
-    if (users_timeout_ms(clients) < 0 || clients->stalled ||
+    if (users_timeout_ms(clients) < 0 || service_is_stalled(&clients->service) ||
         clients->now_ns < clients->users.seed_ns)
         return;
     dispatch_take_members(clients);

@@ -27,7 +27,7 @@ static void mark_subscriber(void *context, struct subscriber *subscriber,
     struct connection *connection = CONTAINER_OF(subscriber, struct connection, listens);
     if (connection->created_ns > gap->lost_ns)
         return;
-    connection->delivery.has_gap = true;
+    connection_end(connection, END_GAP);
     push_schedule(gap->pubsub->push, connection);
 }
 

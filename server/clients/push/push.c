@@ -13,14 +13,14 @@ struct reply push_begin(struct push *push, u8 protocol, size_t count, const char
 static void queue(struct push *push, struct connection *connection,
                   const struct push_message *message)
 {
-    struct delivery_state *delivery = &connection->delivery;
     push_schedule(push, connection);
-    if (delivery->has_gap || delivery->is_too_slow ||
+    if (end_is_abrupt(connection->replies.ending) ||
         replies_push(&connection->replies, message, false))
         return;
     /* This round's messages have had no chance to leave yet. */
     (void)connection_send(connection);
-    delivery->is_too_slow = !replies_push(&connection->replies, message, true);
+    if (!replies_push(&connection->replies, message, true))
+        connection_end(connection, END_SLOW_SUBSCRIBER);
 }
 
 static void set_type(struct push *push, const struct connection *connection)

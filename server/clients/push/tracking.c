@@ -30,7 +30,7 @@ static void invalidate(struct tracker *tracker, const struct buffer *keys, u32 c
     struct tracked_client *client = client_of(tracker);
     struct push *push = client->tracking->push;
     struct connection *to = client->target != NULL ? client->target : client->connection;
-    if (client->target != NULL && to->replies.closed) {
+    if (client->target != NULL && connection_is_closed(to)) {
         report_lost_target(client);
         return;
     }

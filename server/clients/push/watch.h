@@ -66,7 +66,7 @@ struct watches {
     struct buffer changes; /* scratch: the changes of one revision */
 };
 
-/* The start of a round, and when this server's state becomes stale (stall_stale_from_ns). */
+/* The start of a round, and when this server's state becomes stale (service.h). */
 struct watch_clock {
     u64 now_ns;
     u64 stale_from_ns;

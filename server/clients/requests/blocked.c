@@ -49,8 +49,6 @@ void blocked_finish_idle(struct clients *clients, struct blocked *blocked,
 
 void blocked_fail_stale(struct clients *clients, struct connection *connection)
 {
-    if (connection->blocked == NULL || connection->blocked->steps.waiter.state == WAITER_BUSY)
-        return;
     buffer_clear(&clients->reply);
     value_error(&clients->reply, "%s", stale_error);
     blocked_finish_idle(clients, connection->blocked, outcome_of_failure(COMMAND_LEADER_LOST));
@@ -58,9 +56,6 @@ void blocked_fail_stale(struct clients *clients, struct connection *connection)
 
 void blocked_fail_stopping(struct clients *clients, struct connection *connection)
 {
-    if (connection->blocked->steps.waiter.state == WAITER_BUSY)
-        return;
-    connection->input.is_unblocked = true;
     buffer_clear(&clients->reply);
     value_error(&clients->reply, BLOCKED_STOPPING_ERROR);
     blocked_finish_idle(clients, connection->blocked, (struct command_outcome){0});
@@ -69,6 +64,11 @@ void blocked_fail_stopping(struct clients *clients, struct connection *connectio
 bool blocked_is_waiting(const struct connection *connection)
 {
     return connection->blocked != NULL && connection->blocked->steps.waiter.has_waited;
+}
+
+bool blocked_is_attempting(const struct connection *connection)
+{
+    return connection->blocked != NULL && connection->blocked->steps.waiter.state == WAITER_BUSY;
 }
 
 bool blocked_unblock(struct waiters *waiters, struct connection *connection, bool with_error)

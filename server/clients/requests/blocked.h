@@ -17,7 +17,6 @@ struct blocked {
     u64 active_ns;   /* when the latest attempt began */
     bool muted;      /* by CLIENT REPLY */
     bool unblock_with_error;
-    bool follows_effect; /* of an earlier command of its pipeline */
 };
 
 /* Frees the command. `reply` holds the client's reply, which the caller delivers; it is cleared if
@@ -30,11 +29,12 @@ void blocked_finish_idle(struct clients *clients, struct blocked *blocked,
 
 /* Whether the client has found nothing and waits. */
 bool blocked_is_waiting(const struct connection *connection);
+/* Whether a step of its blocking command is in flight. */
+bool blocked_is_attempting(const struct connection *connection);
 /* CLIENT UNBLOCK. Returns whether the client was in a blocking command. */
 bool blocked_unblock(struct waiters *waiters, struct connection *connection, bool with_error);
-/* Replies -CLUSTERDOWN if the client is blocked and has no command in flight. */
+/* These need a blocked client with no step in flight. The first replies -CLUSTERDOWN. */
 void blocked_fail_stale(struct clients *clients, struct connection *connection);
-/* Replies BLOCKED_STOPPING_ERROR, also to all later commands, unless a command is in flight. */
 void blocked_fail_stopping(struct clients *clients, struct connection *connection);
 /* Drops the connection's blocking command, if any, without a reply. */
 void blocked_forget(struct waiters *waiters, struct connection *connection);

@@ -51,15 +51,12 @@ static bool is_late(const struct clients *clients, const struct blocked *blocked
 }
 
 /* A client that has closed only its sending side looks like one that has left. It is served if the
- * first attempt is prompt, and it has never waited for a reply. The socket is asked too, because
- * the port may not have seen the end. */
+ * first attempt is prompt, and it has never waited for a reply. */
 static bool is_abandoned(const struct clients *clients, const struct blocked *blocked)
 {
-    const struct connection *connection = blocked->connection;
-    bool closed = connection->replies.closing || connection->input.hung_up ||
-                  sockets_has_hung_up(connection->replies.fd);
-    return closed && (blocked->steps.waiter.has_waited || connection->input.takes_turns ||
-                      is_late(clients, blocked));
+    return connection_has_left(blocked->connection) &&
+           (blocked->steps.waiter.has_waited || blocked->connection->input.takes_turns ||
+            is_late(clients, blocked));
 }
 
 /* Submits the next step, unless permissions or the server's condition have changed since the
@@ -67,9 +64,8 @@ static bool is_abandoned(const struct clients *clients, const struct blocked *bl
 static bool proceed(struct clients *clients, struct blocked *blocked, struct reply *reply,
                     struct command_outcome *outcome)
 {
-    if (clients->stopping || drain_refuses(clients) || clients->stall_is_long) {
-        enum command_failure why = clients->stall_is_long ? COMMAND_STALLED : COMMAND_STOPPING;
-        *outcome = slot_reply_of_failure(reply->to, why).outcome;
+    if (clients->service.refusal.failed) {
+        *outcome = slot_reply_of_failure(reply->to, clients->service.refusal.why).outcome;
         return false;
     }
     if (!command_is_allowed(clients, blocked->connection, blocked->steps.info, NULL,
@@ -97,7 +93,6 @@ void blocking_begin(struct clients *clients, struct connection *connection,
     struct blocked *blocked = memory_alloc(sizeof(*blocked));
     *blocked = (struct blocked){.connection = connection,
                                 .received_ns = connection->input.heard_ns,
-                                .follows_effect = connection->input.has_effect,
                                 .muted = connection_is_muted(connection)};
     connection->blocked = blocked;
     prompt_for_close(connection);
@@ -129,7 +124,7 @@ static void take_reply(struct completion *completion)
     } else if (is_abandoned(clients, blocked)) {
         reply_error(reply, "%s", closing_error);
         blocked_finish(clients, blocked, reply->to, false);
-        replies_close_when_done(&connection->replies);
+        connection_end(connection, END_CLIENT_LEFT);
     } else if (next == BLOCKING_SUBMIT && !proceed(clients, blocked, reply, &completion->outcome)) {
         blocked_finish(clients, blocked, reply->to, false);
     }
@@ -155,7 +150,7 @@ static void resume(void *context, struct blocking_steps *steps, enum blocking_wa
         reply_null_array(&reply);
     } else if (is_abandoned(clients, blocked)) {
         reply_error(&reply, "%s", closing_error);
-        replies_close_when_done(&blocked->connection->replies);
+        connection_end(blocked->connection, END_CLIENT_LEFT);
     } else if (proceed(clients, blocked, &reply, &outcome)) {
         return;
     }
@@ -167,5 +162,5 @@ void blocking_work(struct clients *clients)
     struct waiters *waiters = &clients->feeds.waiters;
     if (waiters->count == 0)
         return;
-    blocking_steps_round(waiters, clients->now_ns, stall_stale_from_ns(clients), resume, clients);
+    blocking_steps_round(waiters, clients->now_ns, clients->service.stale_from_ns, resume, clients);
 }

@@ -11,7 +11,7 @@
  *
  * Nothing but the end of the connection interrupts a command in flight. Timeouts and CLIENT UNBLOCK
  * take effect after it has found nothing, so they cannot lose an element. For the same reason, a
- * pop that may be in the log gets no -TIMEOUT: it waits for its outcome, until shedding.h ends it.
+ * pop that may be in the log gets no -TIMEOUT: it waits for its outcome, as verdict.h allows.
  *
  * Thread: the port's. */
 #ifndef MAILRAFT_CLIENTS_BLOCKING_H

@@ -14,12 +14,18 @@ struct call {
     u16 number;                     /* of the command or subcommand, in command_times.h */
     bool rejected;                  /* the command was refused for its form */
     bool submitted;                 /* the reply comes from the server */
-    bool closes;                    /* the connection closes after the reply */
 };
 
 static inline void call_fail(struct call *call, enum command_failure why)
 {
     call->outcome = slot_reply_of_failure(call->reply.to, why).outcome;
+}
+
+/* The port closes the connection as soon as the current command or message is done. */
+static inline void call_kill(const struct call *call, struct connection *connection)
+{
+    connection_end(connection, END_KILLED);
+    call->clients->has_killed = true;
 }
 
 /* If the port refuses commands now (dispatch_refuses), makes that the call's reply. */

@@ -42,7 +42,7 @@ static bool row_has_room_for_data(const struct row *row, u32 reply_bytes_max)
 static bool server_logs_reads(const struct clients *clients)
 {
     const struct liveness *liveness = clients->options.liveness;
-    return !clients->stopping && liveness != NULL &&
+    return !service_is_stopped(&clients->service) && liveness != NULL &&
            atomic_load_explicit(&liveness->logs_reads, memory_order_relaxed);
 }
 

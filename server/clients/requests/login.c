@@ -51,7 +51,7 @@ bool login_has_caught_up(struct clients *clients)
 {
     if (clients->options.logins.users == NULL)
         return true;
-    if (!clients->users.were_current && !clients->stopping) {
+    if (!clients->users.were_current && !service_is_stopped(&clients->service)) {
         struct server_status status = {0};
         status_take_stalled(clients->options.liveness, clients->now_ns, &status);
         /* The session of this start is registered by an entry that was appended after it. */
@@ -118,8 +118,8 @@ static bool delays_fan_out(struct clients *clients, const struct kv_argument *ar
     return clients->options.mode == REDIS_MODE_STANDALONE && count > 1 &&
            kv_word_is(&arguments[0], "client") &&
            kv_word_index(&arguments[1], names, ARRAY_LENGTH(names)) < ARRAY_LENGTH(names) &&
-           clients->configuration.feature >= FEATURE_VOLUME &&
-           clients->shedding.failing_since_ns == 0 && !login_has_caught_up(clients);
+           clients->configuration.feature >= FEATURE_VOLUME && !clients->service.failure.failed &&
+           !login_has_caught_up(clients);
 }
 
 /* Whether an earlier confirmation covers the command. A transaction is checked at its EXEC. */
@@ -166,7 +166,7 @@ bool login_is_waived(struct clients *clients, const struct connection *connectio
         return false;
     bool needs_quorum = clients->tunables.sheds_clients && strcmp(local->group, "pubsub") == 0;
     return connection->login.is_confirmed ||
-           (clients->shedding.failing_since_ns != 0 && !needs_quorum && !is_outdated(clients));
+           (clients->service.failure.failed && !needs_quorum && !is_outdated(clients));
 }
 
 bool login_is_due(struct clients *clients, const struct connection *connection,
@@ -195,7 +195,7 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
     if (controls_server(clients, local, arguments, count))
         return !connection->login.is_confirmed &&
                (is_outdated(clients) ||
-                (revocation_doubts_users(clients) && clients->shedding.failing_since_ns == 0));
+                (revocation_doubts_users(clients) && !clients->service.failure.failed));
     if (reroutes(arguments, count))
         return true;
     if (command_has(local, LOCAL_NO_DATA) ||
@@ -265,8 +265,7 @@ bool login_check_users(struct clients *clients, struct connection *connection)
     if (login->checked_at == connection->input.received &&
         (login->check.failed || !revocation_doubts_users(clients)))
         return true;
-    if (!suspension_follows(connection, STEP_USERS_VERSION) &&
-        !suspension_follows(connection, STEP_USERS_BARRIER)) {
+    if (!suspension_checks_users(connection)) {
         suspension_submit(
             clients, connection, STEP_USERS_VERSION,
             (struct submission){.class = COMMAND_READ, .body = submit_probe_body(clients)});

@@ -47,8 +47,7 @@ static bool has_served_all(const struct clients *clients)
 static enum master_switch_state finish(struct clients *clients)
 {
     struct master_switch *state = &clients->master_switch;
-    state->holds_until_ns = clients->now_ns + HOLD_NS;
-    state->slow_until_ns = clients->now_ns + SLOW_HOLD_NS;
+    state->held_ns = clients->now_ns;
     if (!has_served_all(clients))
         state->busy_ns = clients->now_ns;
     if (clients->now_ns < u64_min(state->busy_ns + MARGIN_NS, state->began_ns + FINISH_NS))
@@ -59,12 +58,19 @@ static enum master_switch_state finish(struct clients *clients)
     return MASTER_SWITCH_RELEASED;
 }
 
-bool master_switch_holds(const struct clients *clients, const struct connection *connection)
+enum service_hold master_switch_hold(const struct clients *clients)
+{
+    u64 held_ns = clients->master_switch.held_ns;
+    return held_ns == 0 || clients->now_ns >= held_ns + SLOW_HOLD_NS ? HOLD_NOBODY
+           : clients->now_ns >= held_ns + HOLD_NS                    ? HOLD_SLOW_MOVERS
+                                                                     : HOLD_ALL;
+}
+
+bool master_switch_is_slow_mover(const struct connection *connection)
 {
     static const char slow[] = "node-redis";
-    return master_switch_holds_input(clients) ||
-           (clients->master_switch.slow_until_ns != 0 && connection->library_name != NULL &&
-            strncmp(connection->library_name, slow, strlen(slow)) == 0);
+    return connection->library_name != NULL &&
+           strncmp(connection->library_name, slow, strlen(slow)) == 0;
 }
 
 /* ---- its peers ---- */
@@ -84,7 +90,8 @@ static enum master_switch_state await_release(const struct clients *clients)
 
 static bool is_coordinated(const struct clients *clients)
 {
-    return clients->sentinel.in_use && !clients->options.redirect && !clients->stopping &&
+    return clients->sentinel.in_use && !clients->options.redirect &&
+           !service_is_stopped(&clients->service) &&
            clients->configuration.feature >= FEATURE_DUE_KEYS;
 }
 
@@ -120,5 +127,7 @@ bool master_switch_defers_queries(const struct clients *clients)
 int master_switch_timeout_ms(struct clients *clients)
 {
     const struct master_switch *state = &clients->master_switch;
-    return state->began_ns != 0 || state->slow_until_ns != 0 || state->has_deferred ? POLL_MS : -1;
+    return state->began_ns != 0 || state->has_deferred || clients->service.hold != HOLD_NOBODY
+               ? POLL_MS
+               : -1;
 }

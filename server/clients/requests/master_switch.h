@@ -35,14 +35,10 @@ enum master_switch_state master_switch_advance(struct clients *clients);
 void master_switch_end(struct clients *clients);
 /* Whether the reply to a query for the master must wait. */
 bool master_switch_defers_queries(const struct clients *clients);
-/* Whether the connection's new data commands must wait. */
-bool master_switch_holds(const struct clients *clients, const struct connection *connection);
+/* The hold that is due now, as a condition of service. */
+enum service_hold master_switch_hold(const struct clients *clients);
+bool master_switch_is_slow_mover(const struct connection *connection);
 /* Time until the next step is due without an event; -1: never. */
 int master_switch_timeout_ms(struct clients *clients);
-
-static inline bool master_switch_holds_input(const struct clients *clients)
-{
-    return clients->master_switch.holds_until_ns != 0;
-}
 
 #endif

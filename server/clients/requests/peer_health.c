@@ -60,7 +60,7 @@ void peer_health_work(struct clients *clients)
     if (status.raft_members < 2)
         return;
     status.raft_leader_id = atomic_load(&clients->sentinel.leader); /* an election ends at once */
-    if (!clients->stalled)
+    if (!service_is_stalled(&clients->service))
         status.head.parts &= ~(u32)STATUS_STALL;
     options->peers.judge(options->peers.judge_context, &status, &health);
     if (health.ready && !peer_health_is_bad(clients, options->self))

@@ -34,8 +34,8 @@ static void follow_peers(struct clients *clients)
     server_id connected[SERVERS_MAX];
     u32 count = 0;
     dispatch_take_members(clients);
-    bool has_receipts =
-        members->feature >= FEATURE_DUE_KEYS && hooks->publish != NULL && !clients->stopping;
+    bool has_receipts = members->feature >= FEATURE_DUE_KEYS && hooks->publish != NULL &&
+                        !service_is_stopped(&clients->service);
     for (u32 i = 0; has_receipts && i < members->count; i++) {
         server_id id = members->members[i].id;
         if (id != clients->options.self &&
@@ -81,7 +81,7 @@ static void confirm_publishers(struct clients *clients)
     for (size_t i = 0; i < list->size / sizeof(struct connection *); i++) {
         struct connection *connection = connections[i];
         bool waits = false;
-        if (!connection->replies.closed &&
+        if (!connection_is_closed(connection) &&
             replies_confirm_publishes(&connection->replies, is_confirmed,
                                       &clients->feeds.pubsub.receipts, &waits))
             push_schedule(&clients->feeds.push, connection);
@@ -99,8 +99,9 @@ static void take_receipts(struct clients *clients)
 {
     struct publishing *publishing = &clients->publishing;
     struct pubsub *pubsub = &clients->feeds.pubsub;
-    bool checks_peers = publishing->unconfirmed.size > 0 &&
-                        (clients->now_ns >= publishing->check_ns || clients->stopping);
+    bool checks_peers =
+        publishing->unconfirmed.size > 0 &&
+        (clients->now_ns >= publishing->check_ns || service_is_stopped(&clients->service));
     if (checks_peers) {
         publishing->check_ns = clients->now_ns + PEER_CHECK_MS * NS_PER_MS;
         follow_peers(clients);
@@ -121,7 +122,8 @@ static bool publish(struct clients *clients, const struct connection *connection
     struct pubsub *pubsub = &clients->feeds.pubsub;
     enum command_failure why = COMMAND_STOPPING;
     *outcome = (struct command_outcome){0};
-    if (replies_refuse_pipeline(&connection->replies, &why) || clients->stopping) {
+    if (replies_refuse_pipeline(&connection->replies, &why) ||
+        service_is_stopped(&clients->service)) {
         *outcome = slot_reply_of_failure(&clients->reply, why).outcome;
         return false;
     }
@@ -208,7 +210,7 @@ void publishing_resume(struct clients *clients)
         /* cppcheck-suppress pointerSize ; the buffer holds pointers */
         memcpy(&connection, list->data + at, sizeof(struct connection *));
         connection->delivery.is_throttled = false;
-        if (!connection->replies.closed && publishing_release(clients, connection))
+        if (!connection_is_closed(connection) && publishing_release(clients, connection))
             push_schedule(&clients->feeds.push, connection);
         connection_release(connection, 1);
     }
@@ -233,7 +235,7 @@ static u64 deaf_from_ns(const struct clients *clients)
 {
     if (clients->options.publish_path != PUBLISH_LOG || !clients->publishing.disk_is_full)
         return UINT64_MAX;
-    u64 stale_ns = stall_stale_from_ns(clients);
+    u64 stale_ns = clients->service.stale_from_ns;
     return stale_ns != clients->publishing.deaf_since_ns ? stale_ns : UINT64_MAX;
 }
 
@@ -283,7 +285,8 @@ void publishing_end_round(struct clients *clients)
         publishing->waiters_until_ns = clients->now_ns + WAITERS_LINGER_MS * NS_PER_MS;
     else if (clients->now_ns >= publishing->waiters_until_ns)
         publishing->waiters_until_ns = 0;
-    struct liveness *liveness = clients->stopping ? NULL : clients->options.liveness;
+    struct liveness *liveness =
+        service_is_stopped(&clients->service) ? NULL : clients->options.liveness;
     if (liveness != NULL && liveness->has_waiters != (publishing->waiters_until_ns != 0))
         liveness->has_waiters = publishing->waiters_until_ns != 0;
 }

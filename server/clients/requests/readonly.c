@@ -6,7 +6,7 @@
 /* Once clients_stop has returned the server may be gone, and its liveness with it. */
 static bool is_enabled(const struct clients *clients)
 {
-    return clients->tunables.reads_locally && !clients->stopping &&
+    return clients->tunables.reads_locally && !service_is_stopped(&clients->service) &&
            clients->options.liveness != NULL;
 }
 
@@ -34,7 +34,7 @@ bool readonly_choose_path(struct clients *clients, struct connection *connection
 
 int readonly_timeout_ms(struct clients *clients)
 {
-    if (!is_enabled(clients) || clients->stalled)
+    if (!is_enabled(clients) || service_is_stalled(&clients->service))
         return -1;
     u64 due_ns = u64_max(clients->renewed_ns, clients->options.liveness->confirmed_ns) + RENEWAL_NS;
     return poller_timeout_ms(due_ns, clients->now_ns);

@@ -14,8 +14,8 @@ static u64 limit_ns(const struct clients *clients)
 /* From when on only a recent check can vouch for the table; UINT64_MAX: never. */
 static u64 unconfirmed_from_ns(const struct clients *clients)
 {
-    u64 stale_ns = stall_stale_from_ns(clients); /* first: the server stores it last */
-    if (clients->stopping || clients->options.liveness == NULL)
+    u64 stale_ns = clients->service.stale_from_ns; /* first: the server stores it last */
+    if (service_is_stopped(&clients->service) || clients->options.liveness == NULL)
         return stale_ns;
     return clients->users.checked_ns < clients->options.liveness->recovered_ns ? 0 : stale_ns;
 }
@@ -28,9 +28,9 @@ bool revocation_doubts_users(const struct clients *clients)
 
 bool revocation_stops_pubsub(const struct clients *clients)
 {
-    u64 leaderless_ns = clients->shedding.leaderless_ns;
+    u64 leaderless_ns = clients->service.leaderless_ns;
     return clients->access.guarded && revocation_doubts_users(clients) &&
-           (leaderless_ns == 0 || clients->shedding.is_active ||
+           (leaderless_ns == 0 || clients->service.sheds ||
             clients->now_ns > leaderless_ns + clients->tunables.election_ns);
 }
 
@@ -65,8 +65,9 @@ static void flush_nothing(struct command_sink *sink)
 int revocation_timeout_ms(struct clients *clients)
 {
     u64 from_ns = unconfirmed_from_ns(clients);
-    if (from_ns == UINT64_MAX || !clients->access.guarded || clients->stalled ||
-        clients->options.logins.users == NULL || !clients->feeds.pubsub.has_subscribers)
+    if (from_ns == UINT64_MAX || !clients->access.guarded ||
+        service_is_stalled(&clients->service) || clients->options.logins.users == NULL ||
+        !clients->feeds.pubsub.has_subscribers)
         return -1;
     u64 due_ns = u64_max(from_ns - u64_min(from_ns, limit_ns(clients) / 2),
                          clients->users.asked_ns + limit_ns(clients) / CHECKS_PER_LIMIT);

@@ -6,7 +6,7 @@
 #include "server/clients/requests/submit.h"
 #include "server/kv/acl/kv_access.h"
 
-enum { CHECK_INTERVAL_MS = 100, CUT_OFF_ELECTION_TIMEOUTS = 3 };
+enum { CHECK_INTERVAL_MS = 100 };
 /* Longer than a drain with the default stop-grace. */
 enum { EVENT_DELAY_MS = 2000 };
 
@@ -27,8 +27,9 @@ bool sentinel_note_event(struct sentinel *sentinel, const struct mailraft_event 
 static server_id reachable_leader(const struct clients *clients)
 {
     const struct sentinel *sentinel = &clients->sentinel;
-    return clients->stalled || atomic_load(&sentinel->diverged) ? SERVER_NONE
-                                                                : atomic_load(&sentinel->leader);
+    return service_is_stalled(&clients->service) || atomic_load(&sentinel->diverged)
+               ? SERVER_NONE
+               : atomic_load(&sentinel->leader);
 }
 
 static void append_address(struct buffer *text, const char *address)
@@ -110,7 +111,7 @@ void sentinel_greet_peers(struct clients *clients)
 {
     static const struct kv_argument hello = {(const u8 *)SENTINEL_HELLO,
                                              sizeof(SENTINEL_HELLO) - 1};
-    if (!clients->stopping)
+    if (!service_is_stopped(&clients->service))
         pubsub_send_to_peers(&clients->feeds.pubsub, &hello,
                              &(const struct kv_argument){hello.data, 0}, false);
 }
@@ -190,38 +191,26 @@ bool sentinel_owns_topics(const struct connection *connection, const struct kv_a
     return true;
 }
 
-bool sentinel_is_cut_off(const struct clients *clients)
-{
-    if (clients->sentinel.down_since_ns == 0)
-        return false;
-    if (clients->stopping || clients->options.liveness == NULL)
-        return true;
-    struct server_status status;
-    status_take_stalled(clients->options.liveness, clients->now_ns, &status);
-    return clients->now_ns - clients->sentinel.down_since_ns >
-           CUT_OFF_ELECTION_TIMEOUTS * status.raft_election_timeout_ms * NS_PER_MS;
-}
-
-static bool checks_for_cut_off(const struct clients *clients)
-{
-    return clients->sentinel.in_use && clients->sentinel.down_since_ns != 0 && !clients->stopping;
-}
-
-bool sentinel_work(struct clients *clients)
+void sentinel_work(struct clients *clients)
 {
     struct sentinel *sentinel = &clients->sentinel;
-    if (sentinel->down_since_ns == 0 && sentinel->settles_ns == 0 &&
-        sentinel->master == reachable_leader(clients))
-        return false;
-    sentinel_refresh(clients);
-    if (!checks_for_cut_off(clients) || clients->now_ns < sentinel->next_check_ns)
-        return false;
-    sentinel->next_check_ns = clients->now_ns + CHECK_INTERVAL_MS * NS_PER_MS;
-    return sentinel_is_cut_off(clients);
+    if (sentinel->down_since_ns != 0 || sentinel->settles_ns != 0 ||
+        sentinel->master != reachable_leader(clients))
+        sentinel_refresh(clients);
+    if (!clients->master_switch.has_deferred || master_switch_defers_queries(clients))
+        return;
+    clients->master_switch.has_deferred = false;
+    for (struct connection *at = clients->connections; at != NULL; at = at->next) {
+        if (!at->input.asks_master)
+            continue;
+        dispatch_resume(clients, at);
+        push_schedule(&clients->feeds.push, at);
+    }
 }
 
 int sentinel_timeout_ms(const struct clients *clients)
 {
-    bool has_events = clients->sentinel.settles_ns != 0 && !clients->stopping;
-    return has_events || checks_for_cut_off(clients) ? CHECK_INTERVAL_MS : -1;
+    return clients->sentinel.settles_ns != 0 && !service_is_stopped(&clients->service)
+               ? CHECK_INTERVAL_MS
+               : -1;
 }

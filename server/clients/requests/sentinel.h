@@ -30,10 +30,8 @@ bool sentinel_defers_reply(struct clients *clients, const struct connection *con
  * local, any user may hear them, and they matter most without a leader. */
 bool sentinel_owns_topics(const struct connection *connection, const struct kv_argument *topics,
                           u32 count);
-/* Whether this server has been without a leader for longer than an election takes. */
-bool sentinel_is_cut_off(const struct clients *clients);
-/* Called in each round. Returns whether the data connections must be closed now. */
-bool sentinel_work(struct clients *clients);
+/* Called in each round. Also answers the queries that have waited for a switch. */
+void sentinel_work(struct clients *clients);
 /* Time until sentinel_work is due without an event; -1: never. */
 int sentinel_timeout_ms(const struct clients *clients);
 

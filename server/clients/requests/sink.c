@@ -206,13 +206,13 @@ static bool is_resent_late(const struct clients *clients, const struct command *
            clock_monotonic_ns() > command->arrived_ns + clients->tunables.leader_wait_ns;
 }
 
-/* A pop would take a job for nobody. For other writes, see port/thaw.h. */
+/* A pop would take a job for nobody. For other writes, see port/thaw.c. */
 static bool sink_is_abandoned(struct command_sink *sink, const struct command *command)
 {
     struct connection *connection = command->owner;
     return (command->is_pop || is_resent_late(clients_of(sink), command) ||
             (command->takes_turns && has_met_freeze(clients_of(sink), command))) &&
-           replies_has_lost_client(&connection->replies);
+           connection_has_left(connection);
 }
 
 const struct command_sink_ops clients_sink_ops = {.answer = sink_answer,

@@ -8,6 +8,7 @@
 #include "server/clients/access/acl_log.h"
 #include "server/clients/flow/flow.h"
 #include "server/clients/options.h"
+#include "server/clients/policy/service.h"
 #include "server/clients/push/feeds.h"
 #include "server/clients/statistics/command_times.h"
 #include "server/mail/mail.h"
@@ -86,20 +87,6 @@ struct publishing {
     u64 waiters_until_ns; /* liveness.has_waiters stays set until then */
 };
 
-/* drain.c */
-struct drain_state {
-    bool active;  /* the listeners are closed */
-    bool refuses; /* see struct drain_plan */
-    u64 asked_ns; /* when the port noticed the request; 0: it has not */
-    u64 grace_ends_ns;
-    u64 last_resort_ns;
-    u64 late_empty_ns; /* those two for a connection whose pipeline has had an effect */
-    u64 late_last_resort_ns;
-    u32 forced_cuts;  /* inside waiting input */
-    u32 late_senders; /* that were cut after a write, and then sent more */
-    struct lingering *lingering;
-};
-
 /* login.c, revocation.c and users.c */
 struct users_state {
     _Atomic bool is_protected; /* clients_protect */
@@ -141,7 +128,6 @@ struct sentinel {
     server_id master;           /* the last leader; SERVER_NONE: none since the start */
     char address[ADDRESS_SIZE]; /* its client address; it may have left the configuration */
     u64 down_since_ns;          /* 0: `master` is reachable through this server */
-    u64 next_check_ns;
 
     u64 settles_ns;              /* when the delayed events are due; 0: none are pending */
     char replaced[ADDRESS_SIZE]; /* the previous master, until +slave has named it */
@@ -150,38 +136,26 @@ struct sentinel {
 
 /* See master_switch.h. */
 struct master_switch {
-    u64 began_ns;       /* since when the switch is due but not announced; 0: it is not */
-    u64 busy_ns;        /* at the old master: when a client last awaited a reply */
-    u64 holds_until_ns; /* at the old master; 0: no input is held */
-    u64 slow_until_ns;  /* the same for clients that move slowly */
+    u64 began_ns; /* since when the switch is due but not announced; 0: it is not */
+    u64 busy_ns;  /* at the old master: when a client last awaited a reply */
+    u64 held_ns;  /* at the old master: when the switch was last pending; 0: never */
     server_id released_by;
     u64 released_ns;
     u64 first_ns;      /* when this server first knew a master; 0: it knows none */
     bool has_deferred; /* the reply to a query */
 };
 
-/* See thaw.h. The server thread reads the times. */
+/* See port/thaw.c. The server thread reads the times. */
 struct thaw {
     _Atomic u64 round_ns;  /* when the port's latest round began */
     _Atomic u64 thawed_ns; /* when the latest freeze ended; 0: there was none */
     u64 old_input_ns;      /* input that was read by then may have waited through that freeze */
 };
 
-/* See shedding.h. */
-struct shedding {
-    u64 failing_since_ns;     /* 0: the server can serve */
-    enum command_failure why; /* it cannot */
-    u64 leaderless_ns;        /* when it last had no leader; 0: never */
-    u64 next_link_check_ns;
-    server_id unreachable; /* the leader, if nothing can be sent to it */
-    bool is_cut_off;
-    bool is_active; /* it is cut off, and shed-clients is on */
-    u64 active_since_ns;
-    bool has_served;         /* at some time since the start */
-    u64 failed_ns;           /* when it last could not serve; 0: never */
-    bool has_patient_writes; /* new writes wait for their outcome */
-    u64 next_overdue_check_ns;
+/* conditions.c */
+struct leader_link {
     u64 next_check_ns;
+    server_id unreachable; /* the leader, if nothing can be sent to it */
 };
 
 struct call;
@@ -231,11 +205,10 @@ struct clients {
     struct acl_log acl_log;
 
     /* ---- for the port's thread, except where a type says otherwise ---- */
-    u64 now_ns;                         /* when this round began */
-    bool stalled;                       /* the server thread, at that time */
-    bool stall_is_long;                 /* it has been stalled for longer than leader-wait */
-    bool stopping;                      /* no more input is read */
-    bool has_killed;                    /* a connection `is_killed`, and is still open */
+    u64 now_ns; /* when this round began */
+    struct service service;
+    struct conditions conditions;
+    bool has_killed;                    /* a connection with END_KILLED is still open */
     struct configuration configuration; /* options.configuration points here */
     struct resp_limits limits;
     struct budget_settings budgets; /* in effect */
@@ -245,7 +218,6 @@ struct clients {
     u64 renewed_ns;      /* of the latest barrier of readonly.c */
     struct batch batch;
     struct flow flow;
-    struct drain_state drain;
     struct access access;
     struct users_state users;
     struct clients_counters counters;
@@ -256,33 +228,13 @@ struct clients {
     struct peer_health peer_health;
     struct master_switch master_switch;
     struct thaw thaw;
-    struct shedding shedding;
+    struct leader_link leader_link;
     struct fan_out fan_out;
 };
 
-/* Has the event loop close the connection as soon as the current command or message is done. */
-static inline void clients_kill(struct clients *clients, struct connection *connection)
-{
-    connection->is_killed = clients->has_killed = true;
-}
-
-/* From when on this server's state counts as stale, unless it hears from a leader; UINT64_MAX:
- * never. A stopping port must not touch the server's liveness. */
-static inline u64 stall_stale_from_ns(const struct clients *clients)
-{
-    const struct liveness *liveness = clients->options.liveness;
-    u64 stale_ns = clients->stopping || liveness == NULL ? 0 : atomic_load(&liveness->stale_ns);
-    return stale_ns != 0 ? stale_ns : UINT64_MAX;
-}
-
 static inline struct watch_clock port_watch_clock(const struct clients *clients)
 {
-    return (struct watch_clock){clients->now_ns, stall_stale_from_ns(clients)};
-}
-
-static inline bool drain_refuses(const struct clients *clients)
-{
-    return clients->drain.refuses;
+    return (struct watch_clock){clients->now_ns, clients->service.stale_from_ns};
 }
 
 #endif

@@ -8,6 +8,7 @@
 #include "server/clients/push/audience.h"
 #include "server/clients/requests/blocked.h"
 #include "server/clients/requests/budgets.h"
+#include "server/clients/requests/conditions.h"
 #include "server/kv/types/kv_group_arguments.h"
 
 enum {
@@ -171,13 +172,11 @@ void submit(struct clients *clients, struct connection *connection,
         in_block ? command_add(&clients->batch.block, class, submission->body, &clients->sink)
                  : command_create(class, submission->body, &clients->sink);
     command->record_room = class == COMMAND_WRITE;
-    if (class == COMMAND_WRITE && !submission->logged_read)
-        connection->input.has_effect = true;
     command->logged_read = submission->logged_read;
     command->is_probe = submission->is_probe;
     command->is_pop = submission->is_patient;
     command->is_patient =
-        submission->is_patient || (class == COMMAND_WRITE && clients->shedding.has_patient_writes &&
+        submission->is_patient || (class == COMMAND_WRITE && clients->service.has_patient_writes &&
                                    !continuation_is_internal(submission->then));
     command->takes_turns = connection->input.takes_turns;
     command->was_frozen = connection->input.heard_ns <= clients->thaw.old_input_ns;
@@ -340,15 +339,6 @@ bool dispatch_resume(struct clients *clients, struct connection *connection)
     return has_relayed;
 }
 
-void stall_look(struct clients *clients)
-{
-    /* Once clients_stop has returned the server may go, and its liveness with it. */
-    u64 since_ns = clients->stopping ? 0 : liveness_stalled_ns(clients->options.liveness);
-    clients->stalled = since_ns != 0;
-    clients->stall_is_long = clients->stalled && u64_max(clients->now_ns, since_ns) - since_ns >=
-                                                     clients->tunables.leader_wait_ns;
-}
-
 /* The status as it is known here, in slot of the server's answer. */
 static void answer_known_status(struct clients *clients, struct command *command)
 {
@@ -359,17 +349,16 @@ static void answer_known_status(struct clients *clients, struct command *command
 
 static bool holds_commands(const struct clients *clients)
 {
-    return clients->stalled && !clients->stall_is_long && !clients->stopping &&
-           !drain_refuses(clients);
+    return service_is_stalled(&clients->service) && !clients->service.refusal.failed;
 }
 
 /* The server took none of these. */
 static void settle_unposted(struct clients *clients, struct command_list *list)
 {
     struct command_list *held = &clients->batch.held;
-    enum command_failure why = clients->stopping  ? COMMAND_STOPPING
-                               : clients->stalled ? COMMAND_STALLED
-                                                  : COMMAND_BUSY;
+    enum command_failure why = service_is_stopped(&clients->service)   ? COMMAND_STOPPING
+                               : service_is_stalled(&clients->service) ? COMMAND_STALLED
+                                                                       : COMMAND_BUSY;
     for (struct command *command; (command = command_list_take(list)) != NULL;) {
         if (why == COMMAND_STALLED && command->class == COMMAND_STATUS)
             answer_known_status(clients, command);
@@ -385,14 +374,14 @@ static void post(struct clients *clients, struct command_list *commands)
 {
     if (commands->count == 0)
         return;
-    if (!clients->stopping && !clients->stalled) {
+    if (!service_is_stopped(&clients->service) && !service_is_stalled(&clients->service)) {
         struct mail *mail = mail_create(MAIL_COMMANDS);
         command_list_move(&mail->as.commands, commands);
         if (mail_try_post(clients->slot, mail))
             return;
         command_list_move(commands, &mail->as.commands);
         mail_destroy(mail);
-        stall_look(clients);
+        conditions_refresh(clients);
     }
     settle_unposted(clients, commands);
 }

@@ -69,10 +69,10 @@ void submit_deferred(struct clients *clients, struct connection *connection);
 static inline bool dispatch_refuses(const struct clients *clients,
                                     const struct connection *connection, enum command_failure *why)
 {
-    if (!drain_refuses(clients) && !clients->stall_is_long)
+    if (!clients->service.refusal.failed)
         return replies_refuse_pipeline(&connection->replies, why);
     if (why != NULL)
-        *why = drain_refuses(clients) ? COMMAND_STOPPING : COMMAND_STALLED;
+        *why = clients->service.refusal.why;
     return true;
 }
 
@@ -88,9 +88,6 @@ void dispatch_post(struct clients *clients);
 /* Runs the connection's continuations whose commands have completed.
  * Returns whether the last one relayed a reply of the server. */
 bool dispatch_resume(struct clients *clients, struct connection *connection);
-
-/* Notes whether the server thread has stalled. */
-void stall_look(struct clients *clients);
 
 /* sink.c: where the server thread delivers replies. */
 extern const struct command_sink_ops clients_sink_ops;

@@ -37,6 +37,12 @@ static inline bool suspension_follows(const struct connection *connection,
     return connection->suspension != NULL && connection->suspension->step == step;
 }
 
+static inline bool suspension_checks_users(const struct connection *connection)
+{
+    return suspension_follows(connection, STEP_USERS_VERSION) ||
+           suspension_follows(connection, STEP_USERS_BARRIER);
+}
+
 /* For handlers that are taken with TAKE_ALONE. These return whether the handler may continue. If
  * not, the step is in flight, or its error is the call's reply. */
 

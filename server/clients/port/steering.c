@@ -1,0 +1,179 @@
+/* steering.c - collects a connection's facts for policy/verdict.h, and carries out the verdicts
+ * that need no command. */
+#include "common/clock.h"
+#include "common/tls.h"
+#include "server/clients/port/port.h"
+#include "server/clients/requests/blocked.h"
+#include "server/clients/requests/conditions.h"
+#include "server/clients/requests/master_switch.h"
+#include "server/clients/requests/suspension.h"
+
+static constexpr u64 OUTCOME_PATIENCE_NS = 60 * NS_PER_S;
+static constexpr u64 SHED_INTERVAL_NS = 100 * NS_PER_MS;
+
+/* ---- facts ---- */
+
+static bool has_unread_bytes(const struct connection *connection)
+{
+    return (connection->replies.tls != NULL && tls_has_input(connection->replies.tls)) ||
+           sockets_has_input(connection->replies.fd);
+}
+
+static enum input_backlog backlog_of(const struct connection *connection)
+{
+    if (connection->replies.wait != WAIT_NOTHING)
+        return BACKLOG_COMMANDS;
+    return connection_unparsed(connection) > 0 || connection->input.parser != NULL ? BACKLOG_BYTES
+                                                                                   : BACKLOG_NONE;
+}
+
+/* Publishers, subscribers and broadcast trackers may never have confirmed their login. */
+static bool uses_cluster(const struct connection *connection)
+{
+    return connection->login.is_confirmed || connection->login.is_unavailable ||
+           connection->delivery.has_published || connection_listens(connection) ||
+           connection->tracked != NULL;
+}
+
+/* An operator who has set longer timeouts wants clients to wait longer. */
+static u64 outcome_patience_ns(const struct clients *clients)
+{
+    const struct liveness *liveness = clients->options.liveness;
+    u64 timeout_ns = liveness != NULL ? liveness->patience_ns : 0;
+    return u64_max(OUTCOME_PATIENCE_NS, clients->tunables.leader_wait_ns + timeout_ns);
+}
+
+static struct connection_facts facts_of(const struct clients *clients,
+                                        struct connection *connection, enum occasion occasion)
+{
+    const struct departure *departure = &connection->departure;
+    const struct service *service = &clients->service;
+    u64 now_ns = clients->now_ns;
+    u64 heard_ns = connection->input.heard_ns;
+    struct connection_facts facts = {
+        .phase = connection->replies.phase,
+        .effect = connection->replies.effect,
+        .backlog = backlog_of(connection),
+        .in_transaction = connection_is_in_transaction(connection),
+        .is_streaming = connection_is_streaming(connection),
+        .uses_cluster =
+            occasion == AT_SWEEP ? uses_cluster(connection) : connection->input.uses_data,
+        .is_new = service->sheds && connection->created_ns >= service->sheds_since_ns,
+        .is_slow_mover = master_switch_is_slow_mover(connection),
+        .is_paused = now_ns >= heard_ns + PIPELINE_PAUSE_NS,
+        .is_idle = departure->quiet_ns != 0 &&
+                   now_ns >= u64_max(departure->quiet_ns, heard_ns) + IDLE_MIN_NS,
+        .has_held_reply = departure->held_at != 0};
+    u64 waited_ns = 0;
+    if (occasion == AT_SWEEP && (service->sheds || clients->port->swept_ns == now_ns) &&
+        replies_await_outcome(&connection->replies, now_ns, &waited_ns))
+        facts.pending = PENDING_OUTCOME;
+    facts.is_overdue = waited_ns != 0 && waited_ns >= outcome_patience_ns(clients);
+    if (suspension_checks_users(connection))
+        facts.pending = PENDING_LOGIN;
+    if (connection->blocked != NULL)
+        facts.pending = blocked_is_attempting(connection) ? PENDING_STEP : PENDING_DATA;
+    return facts;
+}
+
+/* Most verdicts of a sweep are to wait, and need no look at the socket. */
+struct port_verdict steering_verdict(const struct clients *clients, struct connection *connection,
+                                     enum occasion occasion)
+{
+    struct connection_facts facts = facts_of(clients, connection, occasion);
+    struct port_verdict verdict = verdict_decide(&clients->service, &facts, occasion);
+    if (occasion != AT_SWEEP || verdict.action == ACTION_RUN || facts.backlog != BACKLOG_NONE ||
+        !has_unread_bytes(connection))
+        return verdict;
+    facts.backlog = BACKLOG_BYTES;
+    return verdict_decide(&clients->service, &facts, occasion);
+}
+
+/* ---- replies ---- */
+
+void steering_release_refusals(struct clients *clients, struct connection *connection)
+{
+    while (replies_refusal_is_due(&connection->replies)) {
+        struct port_verdict verdict = steering_verdict(clients, connection, AT_REFUSAL);
+        connection_end(connection, verdict.why);
+        if (verdict.action != ACTION_CLOSE)
+            replies_release_refusal(&connection->replies);
+    }
+}
+
+void steering_note_reply(struct clients *clients, struct connection *connection)
+{
+    if (!clients->account.port_sends)
+        return;
+    const struct replies_measures measures = replies_measure(&connection->replies);
+    bool has_input = backlog_of(connection) != BACKLOG_NONE ||
+                     connection_is_in_transaction(connection) || has_unread_bytes(connection);
+    connection->departure.quiet_ns = 0;
+    if (clients->service.period != PERIOD_IDLE && measures.slots == 0 &&
+        measures.output_bytes > 0 && (!has_input || connection->blocked != NULL) &&
+        sockets_cork(connection->replies.fd, true))
+        connection->departure.held_at = connection->input.received;
+}
+
+static void follow_replies(struct connection *connection)
+{
+    struct departure *departure = &connection->departure;
+    if (connection->replies.phase != PHASE_LINGERING && departure->held_at != 0 &&
+        departure->held_at != connection->input.received) {
+        departure->held_at = 0; /* that was not the last reply */
+        (void)sockets_cork(connection->replies.fd, false);
+    }
+    if (!connection_is_quiet(connection) ||
+        (connection->replies.tls != NULL && tls_unsent(connection->replies.tls) > 0))
+        departure->quiet_ns = 0;
+    else if (departure->quiet_ns == 0)
+        departure->quiet_ns = clock_monotonic_ns();
+}
+
+/* ---- sweeps ---- */
+
+static void steer(struct clients *clients, struct connection *connection)
+{
+    if (clients->account.port_sends)
+        follow_replies(connection);
+    struct port_verdict verdict = steering_verdict(clients, connection, AT_SWEEP);
+    if (verdict.action == ACTION_RUN ||
+        (verdict.why != END_NONE && drain_spares(clients, connection)))
+        return;
+    /* A client that has left during a hold has sent its commands to the new master. */
+    if (verdict.action == ACTION_DROP && connection_is_holding(connection) &&
+        connection->input.takes_turns && connection_has_left(connection))
+        verdict.why = END_CLIENT_LEFT;
+    if (verdict.action == ACTION_DROP)
+        connection_hold_input(connection, false);
+    if (verdict.action == ACTION_REFUSE && verdict.why == END_UNBLOCKED)
+        blocked_fail_stopping(clients, connection);
+    else if (verdict.action == ACTION_REFUSE)
+        blocked_fail_stale(clients, connection);
+    connection_end(connection, verdict.why);
+    if (connection->replies.phase == PHASE_LINGERING)
+        drain_note_cut(clients, connection);
+    else
+        push_schedule(&clients->feeds.push, connection);
+}
+
+void steering_work(struct clients *clients)
+{
+    struct port *port = clients->port;
+    const struct service *service = &clients->service;
+    enum service_hold hold = master_switch_hold(clients);
+    bool is_due = hold != service->hold || service->period != PERIOD_NONE;
+    clients->conditions.hold = hold;
+    if (hold != service->hold)
+        conditions_refresh(clients);
+    bool may_await = clients->feeds.waiters.count > 0 || port->balancer.patient_ns != 0;
+    if ((service->sheds || may_await) &&
+        clients->now_ns >= port->swept_ns + (service->sheds ? SHED_INTERVAL_NS : NS_PER_S)) {
+        port->swept_ns = clients->now_ns;
+        is_due = true;
+    }
+    if (!is_due || service_is_stopped(service))
+        return;
+    for (struct connection *at = clients->connections; at != NULL; at = at->next)
+        steer(clients, at);
+}
