@@ -51,6 +51,40 @@ enum error_code text_file_check(const char *name, const char *text, size_t size,
     return ERROR_NONE;
 }
 
+/* What the file is, if its first line shows that a tool has replaced the content. Otherwise NULL. */
+static const char *foreign_content(const char text[FIRST_LINE_SIZE])
+{
+    static const char encrypted[] = "is encrypted. Decrypt it";
+    static const char conflict[] = "has a merge conflict. Resolve that";
+    static const struct {
+        const char *start;
+        const char *meaning;
+    } headers[] = {
+        {"$ANSIBLE_VAULT;", encrypted},
+        {"!vault |", encrypted},
+        {"age-encryption.org/", encrypted},
+        {"Salted__", encrypted},   /* openssl enc */
+        {"U2FsdGVkX1", encrypted}, /* the same in Base64 */
+        {"-----BEGIN ", "begins with a PEM or PGP header. Decrypt it, or name another file"},
+        {"version https://git-lfs.", "is a pointer of Git LFS. Fetch its content"},
+        {"<<<<<<< ", conflict},
+        {"||||||| ", conflict},
+        {">>>>>>> ", conflict}};
+    static const char git_crypt[] = "\0GITCRYPT";
+    const char *start = text + text_file_bom_size(text, strlen(text));
+    start += strspn(start, " \t");
+    size_t size = strcspn(start, "\r\n");
+    for (size_t i = 0; i < ARRAY_LENGTH(headers); i++) {
+        if (strncmp(start, headers[i].start, strlen(headers[i].start)) == 0)
+            return headers[i].meaning;
+    }
+    if (size == 7 && (strspn(start, "<") == size || strspn(start, "=") == size))
+        return conflict;
+    /* SOPS writes JSON, or one encrypted value on each line. */
+    bool is_sops = (size == 1 && start[0] == '{') || strstr(start, "ENC[AES256_GCM,") != NULL;
+    return is_sops || memcmp(text, git_crypt, sizeof(git_crypt)) == 0 ? encrypted : NULL;
+}
+
 enum error_code text_file_first_line(const char *path, char *line, size_t line_size,
                                      struct error *error)
 {
@@ -64,6 +98,9 @@ enum error_code text_file_first_line(const char *path, char *line, size_t line_s
         return error_set_errno(error, ERROR_IO, failure, "read %s", path);
     if (is_utf16(text, strlen(text)))
         return error_set(error, ERROR_USAGE, "%s: the file is UTF-16; expected UTF-8", path);
+    const char *meaning = foreign_content(text);
+    if (meaning != NULL)
+        return error_set(error, ERROR_CONFIG, "%s:1: the file %s", path, meaning);
     const char *start = text + text_file_bom_size(text, strlen(text));
     size_t size = strcspn(start, "\r\n");
     if (size >= line_size)

@@ -22,7 +22,8 @@ WARN_UNUSED enum error_code text_file_check(const char *name, const char *text, 
 size_t text_file_trimmed_size(const char *line);
 
 /* Reads the first line of a file that holds a secret, without byte order mark and line ending.
- * Errors: ERROR_MISSING, ERROR_IO, ERROR_USAGE (too long, or not UTF-8). Blocks. */
+ * Errors: ERROR_MISSING, ERROR_IO, ERROR_USAGE (too long, or not UTF-8), ERROR_CONFIG (the line is
+ * a merge marker or an encrypted file's header, which anyone could guess). Blocks. */
 WARN_UNUSED enum error_code text_file_first_line(const char *path, char *line, size_t line_size,
                                                  struct error *error);
 

@@ -1,6 +1,7 @@
 /* directory.c - see directory.h. */
 #include "tools/raftctl/deploy/directory.h"
 
+#include <ctype.h>
 #include <glob.h>
 #include <limits.h>
 #include <stdio.h>
@@ -32,11 +33,37 @@ void deployment_destroy(struct deployment *deployment)
     memory_free(deployment);
 }
 
-static enum error_code read_line(const char *path, char *line, size_t size, struct error *error)
+static enum error_code read_id(struct deployment *to, struct error *error)
 {
-    if (text_file_first_line(path, line, size, error) != ERROR_NONE)
-        return error->code;
-    return line[0] != '\0' ? ERROR_NONE : error_set(error, ERROR_CONFIG, "%s is empty", path);
+    if (text_file_first_line("state/id", to->id, sizeof(to->id), error) != ERROR_NONE)
+        return error_add(error, "not a directory of raftctl deploy create");
+    if (to->id[0] == '\0' || to->id[strspn(to->id, "0123456789abcdef")] != '\0') /* for shells */
+        return error_set(error, ERROR_CONFIG,
+                         "state/id is corrupt: copy /etc/mailraft/deployment-id from a server");
+    return ERROR_NONE;
+}
+
+/* With a second line, it is unknown which one is the secret and which a comment. */
+static enum error_code read_secret(const char *path, char secret[CONFIG_LINE_SIZE],
+                                   struct error *error)
+{
+    struct buffer text = {0};
+    enum error_code code = text_file_first_line(path, secret, CONFIG_LINE_SIZE, error);
+    if (code == ERROR_NONE)
+        code = config_read(path, &text, error);
+    bool is_first = true;
+    for (size_t i = 0; i < text.size && code == ERROR_NONE; i++) {
+        is_first &= text.data[i] != '\r' && text.data[i] != '\n';
+        if (!is_first && !isspace(text.data[i]))
+            code = error_set(error, ERROR_CONFIG,
+                             "%s has more than one line. Keep only the secret in it, without "
+                             "comments, and decrypt the file if it is encrypted",
+                             path);
+    }
+    buffer_deinit(&text);
+    if (code == ERROR_NONE && text_file_trimmed_size(secret) == 0)
+        code = error_set(error, ERROR_CONFIG, "%s is empty", path);
+    return code;
 }
 
 static enum error_code list_nodes(struct deployment *deployment, struct error *error)
@@ -73,16 +100,11 @@ static enum error_code load_config(struct deployment *to, struct error *error)
 
 enum error_code directory_load(struct deployment *to, struct error *error)
 {
-    if (read_line("state/id", to->id, sizeof(to->id), error) != ERROR_NONE)
-        return error_add(error, "not a directory of raftctl deploy create");
-    if (to->id[strspn(to->id, "0123456789abcdef")] != '\0') /* the hosts' shells read it */
-        return error_set(error, ERROR_CONFIG,
-                         "state/id is corrupt: copy /etc/mailraft/deployment-id from a server");
-    if (sharing_check_index(error) != ERROR_NONE || sharing_check_secrets(error) != ERROR_NONE ||
+    if (read_id(to, error) != ERROR_NONE || sharing_check_index(error) != ERROR_NONE || sharing_check_secrets(error) != ERROR_NONE ||
         load_config(to, error) != ERROR_NONE ||
         config_read("ca.crt", &to->ca.certificates, error) != ERROR_NONE ||
-        read_line("password", to->password, sizeof(to->password), error) != ERROR_NONE ||
-        read_line("token", to->token, sizeof(to->token), error) != ERROR_NONE ||
+        read_secret("password", to->password, error) != ERROR_NONE ||
+        read_secret("token", to->token, error) != ERROR_NONE ||
         roles_load(&to->roles, error) != ERROR_NONE)
         return error->code;
     if (strstr(overrides_text(&to->ca.certificates), "PRIVATE KEY") != NULL)

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "common/clock.h"
-#include "common/text_file.h"
 #include "server/settings/overrides.h"
 #include "tools/lib/explain/judge.h"
 #include "tools/raftctl/deploy/fleet.h"
@@ -75,7 +74,6 @@ static bool tries_password(struct live *live, const char *text)
 static enum error_code log_in(struct fleet *fleet, struct error *error)
 {
     struct live *live = &fleet->live;
-    char password[CONFIG_LINE_SIZE];
     struct error ignored;
     live_use_password(live, fleet->deployment->password);
     live_refresh(live);
@@ -86,9 +84,12 @@ static enum error_code log_in(struct fleet *fleet, struct error *error)
         if (file != NULL && tries_password(live, text_of(&file->found)))
             return ERROR_NONE;
     }
-    if (text_file_first_line(PREVIOUS_PASSWORD, password, sizeof(password), &ignored) ==
-            ERROR_NONE &&
-        tries_password(live, password))
+    /* It may be a header that text_file_first_line refuses, and that this run replaces. */
+    struct buffer previous = {0};
+    bool works = config_read(PREVIOUS_PASSWORD, &previous, &ignored) == ERROR_NONE &&
+                 tries_password(live, overrides_text(&previous));
+    buffer_deinit(&previous);
+    if (works)
         return ERROR_NONE;
     return error_set(error, ERROR_CONFIG,
                      "the cluster accepts neither this directory's password nor that of its hosts. "
