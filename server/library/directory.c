@@ -103,6 +103,14 @@ static struct configuration new_configuration(const struct configuration *member
                                    rng_entropy() | 1);
 }
 
+/* A recovery keeps a held level, so that the previous release can still run the cluster. */
+static u32 recovered_level(const struct making *making, u32 level_of_state)
+{
+    if (!making->settings->values.server.holds_feature_level)
+        return FEATURE_NEWEST;
+    return (u32)u64_max(level_of_state, FEATURE_OLDEST_PEER);
+}
+
 /* What is still to be done for a cluster that was founded just now. */
 static const char *about_others(const struct configuration *configuration)
 {
@@ -242,6 +250,7 @@ static void path_split(const char *path, char directory[PATH_BYTES], const char 
 struct tried_backup {
     struct machine *machine;
     u64 time_ns; /* of its last entry */
+    u32 level;
     struct snapshot_info info;
 };
 
@@ -249,6 +258,7 @@ static bool try_head(void *context, const struct snapshot_head *head)
 {
     struct tried_backup *backup = context;
     backup->time_ns = head->time_ns;
+    backup->level = head->configuration.feature;
     return true;
 }
 
@@ -332,6 +342,7 @@ static enum error_code restore_tried(struct making *making, struct vfs *from, co
     struct storage_options options = {.segment_bytes = values->server.segment_bytes,
                                       .restore_age_ns = age_ms * NS_PER_MS,
                                       .source_name = source_entry(making, source)};
+    configuration.feature = recovered_level(making, backup->level);
     configuration.index = recovery_index(making, info.last.index);
     if (making->has_users &&
         restored_users_choose(backup->machine, values, making->users, configuration.index,
@@ -564,6 +575,7 @@ static struct configuration configuration_of_one(const struct making *making,
         configuration_add(&alone, self->id, self->peer_address, self->client_address, &error);
     ASSERT(code == ERROR_NONE); /* it stands in cluster.conf */
     struct configuration configuration = new_configuration(&alone, identity);
+    configuration.feature = recovered_level(making, old->feature);
     configuration.highest_id = alone.highest_id;
     configuration.unused_count = 0;
     return configuration;

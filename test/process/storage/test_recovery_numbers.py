@@ -6,6 +6,7 @@ import pytest
 import redis
 
 from cluster import RAFTCTL, Case, run, wait_until
+from fixtures import LEVEL_DUE_KEYS, fixture_file, newest_level
 
 pytestmark = pytest.mark.extended
 
@@ -56,6 +57,22 @@ class RecoveryNumbers(Case):
         self.server.start()
         self.servers.wait_for_leader()
         self.check_recovery("--force-new-cluster", stale, "--yes")
+
+    def test_a_held_feature_level_is_kept(self):
+        old = os.path.join(self.directory, "old")
+        os.mkdir(old)
+        self.assertEqual(run("tar", "--no-same-owner", "-xf", fixture_file(LEVEL_DUE_KEYS, False), cwd=old)[0], 0)
+        for how in (("--restore", old + "/backup.snap", "--keep-users", "config"),
+                    ("--force-new-cluster", old + "/1", "--yes")):
+            for hold, level in ("yes", LEVEL_DUE_KEYS), ("no", newest_level()):
+                self.server.kill()
+                shutil.rmtree(self.server.data)
+                code, text = run(*self.server.words(*how, "--hold-feature-level", hold))
+                self.assertEqual(code, 0, text)
+                start = len(self.server.log())
+                self.server.start("--hold-feature-level", "yes")
+                wait_until("the level is logged", lambda: "feature level is" in self.server.log()[start:])
+                self.assertIn(f'feature level is {level}"', self.server.log()[start:])
 
     def test_force_new_cluster_creates_nothing_inside_its_source(self):
         self.server.kill()
