@@ -203,11 +203,7 @@ $(call object,$(shell grep -rl --include='*.c' '^.embed ' tools)): export CCACHE
 
 # What raftctl web and raftsim live show; where libmicrohttpd is missing they say so.
 $(B)/raftctl $(B)/raftsim: $(B)/tools/page/$(if $(MICROHTTPD),site,site_absent).o
-$(B)/tools/raftctl/embedded.o: $(addprefix tools/raftctl/,web/live.html deploy/install deploy/agent deploy/prometheus.yml) \
-		$(addprefix tools/package/prometheus/,mailraft.rules.yml mailraft-backup.rules.yml)
-	@mkdir -p $(@D)
-	$(Q)ld -r -b binary -z noexecstack $^ -o $@
-$(B)/raftctl: $(call object,$(wildcard tools/raftctl/*/*.c)) $(B)/tools/raftctl/embedded.o
+$(B)/raftctl: $(call object,$(wildcard tools/raftctl/*/*.c))
 LIBS_raftctl := $(WEB_LIBS) -ljansson
 LIBS_raftsim := $(WEB_LIBS) -ljansson
 include tools/raftsim/live/live.mk

@@ -23,7 +23,7 @@ binaries-test: binaries ## test it in fresh Debian 12 and 13 roots, and on glibc
 DEPLOY_PLANNERS := $(addprefix tools/raftctl/deploy/,$(addsuffix .c,hosts journal losses needs package_releases plan \
 	refusals restoration restoration_plan rollout run setting_lines step survey user_lines))
 $(B)/test/unit/check_deploy_model: $(call object,$(DEPLOY_PLANNERS) $(wildcard test/unit/deploy/model*.c))
-$(B)/deploy_verbs: $(call object,$(addprefix test/unit/deploy/,deploy_verbs.c model_host.c)) $(B)/tools/raftctl/embedded.o \
+$(B)/deploy_verbs: $(call object,$(addprefix test/unit/deploy/,deploy_verbs.c model_host.c)) \
 		$(B)/libraftctl.a $(addprefix $(B)/lib,$(addsuffix .a,explain history rooms world))
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $(filter %.o,$^) $(call GROUP,$(filter %.a,$^)) $(LIBS) $(LIBS_raftctl) -o $@

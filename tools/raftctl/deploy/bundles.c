@@ -9,7 +9,6 @@
 #include "server/settings/endpoints.h"
 #include "server/settings/overrides.h"
 #include "tools/raftctl/deploy/haproxy.h"
-#include "tools/raftctl/deploy/local.h"
 
 #define ETC             "etc/mailraft/"
 #define SERVER_PEM      ETC "tls/server.pem"
@@ -17,10 +16,18 @@
 #define HAPROXY_DROP_IN "etc/systemd/system/haproxy.service.d/mailraft.conf"
 #define ADOPTED_NAMES   "adopted-names"
 
-EMBEDDED(installer, "raftctl_deploy_install");
-EMBEDDED(scrape_config, "raftctl_deploy_prometheus_yml");
-EMBEDDED(server_rules, "package_prometheus_mailraft_rules_yml");
-EMBEDDED(backup_rules, "package_prometheus_mailraft_backup_rules_yml");
+static const u8 installer[] = {
+#embed "install"
+};
+static const u8 scrape_config[] = {
+#embed "prometheus.yml"
+};
+static const u8 server_rules[] = {
+#embed "../../package/prometheus/mailraft.rules.yml"
+};
+static const u8 backup_rules[] = {
+#embed "../../package/prometheus/mailraft-backup.rules.yml"
+};
 
 static const char *http_port(const struct deployment *deployment)
 {
@@ -35,7 +42,7 @@ static struct buffer *add_installer(const struct deployment *deployment, const c
 {
     u8 digest[SHA256_DIGEST_LENGTH] = {0};
     (void)SHA256(deployment->config.data, deployment->config.size, digest);
-    APPEND_EMBEDDED(files_add(files, bundle, "install"), installer);
+    buffer_append(files_add(files, bundle, "install"), installer, sizeof(installer));
     struct buffer *text = files_add(files, bundle, "parameters");
     buffer_append_format(text, "bundle=%s\ndeployment=%s\nchecksum=", bundle, deployment->id);
     for (size_t i = 0; i < sizeof(digest); i++)
@@ -193,9 +200,12 @@ static void add_prometheus(const struct deployment *deployment, const struct ser
                            struct files *files)
 {
     const char *bundle = "prometheus";
-    APPEND_EMBEDDED(files_add(files, bundle, PROMETHEUS "prometheus.yml"), scrape_config);
-    APPEND_EMBEDDED(files_add(files, bundle, PROMETHEUS "mailraft.rules.yml"), server_rules);
-    APPEND_EMBEDDED(files_add(files, bundle, PROMETHEUS "mailraft-backup.rules.yml"), backup_rules);
+    buffer_append(files_add(files, bundle, PROMETHEUS "prometheus.yml"), scrape_config,
+                  sizeof(scrape_config));
+    buffer_append(files_add(files, bundle, PROMETHEUS "mailraft.rules.yml"), server_rules,
+                  sizeof(server_rules));
+    buffer_append(files_add(files, bundle, PROMETHEUS "mailraft-backup.rules.yml"), backup_rules,
+                  sizeof(backup_rules));
     buffer_append_format(files_add(files, bundle, PROMETHEUS "token"), "%s\n", deployment->token);
     buffer_append_format(files_add(files, bundle, PROMETHEUS "archiver.yml"),
                          "- targets: [\"%s:9100\"]\n", deployment->roles.archiver.bracketed);

@@ -7,13 +7,6 @@
 #include "common/bytes.h"
 #include "common/error.h"
 
-/* Files that the Makefile links in. `symbol` is the path below tools/, with underscores. */
-#define EMBEDDED(name, symbol)                                                  \
-    extern const char name##_start[] __asm__("_binary_tools_" symbol "_start"); \
-    extern const char name##_end[] __asm__("_binary_tools_" symbol "_end")
-#define APPEND_EMBEDDED(to, name) \
-    buffer_append(to, name##_start, (uintptr_t)name##_end - (uintptr_t)name##_start)
-
 enum { SSH_FAILED = 255 };
 
 /* Starts a program with these standard streams. `words` ends with NULL, and the program "raftctl"

@@ -21,7 +21,9 @@
 
 enum { READ_SIZE = 65536, LOGIN_TEXT_MAX = 1 << 20, SSH_WORDS_MAX = SSH_OPTIONS_SIZE / 2 + 8 };
 
-EMBEDDED(agent, "raftctl_deploy_agent");
+static const u8 agent[] = {
+#embed "agent"
+};
 
 struct ssh_session {
     struct ssh_session *next;
@@ -243,7 +245,7 @@ static bool start_agent(struct ssh_session *session)
     struct buffer script = {0};
     struct buffer command = {0};
     int status = 0;
-    APPEND_EMBEDDED(&script, agent);
+    buffer_append(&script, agent, sizeof(agent));
     buffer_append_format(&command,
                          "exec $([ \"$(id -u)\" = 0 ] || echo sudo -n) bash --norc -c "
                          "'echo " GREETING "; eval \"$(head -c %zu)\"' ./agent\n",

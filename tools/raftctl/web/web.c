@@ -15,9 +15,9 @@ static struct {
     bool allows_faults;
 } options = {.port = 8080};
 
-/* The linker makes these of live.html. */
-extern const char _binary_tools_raftctl_web_live_html_start[];
-extern const char _binary_tools_raftctl_web_live_html_end[];
+static const u8 page[] = {
+#embed "live.html"
+};
 
 static void order_fault(struct raftctl *raftctl, const char *order, struct site_answer *answer)
 {
@@ -47,8 +47,8 @@ static void respond(void *context, const char *path, const char *order, struct s
 static enum error_code web_run(struct raftctl *raftctl, struct error *error)
 {
     const struct site site = {.port = (u16)options.port,
-                              .page = _binary_tools_raftctl_web_live_html_start,
-                              .page_end = _binary_tools_raftctl_web_live_html_end,
+                              .page = (const char *)page,
+                              .page_end = (const char *)page + sizeof(page),
                               .takes_orders = options.allows_faults,
                               .order_size_max = FAULT_TEXT_SIZE - 1,
                               .refusal = "Fault injection requires raftctl web --allow-faults and "
