@@ -54,7 +54,7 @@ PACKAGES = (*RELEASE, Preparation("deb", f"""
     [ "$built" != "$(cat build/package/built-from 2>/dev/null)" ] || exit 0
     rm -rf build/package; {MAKE_PACKAGES} deb; echo "$built" >build/package/built-from"""))
 HOSTS = (*PACKAGES, Preparation("hosts", f"{MAKE} build/package/hosts build/release/deploy_verbs"))
-OLD_PACKAGES = Preparation("old-packages", "make -s build/package/previous build/package/0.5.0")
+OLD_PACKAGES = Preparation("old-packages", "make -s build/package/previous")
 
 
 def ci_step(name: str, load: Load, needs: tuple[Preparation, ...], *commands: str) -> Step:

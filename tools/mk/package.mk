@@ -31,12 +31,10 @@ $(B)/libraftctl.a: $(call object,$(filter-out %/main.c,$(wildcard tools/raftctl/
 
 .PHONY: package-test trial reproducible
 # The packages from which the tests upgrade.
-OLD_PACKAGE_previous = $(LATEST) $(LATEST_VERSION)
-OLD_PACKAGE_0.5.0    = 4f9ea514 0.5.0
-build/package/previous build/package/0.5.0: build/package/%:
+build/package/previous:
 	rm -rf $@.new && mkdir -p $@.new/source
-	git archive $(firstword $(OLD_PACKAGE_$*)) | tar -x -C $@.new/source
-	env -u CFLAGS -u MAKEFLAGS DEB_BUILD_OPTIONS=noopt $@.new/source/tools/package/dist $(CURDIR)/$@.new $(lastword $(OLD_PACKAGE_$*)) deb
+	git archive $(LATEST) | tar -x -C $@.new/source
+	env -u CFLAGS -u MAKEFLAGS DEB_BUILD_OPTIONS=noopt $@.new/source/tools/package/dist $(CURDIR)/$@.new $(LATEST_VERSION) deb
 	rm -r $@.new/source && mv $@.new $@
 # Only the containers install these, so that this machine gets no SSH server.
 build/package/hosts:
@@ -44,7 +42,7 @@ build/package/hosts:
 	cd $@.new && apt-get -qq download prometheus-node-exporter
 	cd $@.new/ssh && apt-get -qq download openssh-client openssh-server openssh-sftp-server libwrap0 runit-helper
 	mv $@.new $@
-package-test: deb build/package/previous build/package/0.5.0 build/package/hosts $(B)/deploy_verbs ## test the packages, the guide and the runbooks in containers (root; tools/setup nightly)
+package-test: deb build/package/previous build/package/hosts $(B)/deploy_verbs ## test the packages, the guide and the runbooks in containers (root; tools/setup nightly)
 	lintian --fail-on error,warning build/package/*.changes
 	@PACKAGES=$(CURDIR)/build/package test/run-process $(PROCESS_OPTIONS) $(B) test_package test_guide test_host_install \
 	    test_runbooks test_apply test_balancer_hosts test_installed_advice test_deploy_restore test_deploy_adopt \

@@ -156,9 +156,9 @@ class Apply(packaged_hosts.Hosts):
         process = shell(self.hosts[1], "pgrep -x raftd")
         self.refused("echo changed >token; " + APPLY + " </dev/null", "not confirmed")
         shell(self.workstation, "dpkg-deb --raw-extract mailraft_first.deb tree\n"
-              "sed -i 's/^Version: .*/Version: 0.4.0/' tree/DEBIAN/control; dpkg-deb -Znone --build tree older.deb\n"
-              "sed -i 's/^Version: .*/Version: 0.6.0/' tree/DEBIAN/control; dpkg-deb -Znone --build tree old.deb")
-        self.refused(APPLY + " ../older.deb --yes", "Apply the package of 0.6.0 first")
+              "sed -i 's/^Version: .*/Version: 0.6.0/' tree/DEBIAN/control; dpkg-deb -Znone --build tree older.deb\n"
+              "sed -i 's/^Version: .*/Version: 0.7.0/' tree/DEBIAN/control; dpkg-deb -Znone --build tree old.deb")
+        self.refused(APPLY + " ../older.deb --yes", "needs 0.7.0 or later")
         output = self.refused(APPLY + " ../old.deb --yes", "cannot run at the cluster's feature level")
         self.assertIn("install that package", output)  # a restore by the newer release keeps the level
         self.assertEqual(shell(self.hosts[1], "pgrep -x raftd"), process)

@@ -159,6 +159,37 @@ class Deploy(Case):
         haproxy.start()
         wait_until("a check succeeds", lambda: "mailraft/s1 succeeded" in log.read_text())
 
+    def test_a_password_or_token_is_one_line_and_no_header(self):
+        for name in "password", "token":
+            for text, reason in (("# production\nhush\n", "more than one line"), ("\nhush", "more than one line"),
+                                 ("hush\r# production\r", "more than one line"), (" \n", "is empty"),
+                                 ("<<<<<<< HEAD\nhush\n=======\n>>>>>>> main\n", "merge conflict"),
+                                 ("$ANSIBLE_VAULT;1.2;AES256;prod\n", "encrypted"), ("\0GITCRYPT\0hush", "encrypted"),
+                                 ("-----BEGIN PGP MESSAGE-----\n\nhush\n", "Decrypt"),
+                                 ("U2FsdGVkX1+hush\n", "encrypted"),
+                                 ("age-encryption.org/v1\n", "encrypted"), ('{\n"data": "hush"\n}\n', "encrypted")):
+                (self.top / name).write_text(text)
+                before = self.files()
+                output = self.deploy("update prod", 78)
+                self.assertRegex(output, f"{name}.*{reason}")
+                self.assertEqual((self.files(), "hush" in output), (before, False))
+            for text in "#{hush", "\ufeff#{hush\r\n \r\n\n":
+                (self.top / name).write_text(text)
+                self.deploy("update prod")
+                self.assertEqual(self.files()[f"server-1/etc/mailraft/{name}"], "#{hush\n")
+
+    def test_line_endings_and_a_byte_order_mark_make_no_revision(self):
+        (self.top / "secrets.conf").write_text("user app on >hush\n")
+        self.deploy("add prod 10.0.0.4 --replace 3")
+        paths = [self.top / name for name in ("state/revisions", "server-4/revisions", "server-4/parameters",
+                                              "server-4/etc/mailraft/cluster.conf", "server-4/etc/mailraft/tls/ca.crt")]
+        before = [path.read_bytes() for path in paths]
+        for name, text in self.files().items():
+            is_edited = name in ("cluster.conf", "secrets.conf", "ca.crt")
+            (self.top / name).write_text(text, encoding="utf-8-sig" if is_edited else "utf-8", newline="\r\n")
+        self.deploy("update prod")
+        self.assertEqual([path.read_bytes() for path in paths], before)
+
     def test_a_corrupt_id_reaches_no_script(self):
         (self.top / "state/id").write_text("12; reboot\n")
         self.assertEqual(self.changes("update prod", status=78), set())

@@ -9,6 +9,7 @@ import pytest
 import operated_hosts
 from cluster import BUILD
 from debs import later_package, package
+from doc_shell import documented
 from operated_hosts import APPLY, RESTORE
 from packaged_hosts import BALANCER, MONITOR, attempt, shell, wait_for
 
@@ -51,6 +52,7 @@ class Faults(operated_hosts.Operated):
 
     def test_a_setting_that_stops_writes_is_put_back(self):
         self.install(*SERVERS, BALANCER, options="--balancer 10.0.0.10")
+        self.admin("cp -a . ../clone")
         self.assertEqual(self.status(APPLY + " --check"), 0)
         self.admin("cp cluster.conf ../good.conf; echo maxmemory 4 >>cluster.conf")
         self.assertEqual((self.status(APPLY + " --check"), self.status(APPLY + " --dry-run")), (1, 0))
@@ -60,7 +62,25 @@ class Faults(operated_hosts.Operated):
             self.assertRegex(output, r"maxmemory: \S+ \(default\) -> 4\n")
             self.assertNotIn("probe through", output)
             self.assertEqual(self.redis(BALANCER, "set color red"), "OK")
+            self.admin(f"cd ../clone; {APPLY} --check")
         self.assertEqual(self.status(f"cp ../good.conf cluster.conf; {APPLY} --check"), 0)
+
+    def test_every_peer_port_changes_after_a_failed_attempt(self):
+        self.install(*SERVERS)
+        for number in SERVERS:
+            shell(self.hosts[number], "systemd-run --socket-property=ListenStream=7002 true")
+        self.refused(f"sed -i s/:7001/:7002/ cluster.conf; {APPLY}", "runs with its previous files again")
+        self.assertEqual(self.admin("raftctl member list").count(":7001"), 3)
+        self.admin(f"sed -i s/:7002/:7003/ cluster.conf; {APPLY}")
+        wait_for(self.workstation, "cd prod; [ $(raftctl member list | grep -c :7003) = 3 ]")
+
+    def test_a_colleague_fetches_a_user_line_that_has_since_moved_to_secrets_conf(self):
+        self.install(1, settings="user app on >secret ~* +@all\n")
+        self.admin("git init -q; raftctl deploy update .; git add .\n"
+                   "git -c user.name=a -c user.email=a@example.com commit -qm first; git clone -q . ../clone")
+        fetch, = documented("deployment", "Keep the directory in git")
+        self.admin(f"cd ../clone\n{fetch}\n{APPLY}")
+        self.assertTrue(self.logs_in("app", "secret"))
 
     def test_users_and_passwords_follow_the_directory(self):
         self.install(1, settings="user one on >first ~* +@all\nuser two on >first ~* +@all\n")
@@ -186,7 +206,10 @@ class Faults(operated_hosts.Operated):
         self.assertIn("its log continues the archive", self.admin(RESTORE))
         self.assertEqual(self.redis(1, "get color"), "red")
 
-        self.admin(APPLY + " ../mailraft_first.deb --yes; raftctl upgrade")
+        self.admin(APPLY + " ../mailraft_first.deb --yes")
+        self.assertIn("The feature level is held at", self.admin(RESTORE))
+        self.workstation.copy(package("previous/mailraft"), "/root/old.deb")
+        self.admin(APPLY + " ../old.deb --dry-run; raftctl upgrade")
         self.assertEqual((self.redis(1, "set color blue"), self.redis(1, "acl deluser leaver")), ("OK", "1"))
         self.assertEqual(self.redis(1, "acl setuser joiner on '>secret' +get"), "OK")
         self.admin(APPLY + "; ssh 10.0.0.11 'cat /var/lib/mailraft-archiver/before-*.snap' >../before.snap")
@@ -209,17 +232,3 @@ class Faults(operated_hosts.Operated):
         self.assertEqual(self.redis(1, "set late yes"), "OK")
         self.assertIn("Resuming", self.admin(RESTORE + " /root/old.snap --force </dev/null"))
         self.assertEqual(self.redis(1, "get late"), "yes")
-
-    def test_a_directory_of_0_5_0(self):
-        self.prepare(*SERVERS, BALANCER, MONITOR, release="0.5.0/mailraft")
-        self.workstation.copy(package("0.5.0/mailraft"), "/root/old.deb")
-        shell(self.workstation, """dpkg-deb --extract old.deb old; PATH=$PWD/old/usr/bin:$PATH
-            raftctl deploy create prod 10.0.0.1 10.0.0.2 10.0.0.3 --balancer 10.0.0.10; cd prod
-            for n in 1 2 3; do server-$n/install root@10.0.0.$n; done; raftctl status --wait=60s
-            balancer/install root@10.0.0.10; archiver/install root@10.0.0.11; prometheus/install root@10.0.0.11""")
-        self.assertEqual(self.redis(1, "set color red"), "OK")
-        print(self.admin(APPLY + " ../mailraft_first.deb --prometheus 10.0.0.11"))
-        self.assertEqual(self.status(APPLY + " ../mailraft_first.deb --check"), 0)
-        for number in SERVERS:
-            self.assertNotIn("mailraft_version:0.5.0", self.redis(number, "info server"))
-        self.assertEqual(self.redis(BALANCER, "get color"), "red")

@@ -135,6 +135,16 @@ class InGit(Case):
         self.deploy(self.second, "update .")
         self.assertEqual(run("diff", "-r", "-x", ".git", "first", "second", cwd=self.directory), (0, ""))
 
+    def test_a_clone_is_the_same_if_git_converts_line_endings(self):
+        self.share()
+        shutil.rmtree(self.second)
+        self.git(self.directory, "clone", "-q", "-c", "core.autocrlf=true", "first", "second")
+        self.copy_secrets()
+        self.deploy(self.second, "update .")
+        self.assertEqual(run("diff", "-r", "-x", ".git", "-x", "ca.key", "first", "second", cwd=self.directory),
+                         (0, ""))
+        self.assertEqual(self.git(self.second, "status", "--porcelain"), "")
+
     def test_an_outdated_secret_does_not_come_back(self):
         self.share()
         self.copy_secrets()

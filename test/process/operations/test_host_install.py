@@ -83,7 +83,7 @@ class Install(packaged_hosts.Hosts):
         self.refused("prometheus/install root@10.0.0.11", "has your own settings")
         self.assertEqual(shell(self.hosts[MONITOR], f"cat {own}; stat -c %G:%a /etc/prometheus/mailraft/token"),
                          "scrape_configs: []\nprometheus:640\n")
-        # The jobs of 0.5.0 are still enough for an install.
+        # An install only warns of a missing job for the balancers.
         shell(self.hosts[MONITOR], f"cd /etc/prometheus; sed /mailraft-balancer/,+4d mailraft/prometheus.yml >{own}")
         self.assertIn("warning: no balancer is scraped", self.admin("prometheus/install root@10.0.0.11"))
 

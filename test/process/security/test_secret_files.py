@@ -1,4 +1,4 @@
-"""White space at the end of a secret file's line is optional, and passwords that end in it keep working."""
+"""Files that hold a secret: white space at the end of the line is optional, and a tool's header is no secret."""
 import os
 import urllib.request
 from pathlib import Path
@@ -38,6 +38,18 @@ class SecretFiles(Case):
             with server.client() as client:  # This waits until the password is in the log.
                 client.execute_command("ACL", "SETUSER", "unused")
             self.assertEqual([accepts(server, form) for form in ("hush", "hush \t", "hush ")], [True, True, False])
+
+    def test_the_header_of_an_encrypted_or_conflicted_file_is_refused(self) -> None:
+        server = self.cluster(1, f"http-base 127.0.0.1:{free_http_base(1)}\n")[1]
+        for text, reason in (("$ANSIBLE_VAULT;1.1;AES256\r\n6231\r\n", "is encrypted"),
+                             ("\ufeff<<<<<<< HEAD\none\n=======\ntwo\n>>>>>>> main\n", "merge conflict")):
+            path = self.write("secret", text)
+            for setting in "--requirepass-file", "--cluster-secret-file", "--http-token-file":
+                status, output = run(*server.words(setting, path))
+                self.assertEqual(status, 78, output)
+                self.assertRegex(output, f"secret:1: .*{reason}")
+            with mock.patch.dict(os.environ, MAILRAFT_PASSWORD_FILE=path):
+                self.assertIn(reason, run(RAFTCTL, "status", "-s", f"127.0.0.1:{server.port}")[1])
 
     def test_a_quoted_requirepass_is_exact(self) -> None:
         cluster = self.cluster(1, 'requirepass "hush "\n')

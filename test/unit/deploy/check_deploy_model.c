@@ -3,6 +3,7 @@
  * DEPLOY_SEEDS=FIRST..LAST chooses the random histories. A failure prints the history's output. */
 #include <inttypes.h>
 
+#include "common/feature.h"
 #include "server/settings/overrides.h"
 #include "test/unit/deploy/model.h"
 #include "test/unit/support/unit.h"
@@ -59,6 +60,7 @@ static void finish(u64 seed)
 enum operation {
     RELOAD,
     RESTART,
+    MOVE,
     ROTATE,
     EDIT_USER,
     UPGRADE,
@@ -90,14 +92,17 @@ static struct invocation begin(enum operation operation)
     struct invocation command = operation >= RESTORE_NEWEST ? restore : apply;
     directory.slowlog += operation == RELOAD;
     directory.http_port += operation == RESTART || operation == STOP_WRITES_AND_RESTART;
+    directory.peer_port += operation == MOVE;
     directory.password += operation == ROTATE;
     directory.user_lines[directory.slowlog % 2] += operation == EDIT_USER;
     command.intent.retires_password = operation == ROTATE && rng_chance(&model.rng, 1, 2);
     if (operation == UPGRADE)
         (void)snprintf(command.intent.version, PACKAGE_VERSION_SIZE, "0.7.%" PRIu64,
                        rng_range(&model.rng, 1, 9));
-    if (operation == REPLACE)
+    if (operation == REPLACE) { /* the new host needs the package of the others */
+        memcpy(command.intent.version, model.hosts[ARCHIVER_HOST].version, PACKAGE_VERSION_SIZE);
         replace_a_server();
+    }
     if (operation >= STOP_WRITES && operation <= REFUSED)
         directory.mistake = operation == REFUSED ? REFUSED_SETTING : FULL_SETTING;
     if (operation > RESTORE_NEWEST)
@@ -270,6 +275,145 @@ START_TEST(apply__puts_back_the_other_hosts_if_one_fails)
     for (u32 id = 1; id <= 3; id++)
         ck_assert_ptr_nonnull(
             strstr(text_of(model_file(&model.hosts[id].files, CONFIG_PATH)), "slowlog-max-len 0"));
+    finish(1);
+}
+END_TEST
+
+START_TEST(apply__a_change_that_no_server_keeps_locks_out_no_copy)
+{
+    for (enum operation operation = STOP_WRITES; operation <= REFUSED; operation++) {
+        deploy(1, 3);
+        struct directory clone = directory;
+        struct invocation colleague = apply;
+        colleague.directory = &clone;
+        directory.http_port += operation == REFUSED; /* the balancer is installed first */
+        ck_assert(!succeeds(begin(operation)));
+        clone.slowlog++;
+        model_revise(&model, &clone);
+        ck_assert_msg(succeeds(colleague), "%s", text_of(&model.output));
+        finish(1);
+    }
+}
+END_TEST
+
+START_TEST(apply__every_host_refuses_an_older_copy_after_a_success)
+{
+    deploy(1, 3);
+    struct directory clone = directory;
+    struct invocation colleague = apply;
+    colleague.directory = &clone;
+    ck_assert(succeeds(begin(RELOAD)) && !succeeds(colleague));
+    ck_assert(has_printed("balancer: this is an older") &&
+              has_printed("archiver: this is an older"));
+    finish(1);
+}
+END_TEST
+
+START_TEST(apply__reports_an_interrupted_upgrade_without_the_package)
+{
+    for (u32 upgraded = 0; upgraded < 3; upgraded++) { /* servers; the archiver comes first */
+        deploy(1, 3);
+        directory.holds_level = true;
+        ck_assert(succeeds(begin(RELOAD)));
+        struct invocation command = begin(UPGRADE);
+        struct invocation check = apply;
+        check.intent.dry_run = true;
+        command.fault = FAULT_KILL_BEFORE;
+        command.only_at = STEP_RESTART;
+        command.fault_at = 1 + upgraded;
+        ck_assert(!succeeds(command) && succeeds(apply) && !succeeds(check));
+        ck_assert(has_printed("different packages"));
+        command.fault = FAULT_NONE;
+        ck_assert(succeeds(command) && succeeds(check));
+        finish(1);
+    }
+}
+END_TEST
+
+START_TEST(apply__refuses_a_small_size_without_a_unit)
+{
+    static const struct {
+        const char *lines;
+        bool is_refused;
+    } cases[] = {{"max-value-bytes 64\n", true},
+                 {"Max-Value-Bytes = \"512\" # KiB\n", true},
+                 {"max-key-bytes 64\n", true},
+                 {"max-answer-bytes 2048\n", true},
+                 {"maxmemory 512\nmaxmemory-policy allkeys-lru\n", true},
+                 {"max-value-bytes 64B\n", false},
+                 {"max-value-bytes 65536\n", false},
+                 {"max-key-bytes 512\n", false},
+                 {"watch-history-bytes 0\nmax-clients 64\n", false}};
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
+        deploy(1, 3);
+        directory.mistake = cases[i].lines;
+        ck_assert_msg(succeeds(begin(RELOAD)) != cases[i].is_refused, "%s", cases[i].lines);
+        ck_assert_int_eq(has_printed("has no unit") && !has_printed("Applying"),
+                         cases[i].is_refused);
+        finish(1);
+    }
+}
+END_TEST
+
+START_TEST(apply__keeps_a_size_without_a_unit_that_the_servers_have)
+{
+    struct buffer config = {0};
+    deploy(1, 3);
+    directory.mistake = "max-value-bytes 64\n";
+    buffer_append_format(&config, "%s%s", text_of(model_file(&model.hosts[1].files, CONFIG_PATH)),
+                         directory.mistake);
+    for (u32 id = 1; id <= 3; id++)
+        model_put(&model.hosts[id].files, CONFIG_PATH, &config);
+    ck_assert(succeeds(begin(RELOAD)));
+    buffer_deinit(&config);
+    finish(1);
+}
+END_TEST
+
+START_TEST(apply__changes_every_peer_address_while_the_cluster_serves)
+{
+    for (u32 stopped = 0; stopped <= 3; stopped++) {
+        deploy(1, 3);
+        for (u32 id = 1; id <= stopped; id++)
+            model.hosts[id].is_active = false;
+        ck_assert_msg(succeeds(begin(MOVE)), "%s", text_of(&model.output));
+        ck_assert_int_eq(has_printed("member move"), stopped < 2);
+        for (u32 id = 1; id <= 3; id++)
+            ck_assert_uint_eq(model.hosts[model_leader(&model, 0)].data.peer_ports[id], 1);
+        finish(1);
+    }
+}
+END_TEST
+
+START_TEST(apply__takes_back_the_address_of_a_server_that_does_not_start)
+{
+    for (u32 is_stopped = 0; is_stopped <= 1; is_stopped++) {
+        deploy(1, 3);
+        model.hosts[3].is_active = !is_stopped;
+        directory.mistake = REFUSED_SETTING;
+        ck_assert(!succeeds(begin(MOVE)) && has_printed(":7001 for server"));
+        for (u32 id = 1; id <= 3; id++)
+            ck_assert_uint_eq(model.hosts[model_leader(&model, 0)].data.peer_ports[id], 0);
+        converge(apply);
+        finish(1);
+    }
+}
+END_TEST
+
+START_TEST(run__refuses_old_builds_except_for_a_cold_upgrade)
+{
+    deploy(1, 3);
+    for (u32 host = 1; host <= ARCHIVER_HOST; host++)
+        (void)snprintf(model.hosts[host].version, PACKAGE_VERSION_SIZE, "0.6.0");
+    const struct invocation upgrade = begin(UPGRADE);
+    const struct invocation commands[] = {apply, restore, upgrade};
+    for (size_t i = 0; i < ARRAY_LENGTH(commands); i++) {
+        ck_assert(!succeeds(commands[i]) && model_accepts_writes(&model));
+        ck_assert_ptr_nonnull(strstr(error.text, "has release 0.6.0"));
+    }
+    for (u32 id = 1; id <= 3; id++)
+        model.hosts[id].is_active = false;
+    ck_assert(!succeeds(apply) && succeeds(upgrade));
     finish(1);
 }
 END_TEST
@@ -492,6 +636,40 @@ START_TEST(restore__says_if_it_cannot_find_the_newest_users)
         ck_assert(has_printed(has_archive ? "archive cannot be read" : "no server or archive has"));
         ck_assert_uint_eq(model.question_count, has_archive);
         finish(1);
+    }
+}
+END_TEST
+
+START_TEST(restore__keeps_a_held_level_or_says_that_it_rises)
+{
+    constexpr u32 held = FEATURE_OLDEST_PEER;
+    static const struct {
+        bool has_setting;
+        u32 cluster; /* 0: it is down */
+        u32 state;
+        bool holds;
+        const char *plan; /* NULL: it says nothing of the level */
+    } cases[] = {{true, held, held, true, "is held at"},
+                 {true, 0, held, true, "is held at"},
+                 {true, held, held - 1, true, "is held at"},
+                 {true, held - 1, held - 1, true, "level rises"},
+                 {true, held, FEATURE_NEWEST, true, "level rises"},
+                 {false, held, held, false, "level rises"},
+                 {true, FEATURE_NEWEST, held, false, NULL},
+                 {false, 0, held, false, NULL}};
+    static struct survey survey = {.intent.cluster_id = "model"};
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
+        struct buffer plan = {0};
+        survey.intent.holds_level = cases[i].has_setting;
+        survey.cluster.level = cases[i].cluster;
+        survey.cluster.level_max = cases[i].cluster != 0 ? FEATURE_NEWEST : 0;
+        survey.states[SLOT_RESTORED].head.configuration.feature = cases[i].state;
+        restoration_describe(&survey, 0, &plan);
+        bool says = strstr(text_of(&plan), cases[i].plan != NULL ? cases[i].plan : "level") != NULL;
+        ck_assert_msg(restoration_holds_level(&survey) == cases[i].holds &&
+                          says == (cases[i].plan != NULL),
+                      "case %zu", i);
+        buffer_deinit(&plan);
     }
 }
 END_TEST

@@ -90,7 +90,8 @@ static void write_config(const struct directory *directory, bool for_balancer, s
             buffer_append_format(to, "    server s%u h%u:6001 port %u\n", id, id,
                                  8001 + directory->http_port);
         else if ((directory->members & 1U << id) != 0)
-            buffer_append_format(to, "server %u h%u:7001 client=h%u:6001\n", id, id, id);
+            buffer_append_format(to, "server %u h%u:%u client=h%u:6001\n", id, id,
+                                 7001 + directory->peer_port, id);
     }
     (void)overrides_text(to);
 }
@@ -121,6 +122,7 @@ static void list_tasks(struct process *process)
         if ((directory->members & 1U << id) == 0)
             continue;
         struct task *task = survey_add_server(survey, id, &host, STANDING_CURRENT);
+        (void)snprintf(task->peer_address, ADDRESS_SIZE, "h%u:%u", id, 7001 + directory->peer_port);
         task->has_first_start = (directory->first_starts & 1U << id) != 0;
         task->joining = id == directory->successor ? JOINS_AS_SUCCESSOR : JOINS_NOT;
         task->predecessor = (server_id)__builtin_ctz(directory->leaving | 1U << 31U);
@@ -213,6 +215,8 @@ static void choose_incoming(struct process *process, const struct step *step, u3
     incoming->incarnation = ++model->incarnations;
     incoming->members = process->command->directory->members;
     incoming->joined = 0;
+    for (u32 id = 1; id <= LAST_SERVER; id++)
+        incoming->peer_ports[id] = process->command->directory->peer_port;
     u64 reachable = 0;
     for (u32 other = 1; other <= LAST_SERVER; other++)
         reachable |= model->is_off[other] ? 0 : model->hosts[other].data.writes;
@@ -311,9 +315,15 @@ static enum error_code view(struct process *process, bool waits, struct error *e
         return error_set(error, ERROR_CONFIG, "the cluster accepts no known password");
     view->lacks_password = (data->passwords & 1U << directory->password) == 0;
     for (u32 id = 1; id <= LAST_SERVER; id++) {
-        if ((data->members & 1U << id) != 0)
-            view->members[view->member_count++] =
-                (struct member_view){id, true, model->hosts[id].is_active && !model->lags[id]};
+        if ((data->members & 1U << id) == 0)
+            continue;
+        struct member_view *member = &view->members[view->member_count++];
+        *member =
+            (struct member_view){.id = id,
+                                 .is_voter = true,
+                                 .is_healthy = model->hosts[id].is_active && !model->lags[id]};
+        (void)snprintf(member->peer_address, ADDRESS_SIZE, "h%u:%u", id,
+                       7001 + data->peer_ports[id]);
     }
     return ERROR_NONE;
 }
@@ -344,12 +354,16 @@ static enum error_code change_cluster(struct process *process, const struct step
         set_users(step->text, data);
         model->users = data->users;
     }
+    if (step->kind == STEP_MOVE_MEMBER)
+        data->peer_ports[step->task->node.id] =
+            (u32)strtoul(strchr(text_of(step->text), ':') + 1, NULL, 10) - 7001;
     if (step->kind == STEP_REMOVE_MEMBER) {
         u32 before = data->members;
         u32 joins = step->server != SERVER_NONE ? 1U << step->server : 0;
         if (joins != 0 && !model->hosts[step->server].is_active)
             return error_set(error, ERROR_UNAVAILABLE, "the successor is down");
         data->members = before | joins;
+        data->peer_ports[step->server] = model->hosts[step->server].peer_port;
         model_commit(model, leader);
         model_settle(model);
         if (model_leader(model, 1U << step->task->node.id) == 0 && joins == 0)
@@ -396,6 +410,7 @@ static bool passes(struct process *process, const struct step *step)
     model_settle(model);
     if (step->kind == STEP_CHECK_HEALTH || step->kind == STEP_AWAIT_SERVER)
         return model_leader(model, 0) != 0 && model->hosts[host].is_active &&
+               !model_is_stranded(model, host) &&
                model->hosts[host].data.incarnation ==
                    model->hosts[model_leader(model, 0)].data.incarnation;
     for (u32 id = 1; id <= LAST_SERVER; id++)

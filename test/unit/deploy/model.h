@@ -27,6 +27,7 @@ struct directory {
     server_id successor; /* of the server that leaves; 0: none */
     u32 slowlog;         /* needs a reload */
     u32 http_port;       /* needs a restart, and the balancer follows it */
+    u32 peer_port;       /* of every server line; it is added to 7001 */
     u32 password;
     u32 previous_password; /* 0: none */
     u32 user_lines[2];
@@ -96,6 +97,10 @@ void model_violate(struct model *model, const char *format, ...) PRINTF_LIKE(2, 
 
 /* The host with the newest data of the cluster that serves without the hosts of that mask, or 0. */
 u32 model_leader(const struct model *model, u32 without);
+
+/* Whether the server's log has none of its lines, and no other server calls it or listens at one.
+ */
+bool model_is_stranded(const struct model *model, u32 host);
 
 /* Lets every server catch up, and checks the cluster's data. */
 void model_settle(struct model *model);

@@ -3,10 +3,26 @@
  * Entries are committed at once, so the index alone orders the logs of one cluster. */
 #include "test/unit/deploy/model.h"
 
+bool model_is_stranded(const struct model *model, u32 host)
+{
+    const struct model_host *own = &model->hosts[host];
+    for (u32 id = 1; id <= LAST_SERVER; id++) {
+        const struct model_host *other = &model->hosts[id];
+        if ((own->data.members & 1U << id) == 0)
+            continue;
+        if (own->data.peer_ports[id] == own->peer_port ||
+            (id != host && other->is_active &&
+             (other->peer_port == own->peer_port ||
+              other->data.peer_ports[host] == own->peer_port)))
+            return false;
+    }
+    return __builtin_popcount(own->data.members) > 1;
+}
+
 static bool runs(const struct model *model, u32 host)
 {
     return model->hosts[host].is_active && !model->lags[host] && !model->is_off[host] &&
-           model->hosts[host].data.exists;
+           model->hosts[host].data.exists && !model_is_stranded(model, host);
 }
 
 /* A blank server joins the cluster that it is a member of. */
@@ -102,6 +118,12 @@ void model_settle(struct model *model)
     u32 leader = model_leader(model, 0);
     if (leader == 0)
         return;
+    u32 followers = followers_of(model, leader, 0);
+    for (u32 id = 1; id <= LAST_SERVER; id++) {
+        struct model_host *host = &model->hosts[id];
+        if ((followers & 1U << id) != 0 && host->announced_port != host->peer_port)
+            model->hosts[leader].data.peer_ports[id] = host->announced_port = host->peer_port;
+    }
     model_commit(model, leader);
     copy_data(model, leader, followers_of(model, leader, 0));
     archive(model, leader);

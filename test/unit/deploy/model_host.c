@@ -2,6 +2,7 @@
 #include "test/unit/deploy/model_host.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/sha256.h"
 #include "server/settings/overrides.h"
@@ -84,6 +85,8 @@ bool model_host_start(struct model_host *host)
 {
     if (host->is_active || host->is_marked || is_refused(host))
         return host->is_active;
+    const char *port = strstr(file_text(&host->files, CONFIG_PATH), ":70");
+    host->peer_port = port != NULL ? (u32)strtoul(port + 1, NULL, 10) - 7001 : 0;
     copy_files(&host->started, &host->files);
     copy_files(&host->loaded, &host->files);
     return host->is_active = true;
@@ -179,7 +182,8 @@ static void record(struct model_host *host, const struct step *step, const struc
         buffer_append_string(&sums, "\n");
     }
     model_put(&host->files, record_paths[RECORD_SUMS], &sums);
-    model_put(&host->files, record_paths[RECORD_REVISIONS], &task->revisions);
+    if (task->node.role == NODE_SERVER || step->kind == STEP_RECORD)
+        model_put(&host->files, record_paths[RECORD_REVISIONS], &task->revisions);
     buffer_deinit(&sums);
 }
 

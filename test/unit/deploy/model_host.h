@@ -30,6 +30,7 @@ struct model_data {
     u32 passwords;     /* a bit for each that the user default has */
     u32 users;         /* counts the changes of users */
     u32 user_lines[2]; /* as in a directory: those that the users follow */
+    u32 peer_ports[8]; /* by server ID, as in a directory */
 };
 
 struct model_host {
@@ -38,6 +39,8 @@ struct model_host {
     struct model_files started; /* with which the service has started */
     struct model_files loaded;  /* as of its last reload */
     bool has_kept;
+    u32 peer_port;      /* in every server line of `started`, as in a directory */
+    u32 announced_port; /* the last one that its server has had the cluster record */
     char version[PACKAGE_VERSION_SIZE];
     bool is_active;
     bool is_enabled;

@@ -131,6 +131,17 @@ static enum error_code read_servers(struct adoption *adoption, struct error *err
     return error_add(error, "no server can be read at the address in its server line");
 }
 
+static enum error_code check_releases(const struct adoption *adoption, struct error *error)
+{
+    for (const struct found *found = adoption->found; found < adoption->found + adoption->count;
+         found++) {
+        if (found->release[0] != '\0' && package_is_too_old(found->release))
+            return error_set(error, ERROR_MISMATCH, "%s has release %s, " PACKAGE_TOO_OLD,
+                             found->host.text, found->release);
+    }
+    return ERROR_NONE;
+}
+
 /* One cluster.conf is to replace all, so settings that were made by hand must not get lost. */
 static enum error_code compare_servers(struct adoption *adoption, struct error *error)
 {
@@ -300,21 +311,15 @@ static void add_part(struct files *files, const char *directory, const char *nam
         buffer_append(files_add(files, directory, name), part->data, part->size);
 }
 
-/* The hosts of 0.5.0 have no record of the roles, but the certificates end with the names of its
- * one balancer. */
+/* A host that was set up by hand has no record of the roles. */
 static void add_roles(const struct found *best, struct files *files)
 {
-    struct buffer *balancer = files_add(files, "state", "balancer");
-    struct buffer *archiver = files_add(files, "state", "archiver");
-    if (best->parts[FOUND_ARCHIVER].size > 0) {
-        buffer_append(balancer, best->parts[FOUND_BALANCER].data, best->parts[FOUND_BALANCER].size);
-        buffer_append(archiver, best->parts[FOUND_ARCHIVER].data, best->parts[FOUND_ARCHIVER].size);
-        add_part(files, "state", "prometheus", &best->parts[FOUND_PROMETHEUS]);
-        return;
-    }
-    buffer_append_string(archiver, "localhost\n");
-    if (is_deployed(best))
-        ca_list_names(&best->parts[FOUND_CERTIFICATE], 2, balancer);
+    const struct buffer *balancers = &best->parts[FOUND_BALANCER];
+    buffer_append(files_add(files, "state", "balancer"), balancers->data, balancers->size);
+    add_part(files, "state", "prometheus", &best->parts[FOUND_PROMETHEUS]);
+    add_part(files, "state", "archiver", &best->parts[FOUND_ARCHIVER]);
+    if (best->parts[FOUND_ARCHIVER].size == 0)
+        buffer_append_string(files_add(files, "state", "archiver"), "localhost\n");
 }
 
 /* Writes what directory_compose reads. A bundle's file "adopted" is the cluster.conf that its
@@ -400,6 +405,7 @@ enum error_code adopt_run(const struct deploy_options *options, struct deploymen
     adoption->pool = ssh_pool_create(options->roles.ssh);
     bool done = read_first(adoption, error) == ERROR_NONE &&
                 read_servers(adoption, error) == ERROR_NONE &&
+                check_releases(adoption, error) == ERROR_NONE &&
                 compare_servers(adoption, error) == ERROR_NONE &&
                 write_sources(adoption, error) == ERROR_NONE &&
                 write_bundles(adoption, error) == ERROR_NONE &&

@@ -144,6 +144,9 @@ bool found_read(struct found *found, struct ssh_pool *pool)
                    ssh_call(session, &status, error) == ERROR_NONE;
     if (strstr(overrides_text(&output), "\nany_data=") != NULL)
         buffer_append_string(&found->parts[FOUND_DATA], "yes\n");
+    const char *release = strstr(overrides_text(&output), "\nrelease=");
+    if (release != NULL)
+        (void)sscanf(release, "\nrelease=%63[^\n]", found->release);
     buffer_clear(&output);
     if (is_read && ssh_call(session, &members, &ignored) == ERROR_NONE)
         take_members(&output, &found->parts[FOUND_MEMBERS]);

@@ -3,6 +3,7 @@
 #ifndef MAILRAFT_TOOLS_RAFTCTL_DEPLOY_ADOPT_HOST_H
 #define MAILRAFT_TOOLS_RAFTCTL_DEPLOY_ADOPT_HOST_H
 
+#include "tools/raftctl/deploy/package.h"
 #include "tools/raftctl/deploy/session.h"
 
 /* A part that the host lacks is empty. */
@@ -24,8 +25,9 @@ enum found_part {
 
 struct found {
     struct host host;
-    server_id id;         /* 0: unknown, or no server */
-    struct error failure; /* why it could not be read */
+    server_id id;                       /* 0: unknown, or no server */
+    struct error failure;               /* why it could not be read */
+    char release[PACKAGE_VERSION_SIZE]; /* of raftd; "": none */
     struct buffer parts[FOUND_PARTS];
 };
 

@@ -17,10 +17,15 @@ void apply_print_outcome(const struct fleet *fleet)
         skips |= task->is_skipped && task->standing == STANDING_CURRENT;
         has_archiver |= task->node.role == NODE_ARCHIVER;
     }
+    bool is_mixed = plan_leaves_mixed_releases(survey);
+    if (is_mixed)
+        printf(
+            "The hosts still have different packages. Run: raftctl deploy apply %s PACKAGE.deb\n",
+            directory);
     if (skips)
         printf("The skipped hosts may be out of date. When they return, run raftctl deploy apply "
                "without --skip.\n");
-    else
+    else if (!is_mixed)
         printf("Cluster %s is up to date.\n", survey->intent.cluster_id);
     if (fleet->deployment->roles.prometheus.text[0] == '\0')
         printf("Warning: metrics%s were neither installed nor checked. Name their host with "
@@ -32,7 +37,7 @@ void apply_print_outcome(const struct fleet *fleet)
                directory);
     if (package_is_later_release(survey->intent.version))
         printf("Install release %s on this machine too.\n", survey->intent.version);
-    if (leader != NULL &&
+    if (leader != NULL && !is_mixed &&
         info_number(leader, "raft_feature_level") < info_number(leader, "raft_feature_level_max"))
         printf("The feature level is held, so the previous package can still be applied. To make "
                "the upgrade final, run: raftctl upgrade -c %s/cluster.conf\n",

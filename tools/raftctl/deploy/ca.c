@@ -1,7 +1,6 @@
 /* ca.c - see ca.h. */
 #include "tools/raftctl/deploy/ca.h"
 
-#include <arpa/inet.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/rand.h>
@@ -146,34 +145,6 @@ bool ca_file_has_names(const char *path, const char *names)
     X509_free(found);
     BIO_free(file);
     return same;
-}
-
-void ca_list_names(const struct buffer *pem, int first, struct buffer *to)
-{
-    BIO *text = pem->size > 0 ? BIO_new_mem_buf(pem->data, (int)pem->size) : NULL;
-    X509 *found = text != NULL ? PEM_read_bio_X509(text, NULL, NULL, NULL) : NULL;
-    GENERAL_NAMES *names =
-        found != NULL ? X509_get_ext_d2i(found, NID_subject_alt_name, NULL, NULL) : NULL;
-    const char *separator = "";
-    for (int i = first; i < sk_GENERAL_NAME_num(names); i++) {
-        char address[INET6_ADDRSTRLEN];
-        int type;
-        const ASN1_STRING *value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names, i), &type);
-        if (type != GEN_DNS && type != GEN_IPADD)
-            continue;
-        const u8 *bytes = ASN1_STRING_get0_data(value);
-        int size = ASN1_STRING_length(value);
-        if (type == GEN_DNS)
-            buffer_append_format(to, "%s%.*s", separator, size, (const char *)bytes);
-        else if (size == 4 || size == 16)
-            buffer_append_format(
-                to, "%s%s", separator,
-                inet_ntop(size == 4 ? AF_INET : AF_INET6, bytes, address, sizeof(address)));
-        separator = ",";
-    }
-    GENERAL_NAMES_free(names);
-    X509_free(found);
-    BIO_free(text);
 }
 
 bool ca_random_hex(char *text, size_t byte_count)

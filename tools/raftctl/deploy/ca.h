@@ -23,9 +23,6 @@ WARN_UNUSED enum error_code ca_issue(const struct ca *ca, const char *subject, c
 /* Whether the file has a certificate with exactly these names. */
 bool ca_file_has_names(const char *path, const char *names);
 
-/* Appends the certificate's host names and addresses from position `first` on, with commas. */
-void ca_list_names(const struct buffer *pem, int first, struct buffer *to);
-
 /* Writes a secret of twice `byte_count` digits, and a NUL. False: there is no source of them. */
 bool ca_random_hex(char *text, size_t byte_count);
 

@@ -16,6 +16,7 @@
 #include "tools/raftctl/deploy/action.h"
 #include "tools/raftctl/deploy/adopt.h"
 #include "tools/raftctl/deploy/restore.h"
+#include "tools/raftctl/deploy/sharing.h"
 #include "tools/raftctl/deploy/ssh_paths.h"
 #include "tools/raftctl/subcommand.h"
 
@@ -238,7 +239,7 @@ static const struct {
     [RESTORE] = {"restore", restore_run, false}, [ADOPT] = {"adopt", adopt_run, true},
 };
 
-static enum error_code run_in_directory(struct error *error)
+static enum error_code run_in_directory(bool starts_in_git, struct error *error)
 {
     bool resumes = options.action == ADOPT && access(ADOPT_MARKER, F_OK) == 0;
     if (actions[options.action].creates && !resumes && !is_empty())
@@ -246,6 +247,8 @@ static enum error_code run_in_directory(struct error *error)
                          "the directory is not empty. Choose another, or change an existing "
                          "deployment with raftctl deploy add, renew or update");
     struct deployment *deployment = deployment_create();
+    /* The clone has a secrets.conf, although the hosts may have got its lines in cluster.conf. */
+    deployment->is_fetched_for_git = options.action == ADOPT && starts_in_git;
     enum error_code code = actions[options.action].run(&options, deployment, error);
     deployment_destroy(deployment);
     return code;
@@ -256,6 +259,7 @@ static enum error_code deploy_run(struct raftctl *raftctl, struct error *error)
     (void)raftctl;
     const char *path = options.directory;
     bool creates = actions[options.action].creates;
+    bool starts_in_git = sharing_uses_git();
     if (creates && mkdir(path, 0700) != 0 && errno != EEXIST)
         return error_set_errno(error, ERROR_IO, errno, "create %s", path);
     int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -270,7 +274,7 @@ static enum error_code deploy_run(struct raftctl *raftctl, struct error *error)
     else if (fchdir(directory) != 0)
         code = error_set_errno(error, ERROR_IO, errno, "enter the directory");
     else
-        code = run_in_directory(error);
+        code = run_in_directory(starts_in_git, error);
     (void)close(directory);
     return code == ERROR_NONE || strcmp(path, ".") == 0 ? code : error_add(error, "%s", path);
 }

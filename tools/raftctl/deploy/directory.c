@@ -100,8 +100,8 @@ static enum error_code load_config(struct deployment *to, struct error *error)
 
 enum error_code directory_load(struct deployment *to, struct error *error)
 {
-    if (read_id(to, error) != ERROR_NONE || sharing_check_index(error) != ERROR_NONE || sharing_check_secrets(error) != ERROR_NONE ||
-        load_config(to, error) != ERROR_NONE ||
+    if (read_id(to, error) != ERROR_NONE || sharing_check_index(error) != ERROR_NONE ||
+        sharing_check_secrets(error) != ERROR_NONE || load_config(to, error) != ERROR_NONE ||
         config_read("ca.crt", &to->ca.certificates, error) != ERROR_NONE ||
         read_secret("password", to->password, error) != ERROR_NONE ||
         read_secret("token", to->token, error) != ERROR_NONE ||
@@ -119,7 +119,9 @@ static void divide_config(struct deployment *deployment, struct buffer *config,
                           struct buffer *secrets)
 {
     secret_lines_split(&deployment->config, secrets);
-    if (secret_lines_exist(&deployment->config) && sharing_uses_git()) {
+    if (deployment->is_fetched_for_git) {
+        secret_lines_move(&deployment->config, secrets);
+    } else if (secret_lines_exist(&deployment->config) && sharing_uses_git()) {
         secret_lines_move(&deployment->config, secrets);
         printf("This directory is in git, so the lines with secrets move from cluster.conf to "
                "%s. If you have committed them, change those secrets.\n",
@@ -147,6 +149,8 @@ enum error_code directory_compose(struct deployment *deployment, const struct ro
 {
     struct buffer config = {0};
     struct buffer secrets = {0};
+    files_normalise_text(&deployment->config);
+    files_normalise_text(&deployment->ca.certificates);
     divide_config(deployment, &config, &secrets);
     sharing_begin(secret_lines_exist(&config), files);
     enum error_code code = derive(deployment, given, renew, files, error);

@@ -17,6 +17,7 @@ struct deployment {
     char token[CONFIG_LINE_SIZE];
     struct ca ca;             /* its key is read only when a certificate is needed */
     bool adopts_certificates; /* the servers keep theirs, whatever names those have */
+    bool is_fetched_for_git;  /* by an adopt that was started in a git work tree */
     struct roles roles;
     struct buffer config;         /* the text that all hosts share: see secret_lines.h */
     struct settings settings;     /* what that text says */

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/memory.h"
+#include "common/text_file.h"
 
 #define TEMPORARY ".writing"
 
@@ -93,6 +94,18 @@ void files_deinit(struct files *files)
         memory_free(file);
     }
     files->last = NULL;
+}
+
+void files_normalise_text(struct buffer *text)
+{
+    size_t size = 0;
+    for (size_t i = text_file_bom_size((const char *)text->data, text->size); i < text->size; i++) {
+        u8 byte = text->data[i];
+        while (byte == '\n' && size > 0 && text->data[size - 1] == '\r')
+            size--;
+        text->data[size++] = byte;
+    }
+    text->size = size;
 }
 
 static int remove_entry(const char *path, const struct stat *status, int kind, struct FTW *position)

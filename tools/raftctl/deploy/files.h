@@ -23,6 +23,10 @@ WARN_UNUSED enum error_code files_write(const struct files *files, struct error 
 
 void files_deinit(struct files *files);
 
+/* Removes a byte order mark, and turns CRLF into LF. Git and editors add them, and they must not
+ * make two copies of a directory differ. */
+void files_normalise_text(struct buffer *text);
+
 /* Removes a file or a tree, if it exists; of "." only the contents. Errors: ERROR_IO. */
 WARN_UNUSED enum error_code files_remove(const char *path, struct error *error);
 

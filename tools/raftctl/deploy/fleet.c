@@ -250,12 +250,6 @@ static enum error_code load(struct fleet *fleet, struct error *error)
     const struct deploy_options *options = fleet->options;
     struct deployment *deployment = fleet->deployment;
     struct survey *survey = &fleet->run.survey;
-    if (access("state/restore", F_OK) == 0)
-        return error_set(
-            error, ERROR_BUSY,
-            "a restore by raftctl 0.6.0 is unfinished. Finish it with that release, or "
-            "move " RESTORE_STATE " elsewhere, delete state/restore, and restore the "
-            "moved file");
     if (directory_load(deployment, error) != ERROR_NONE ||
         (options->package != NULL &&
          package_inspect(options->package, survey->intent.version, error) != ERROR_NONE) ||
@@ -267,6 +261,9 @@ static enum error_code load(struct fleet *fleet, struct error *error)
         package_find_tools(options->package, survey->intent.version, fleet->tools_package);
     for (u32 i = 0; i < deployment->node_count; i++)
         (void)survey_add(survey, &deployment->nodes[i], STANDING_CURRENT);
+    const struct configuration *members = &deployment->settings.values.configuration;
+    for (u32 i = 0; i < members->count; i++)
+        memcpy(survey->tasks[i].peer_address, members->members[i].peer_address, ADDRESS_SIZE);
     if (add_departures(fleet, error) != ERROR_NONE || mark_skipped(fleet, error) != ERROR_NONE ||
         read_bundles(fleet, error) != ERROR_NONE)
         return error->code;

@@ -36,9 +36,12 @@ static void take_view(struct fleet *fleet)
     *view = (struct cluster_view){
         .lacks_password = strcmp(live->login.password, fleet->deployment->password) != 0};
     for (u32 i = 0; i < live->view.target_count; i++) {
-        if (target_is_valid(&live->view.targets[i]))
-            view->level =
-                u64_max(view->level, info_number(&live->view.targets[i], "raft_feature_level"));
+        const struct target *target = &live->view.targets[i];
+        if (!target_is_valid(target))
+            continue;
+        view->level = u64_max(view->level, info_number(target, "raft_feature_level"));
+        u64 supported = info_number(target, "raft_feature_level_max");
+        view->level_max = view->level_max != 0 ? u64_min(view->level_max, supported) : supported;
     }
     if (leader == NULL)
         return;
@@ -51,6 +54,7 @@ static void take_view(struct fleet *fleet)
             continue;
         struct member_view *member = &view->members[view->member_count++];
         *member = (struct member_view){.id = id, .is_voter = live_is_voter(live, id)};
+        live_peer_address(live, id, member->peer_address);
         for (u32 i = 0; i < live->view.target_count; i++) {
             const struct target *target = &live->view.targets[i];
             member->is_healthy |=
@@ -219,6 +223,19 @@ static enum error_code change_member(struct fleet *fleet, const struct step *ste
                      id.text);
 }
 
+static enum error_code move_member(struct fleet *fleet, const struct step *step, struct task *task,
+                                   struct error *error)
+{
+    const struct id_text id = text_of_id(task->node.id);
+    const char *address = text_of(step->text);
+    live_refresh(&fleet->live);
+    if (local_run(RAFTCTL("member", "move", id.text, address), NULL, error) != ERROR_NONE)
+        return error_add(error, "record the address %s of server %s", address, id.text);
+    if (!task->unit.is_active)
+        return ERROR_NONE;
+    return live_await_address(&fleet->live, (u32)(task - fleet->run.survey.tasks), address, error);
+}
+
 /* ---- checks ---- */
 
 static enum error_code permit(struct fleet *fleet, const struct step *step, struct task *task,
@@ -329,6 +346,7 @@ fleet_step *const fleet_cluster_steps[STEP_KIND_COUNT] = {
     [STEP_RETIRE_PASSWORD] = set_password,
     [STEP_SET_USERS] = set_users,
     [STEP_REMOVE_MEMBER] = change_member,
+    [STEP_MOVE_MEMBER] = move_member,
     [STEP_DEMOTE] = change_member,
     [STEP_VIEW] = view,
     [STEP_GLANCE] = view,

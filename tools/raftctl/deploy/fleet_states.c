@@ -16,7 +16,7 @@
 #include "tools/raftctl/backup/log_dates.h"
 #include "tools/raftctl/backup/recover.h"
 #include "tools/raftctl/deploy/fleet.h"
-#include "tools/raftctl/deploy/journal.h"
+#include "tools/raftctl/deploy/restoration_plan.h"
 
 #define INCOMING RESTORE_STATE ".part"
 
@@ -280,6 +280,8 @@ static enum error_code replace(struct fleet *fleet, const struct step *step, str
     enum error_code code =
         fleet_call(fleet, task, "replace",
                    WORDS(stamp, restores ? "restore" : "init",
+                         restoration_holds_level(&fleet->run.survey) ? "--hold-feature-level=yes"
+                                                                     : "--hold-feature-level=no",
                          fleet->options->restore.age != NULL ? "--subtract-age" : NULL, age),
                    &aside, error);
     if (code == ERROR_NONE && task->node.role == NODE_SERVER)

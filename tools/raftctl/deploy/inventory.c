@@ -68,7 +68,7 @@ static enum error_code load_balancers(struct roles *roles, struct error *error)
     return code;
 }
 
-/* A directory of 0.5.0 lacks some files. */
+/* raftctl deploy adopt writes only the files that it can recover. */
 static enum error_code read_optional(const char *path, char line[SSH_OPTIONS_SIZE],
                                      struct error *error)
 {

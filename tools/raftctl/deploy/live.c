@@ -184,6 +184,31 @@ static bool may_retry(u64 start_ns, u64 limit_s)
     return clock_monotonic_ns() - start_ns < limit_s * NS_PER_S;
 }
 
+void live_peer_address(const struct live *live, server_id id, char address[ADDRESS_SIZE])
+{
+    char value[WORD_SIZE];
+    (void)snprintf(address, ADDRESS_SIZE, "%s",
+                   live->leader != NULL ? member_field(live->leader, id, "peer=", value) : "");
+}
+
+enum error_code live_await_address(struct live *live, u32 position, const char *address,
+                                   struct error *error)
+{
+    const struct target *target = &live->view.targets[position];
+    u64 start_ns = clock_monotonic_ns();
+    char value[WORD_SIZE];
+    do {
+        live_refresh(live);
+        if (target_is_valid(target) &&
+            strcmp(member_field(target, target->id, "peer=", value), address) == 0)
+            return ERROR_NONE;
+    } while (may_retry(start_ns, LEADER_WAIT_S));
+    return error_set(error, ERROR_BUSY,
+                     "server %u has not received its address %s within %d s. See raftctl why, and "
+                     "then repeat this command",
+                     target->id, address, LEADER_WAIT_S);
+}
+
 enum error_code live_await_leader(struct live *live, struct error *error)
 {
     u64 start_ns = clock_monotonic_ns();

@@ -36,6 +36,13 @@ bool live_rejects_password(const struct live *live);
 /* Whether the leader lists the server as a voter. */
 bool live_is_voter(const struct live *live, server_id id);
 
+/* The member's peer address in the leader's log, or "". */
+void live_peer_address(const struct live *live, server_id id, char address[ADDRESS_SIZE]);
+
+/* Waits until that server has this peer address for itself in its log. Errors: ERROR_BUSY. */
+WARN_UNUSED enum error_code live_await_address(struct live *live, u32 position, const char *address,
+                                               struct error *error);
+
 /* Waits for a leader. Errors: ERROR_UNAVAILABLE. */
 WARN_UNUSED enum error_code live_await_leader(struct live *live, struct error *error);
 

@@ -31,7 +31,8 @@ static const char *recorded_sums(const struct task *task, const struct task_file
 }
 
 /* A failed install may have left the right file without putting it into effect, so only the record
- * counts. The servers of 0.5.0 have none. */
+ * counts. A server has none if it was set up by hand, or its first install still waits for its
+ * vote. */
 static bool is_in_effect(const struct task *task, const struct task_file *file,
                          const struct buffer *wanted)
 {

@@ -32,6 +32,10 @@ enum error_code package_inspect(const char *path, char version[PACKAGE_VERSION_S
         error->code = ERROR_USAGE;
         return error_add(error, "expected a file mailraft_VERSION_ARCHITECTURE.deb");
     }
+    if (package_is_too_old(version))
+        return error_set(error, ERROR_MISMATCH,
+                         "%s is release %s, but raftctl deploy needs 0.7.0 or later", path,
+                         version);
     const char *const check[] = {"sh", "-c", check_config, "sh", path, NULL};
     code = local_run(check, NULL, error);
     if (code == ERROR_CONFIG)

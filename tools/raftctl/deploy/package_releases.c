@@ -11,19 +11,12 @@ bool package_supports_level(const char *version, u64 level)
     static_assert(FEATURE_NEWEST == FEATURE_EVICTION, "name the new level's release");
     if (level > FEATURE_NEWEST)
         return package_is_later_release(version);
-    if (level == FEATURE_EVICTION)
-        return strverscmp(version, "0.8") >= 0;
-    return level < FEATURE_DUE_KEYS || strverscmp(version, "0.7") >= 0;
-}
-
-bool package_refuses_old_peers(const char *version)
-{
-    return strverscmp(version, "0.7") >= 0;
+    return level < FEATURE_EVICTION || strverscmp(version, "0.8") >= 0;
 }
 
 bool package_is_too_old(const char *version)
 {
-    return strverscmp(version, "0.5") < 0;
+    return strverscmp(version, "0.7") < 0;
 }
 
 bool package_is_later_release(const char *version)

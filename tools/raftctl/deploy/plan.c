@@ -57,17 +57,6 @@ static void end_task(struct planner *planner, const struct task *task)
 
 /* ---- before the servers ---- */
 
-/* Also on hosts whose files stay as they are, so that each refuses an older copy. */
-static void record_revisions(struct planner *planner)
-{
-    FOR_TASKS (task, planner->survey) {
-        if (task->standing == STANDING_CURRENT && needs_at(planner, task)->work == WORK_NONE &&
-            !task->unit.shares_files &&
-            !buffers_equal(&task->revisions, &task->records[RECORD_REVISIONS]))
-            add_once(planner, STEP_RECORD, task);
-    }
-}
-
 /* The hosts forget the old password, but a cluster that is down has yet to learn the new one. */
 static void add_password(struct planner *planner)
 {
@@ -116,6 +105,29 @@ static void prepare(struct planner *planner, const struct task *task)
         add_once(planner, STEP_PREPARE, task);
 }
 
+/* Such a server takes itself for a copy, and dials only its lines, where no peer listens yet. */
+static bool would_match_no_line(const struct survey *survey)
+{
+    u32 changed = 0;
+    FOR_TASKS (task, survey) {
+        const struct member_view *member = survey_member(survey, task->node.id);
+        if (!task_is_member(task) || member == NULL)
+            continue;
+        if (strcmp(member->peer_address, task->peer_address) == 0)
+            return false;
+        changed++;
+    }
+    return changed > 1;
+}
+
+/* One common address suffices, so only the first server needs this. */
+static void move_first(struct planner *planner, const struct task *task)
+{
+    if (survey_member(planner->survey, task->node.id) != NULL &&
+        would_match_no_line(planner->survey) && !is_done(planner, STEP_MOVE_MEMBER, NULL))
+        (void)add(planner, STEP_MOVE_MEMBER, task);
+}
+
 static bool succeeds(const struct task *task, const struct task *leaving)
 {
     return task_is_member(task) && task->joining == JOINS_AS_SUCCESSOR &&
@@ -132,6 +144,7 @@ static void start_servers(struct planner *planner)
         if (starts && !is_done(planner, STEP_RELOAD, task) &&
             !is_done(planner, STEP_RESTART, task)) {
             prepare(planner, task);
+            move_first(planner, task);
             struct step *step = add_with_package(planner, STEP_START, task);
             FOR_TASKS (other, planner->survey)
                 step->as_learner |= succeeds(task, other);
@@ -209,7 +222,8 @@ static void restart(struct planner *planner, const struct task *task)
     prepare(planner, task);
     if (plan_costs_downtime(survey, task))
         add_once(planner, STEP_ASK, NULL);
-    else
+    move_first(planner, task);
+    if (!plan_costs_downtime(survey, task))
         (void)add(planner, STEP_PERMIT, task);
     struct step *step = add_with_package(planner, STEP_RESTART, task);
     step->reloads_first = !needs->changes_package && !needs->moves;
@@ -298,7 +312,6 @@ void plan_changes(const struct survey *survey, struct steps *steps)
     planner->steps = steps;
     FOR_TASKS (task, survey)
         planner->needs[task - survey->tasks] = needs_of(survey, task);
-    record_revisions(planner);
     add_password(planner);
     begin_upgrade(planner);
     start_servers(planner);
@@ -351,6 +364,15 @@ void plan_checks(const struct survey *survey, struct steps *steps)
     (void)steps_add(steps, STEP_CHECK_WRITE, NULL);
 }
 
+void plan_records(const struct survey *survey, struct steps *steps)
+{
+    FOR_TASKS (task, survey) {
+        if (task->standing == STANDING_CURRENT && !task->is_skipped && !task->unit.shares_files &&
+            !buffers_equal(&task->revisions, &task->records[RECORD_REVISIONS]))
+            (void)steps_add(steps, STEP_RECORD, task);
+    }
+}
+
 /* ---- texts ---- */
 
 /* The host's own cluster.conf with the hold, unless it has that already. */
@@ -374,6 +396,8 @@ void plan_text(const struct survey *survey, const struct step *step, struct buff
         user_lines_changed(survey, to);
     else if (step->kind == STEP_NOTE_USERS)
         user_lines_note(survey, to);
+    else if (step->kind == STEP_MOVE_MEMBER)
+        buffer_append_string(to, task->peer_address);
     else if (step->kind == STEP_START || step->kind == STEP_RESTART)
         append_held_config(survey, task, to);
     else if ((step->kind == STEP_INSTALL || step->kind == STEP_RECORD) &&
@@ -390,11 +414,33 @@ bool plan_upgrades(const struct survey *survey)
     return upgrades;
 }
 
+/* NULL: the task runs no program of the package, or was not read. */
+static const char *installed_version(const struct task *task)
+{
+    const char *version = task->unit.version[0] != '\0' ? task->unit.version : task->unit.release;
+    bool counts = task->standing == STANDING_CURRENT && version[0] != '\0' &&
+                  (task->node.role == NODE_SERVER || task->node.role == NODE_ARCHIVER);
+    return counts ? version : NULL;
+}
+
+bool plan_leaves_mixed_releases(const struct survey *survey)
+{
+    const char *first = NULL;
+    bool differ = false;
+    FOR_TASKS (task, survey) {
+        const char *version = installed_version(task);
+        first = first != NULL ? first : version;
+        differ |= version != NULL && strcmp(version, first) != 0;
+    }
+    return differ && survey->intent.version[0] == '\0';
+}
+
 bool plan_has_changes(const struct survey *survey)
 {
     struct buffer users = {0};
     user_lines_changed(survey, &users);
-    bool has_changes = users.size > 0 || survey->cluster.lacks_password;
+    bool has_changes =
+        users.size > 0 || survey->cluster.lacks_password || plan_leaves_mixed_releases(survey);
     buffer_deinit(&users);
     FOR_TASKS (task, survey)
         has_changes |=
@@ -439,6 +485,19 @@ static void describe_users(const struct survey *survey, struct buffer *to)
     buffer_deinit(&lines);
 }
 
+static void describe_releases(const struct survey *survey, struct buffer *to)
+{
+    if (!plan_leaves_mixed_releases(survey))
+        return;
+    buffer_append_string(to, "The hosts have different packages:\n");
+    FOR_TASKS (task, survey) {
+        if (installed_version(task) != NULL)
+            buffer_append_format(to, "  %-11s %-15s %s\n", task->node.bundle, task->node.host.text,
+                                 installed_version(task));
+    }
+    buffer_append_string(to, "To finish the upgrade, or to roll it back, give apply a package.\n");
+}
+
 void plan_describe(const struct survey *survey, struct buffer *to)
 {
     buffer_append_format(to, "Plan for cluster %s:\n", survey->intent.cluster_id);
@@ -446,6 +505,8 @@ void plan_describe(const struct survey *survey, struct buffer *to)
         buffer_append_string(to, "  add the new password\n");
     if (survey->backs_up)
         buffer_append_string(to, "  back up, and hold the feature level\n");
+    if (would_match_no_line(survey))
+        buffer_append_string(to, "  record the first server's new address (raftctl member move)\n");
     FOR_TASKS (task, survey) {
         if (task->standing == STANDING_FORMER)
             continue;
@@ -460,5 +521,6 @@ void plan_describe(const struct survey *survey, struct buffer *to)
     if (survey->intent.retires_password)
         buffer_append_string(to, "  retire every other password of the user default\n");
     describe_settings(survey, to);
+    describe_releases(survey, to);
     (void)overrides_text(to);
 }

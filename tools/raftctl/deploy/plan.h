@@ -17,6 +17,10 @@ void plan_baseline(const struct survey *survey, struct steps *steps);
 /* Adds the checks with which a run ends. */
 void plan_checks(const struct survey *survey, struct steps *steps);
 
+/* Adds the steps after those checks, which make every host refuse an older copy; see revisions.h.
+ */
+void plan_records(const struct survey *survey, struct steps *steps);
+
 /* Appends the text that a step of these carries, as of now. */
 void plan_text(const struct survey *survey, const struct step *step, struct buffer *to);
 
@@ -26,13 +30,21 @@ bool plan_upgrades(const struct survey *survey);
 /* Whether a restart would stop a cluster of one or two voters. */
 bool plan_costs_downtime(const struct survey *survey, const struct task *task);
 
-/* Whether the hosts or the cluster differ from the directory. */
+/* Whether the servers and the archiver have different packages, and the run has none for them. */
+bool plan_leaves_mixed_releases(const struct survey *survey);
+
+/* Whether the hosts or the cluster differ from the directory, or the hosts from each other. */
 bool plan_has_changes(const struct survey *survey);
 
 /* Appends the plan for people. It shows no secret. */
 void plan_describe(const struct survey *survey, struct buffer *to);
 
 /* ---- refusals.c ---- */
+
+/* Refuses a host whose release is too old, unless its server is stopped and gets the run's package.
+ * Errors: ERROR_MISMATCH. */
+WARN_UNUSED enum error_code plan_refuse_old_builds(const struct survey *survey,
+                                                   struct error *error);
 
 /* Refuses what cannot work, before any change. Errors: ERROR_CONFIG, ERROR_MISMATCH, ERROR_MISSING,
  * ERROR_UNAVAILABLE. */

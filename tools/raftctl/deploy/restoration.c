@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/clock.h"
+#include "tools/raftctl/deploy/plan.h"
 #include "tools/raftctl/deploy/restoration_plan.h"
 #include "tools/raftctl/deploy/run.h"
 
@@ -579,7 +580,9 @@ enum error_code restoration_run(struct run *run, struct error *error)
     const struct intent *intent = &run->survey.intent;
     u32 tried = 0;
     error_clear(error);
-    if (reach_hosts(run, &tried, error) != ERROR_NONE || check_targets(run, error) != ERROR_NONE)
+    if (reach_hosts(run, &tried, error) != ERROR_NONE ||
+        plan_refuse_old_builds(&run->survey, error) != ERROR_NONE ||
+        check_targets(run, error) != ERROR_NONE)
         return error->code;
     const struct task *holder = journal_in_force(&run->survey);
     if (!intent->abandons && (holder == NULL || begins_again(run, holder)))

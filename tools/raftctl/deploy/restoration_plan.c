@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/feature.h"
 #include "server/settings/overrides.h"
 
 static bool names_cluster(const struct buffer *config, const char *cluster_id)
@@ -83,6 +84,13 @@ bool restoration_takes_users(const struct survey *survey)
     return is_earlier_state(survey) && !survey->intent.keeps_users && is_own_state(survey);
 }
 
+bool restoration_holds_level(const struct survey *survey)
+{
+    const struct cluster_view *cluster = &survey->cluster;
+    return survey->intent.holds_level &&
+           cluster->level < u64_max(cluster->level_max, FEATURE_NEWEST);
+}
+
 /* A member that was a learner, or that was to become one, must not gain a vote. */
 static bool is_learner(const struct survey *survey, const struct task *task)
 {
@@ -136,6 +144,21 @@ static const char *describe_task(const struct survey *survey, const struct task 
     return task->unit.has_data ? "stop it, move its data aside, and restore" : "restore";
 }
 
+static void describe_level(const struct survey *survey, struct buffer *to)
+{
+    const struct cluster_view *cluster = &survey->cluster;
+    u64 held =
+        u64_max(survey->states[SLOT_RESTORED].head.configuration.feature, FEATURE_OLDEST_PEER);
+    u64 level = restoration_holds_level(survey) ? held : cluster->level_max;
+    if (cluster->level != 0 && level > cluster->level)
+        buffer_append_format(to,
+                             "Warning: the feature level rises from %" PRIu64 " to %" PRIu64
+                             ", so releases without that level can no longer run.\n",
+                             cluster->level, level);
+    else if (restoration_holds_level(survey) && level < u64_max(cluster->level_max, FEATURE_NEWEST))
+        buffer_append_format(to, "The feature level is held at %" PRIu64 ".\n", level);
+}
+
 void restoration_describe(const struct survey *survey, u64 now_ms, struct buffer *to)
 {
     static const char *const losses[] = {
@@ -162,6 +185,7 @@ void restoration_describe(const struct survey *survey, u64 now_ms, struct buffer
                                  "backup.\n");
     else if (is_earlier_state(survey))
         buffer_append_string(to, "The users get the passwords and rights of that state.\n");
+    describe_level(survey, to);
     if (!intent->has_age)
         buffer_append_string(to, "TTLs and sessions are shortened by the state's age. To resume "
                                  "them where they were, add --subtract-age 0s.\n");

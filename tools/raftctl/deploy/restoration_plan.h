@@ -19,6 +19,10 @@ enum harm restoration_promise(const struct survey *survey);
 /* Whether the restored state is to get the users of the newest one. */
 bool restoration_takes_users(const struct survey *survey);
 
+/* Whether the seed restores with hold-feature-level. That setting may stay after an upgrade is
+ * final, and must then not lower the level to that of an older backup. */
+bool restoration_holds_level(const struct survey *survey);
+
 /* The journal of a restore of SLOT_RESTORED, without what differs between hosts. */
 struct journal restoration_choose(const struct survey *survey);
 

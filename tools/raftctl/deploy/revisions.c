@@ -1,7 +1,6 @@
 /* revisions.c - see revisions.h. */
 #include "tools/raftctl/deploy/revisions.h"
 
-#include <glob.h>
 #include <limits.h>
 #include <openssl/sha.h>
 #include <stdio.h>
@@ -21,42 +20,23 @@ static void append_hash(struct buffer *to, const struct buffer *content, size_t 
         buffer_append_format(to, "%02x", digest[i]);
 }
 
-/* Appends the hash that the file has once `files` are written. False: it does not exist. */
-static bool append_file_hash(struct buffer *to, const struct files *files, const char *path)
+/* Appends the hash that the file has once `files` are written, if it then exists. */
+static void append_file_hash(struct buffer *to, const struct files *files, const char *path)
 {
-    struct buffer stored = {0};
+    struct buffer text = {0};
     struct error ignored;
     const struct buffer *planned = files_find(files, path);
-    bool exists = planned != NULL || config_read(path, &stored, &ignored) == ERROR_NONE;
-    if (exists)
-        append_hash(to, planned != NULL ? planned : &stored, SHA256_DIGEST_LENGTH);
-    buffer_deinit(&stored);
-    return exists;
-}
-
-static void add_baseline(const char *bundle, struct files *files)
-{
-    static const char *const names[] = {"cluster.conf", "password", "token", "tls/ca.crt",
-                                        "tls/server.pem"};
-    struct buffer *text = files_add(files, bundle, "baseline");
-    for (size_t i = 0; i < ARRAY_LENGTH(names); i++) {
-        char path[PATH_MAX];
-        (void)snprintf(path, sizeof(path), "%s/etc/mailraft/%s", bundle, names[i]);
-        if (append_file_hash(text, files, path))
-            buffer_append_format(text, " /etc/mailraft/%s\n", names[i]);
+    if (planned != NULL)
+        buffer_append(&text, planned->data, planned->size);
+    if (planned != NULL || config_read(path, &text, &ignored) == ERROR_NONE) {
+        files_normalise_text(&text);
+        append_hash(to, &text, SHA256_DIGEST_LENGTH);
     }
+    buffer_deinit(&text);
 }
 
 struct buffer *revisions_begin(struct files *files)
 {
-    glob_t found = {0};
-    if (access(HISTORY, F_OK) != 0)
-        (void)glob("{server-*,archiver}/parameters", GLOB_BRACE, NULL, &found);
-    for (size_t i = 0; i < found.gl_pathc; i++) {
-        *strchrnul(found.gl_pathv[i], '/') = '\0';
-        add_baseline(found.gl_pathv[i], files);
-    }
-    globfree(&found);
     return files_add(files, "state", "revisions");
 }
 
@@ -70,12 +50,12 @@ static void describe_sources(const struct deployment *deployment, const struct f
     buffer_append_format(to, "%s\n%s\n%s\n", deployment->id, deployment->password,
                          deployment->token);
     for (size_t i = 0; i < ARRAY_LENGTH(roles); i++)
-        (void)append_file_hash(to, files, roles[i]);
+        append_file_hash(to, files, roles[i]);
     for (u32 i = 0; i < deployment->settings.values.configuration.count; i++) {
         char path[PATH_MAX];
         (void)snprintf(path, sizeof(path), "%s/etc/mailraft/tls/server.pem",
                        deployment->nodes[i].bundle);
-        (void)append_file_hash(to, files, path);
+        append_file_hash(to, files, path);
     }
 }
 
@@ -120,6 +100,7 @@ enum error_code revisions_finish(const struct deployment *deployment, struct buf
 {
     if (access(HISTORY, F_OK) == 0 && config_read(HISTORY, history, error) != ERROR_NONE)
         return error->code;
+    files_normalise_text(history);
     struct buffer sources = {0};
     describe_sources(deployment, files, &sources);
     extend(history, &sources);

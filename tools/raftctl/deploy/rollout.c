@@ -19,9 +19,11 @@ struct rollout {
     struct run *run;
     struct survey *survey;
     struct change *last;
-    bool is_final;           /* something was done that is never taken back */
-    bool has_regression;     /* a check that passed before the run has failed */
-    struct buffer described; /* the task of the current group, before its change */
+    bool is_final;            /* something was done that is never taken back */
+    bool has_regression;      /* a check that passed before the run has failed */
+    const struct task *moved; /* by STEP_MOVE_MEMBER; NULL: none */
+    struct buffer moved_from; /* its peer address before that */
+    struct buffer described;  /* the task of the current group, before its change */
 };
 
 /* ---- the survey ---- */
@@ -65,6 +67,7 @@ static enum error_code examine(struct run *run, struct error *error)
 {
     struct survey *survey = &run->survey;
     if (connect_all(run, error) != ERROR_NONE || run_lock_and_read(run, error) != ERROR_NONE ||
+        plan_refuse_old_builds(survey, error) != ERROR_NONE ||
         (!survey->intent.restores && journal_refuse_apply(survey, error) != ERROR_NONE) ||
         check_hosts(run, error) != ERROR_NONE ||
         run_do(run, STEP_VIEW, NULL, error) != ERROR_NONE ||
@@ -156,6 +159,13 @@ static void remember_change(struct rollout *rollout, const struct step *step)
     enum step_kind kind = step->kind;
     rollout->is_final |= kind == STEP_UPGRADE || kind == STEP_REMOVE_MEMBER ||
                          kind == STEP_SET_USERS || kind == STEP_RETIRE_PASSWORD;
+    const struct member_view *member =
+        kind == STEP_MOVE_MEMBER ? survey_member(rollout->survey, task->node.id) : NULL;
+    if (member != NULL) {
+        rollout->moved = task;
+        buffer_append_string(&rollout->moved_from, member->peer_address);
+        (void)overrides_text(&rollout->moved_from);
+    }
     if (kind != STEP_START && kind != STEP_RELOAD && kind != STEP_RESTART && kind != STEP_INSTALL)
         return;
     rollout->is_final |= needs_of(rollout->survey, task).is_final;
@@ -217,6 +227,27 @@ static bool put_back(struct rollout *rollout)
     return is_complete;
 }
 
+/* The cluster keeps the new address only if the server listens there. */
+static void move_back(struct rollout *rollout)
+{
+    struct run *run = rollout->run;
+    const struct task *task = rollout->moved;
+    struct error failure;
+    if (task == NULL ||
+        (task->is_connected && task->unit.is_active && !needs_of(rollout->survey, task).moves))
+        return;
+    const char *address = text_of(&rollout->moved_from);
+    const struct step step = {.kind = STEP_MOVE_MEMBER, .task = task, .text = &rollout->moved_from};
+    if (task->is_connected && run_step(run, step, &failure) == ERROR_NONE)
+        run_print(run, "The cluster has the address %s for server %u again.\n", address,
+                  task->node.id);
+    else
+        run_print(run,
+                  "The cluster may have the address %s for server %u. If you give up this change, "
+                  "run: raftctl member move %u %s\n",
+                  task->peer_address, task->node.id, task->node.id, address);
+}
+
 static void print_hosts(const struct run *run)
 {
     run_print(run, "The servers' hosts now have:\n");
@@ -241,6 +272,7 @@ static enum error_code fail(struct rollout *rollout, struct error *error)
 {
     struct run *run = rollout->run;
     struct error ignored;
+    move_back(rollout);
     if (rollout->has_regression && rollout->last != NULL && rollout->is_final)
         run_print(run, "Nothing is put back, because this run has changed a package, a member, the "
                        "feature level or a credential.\n");
@@ -349,6 +381,7 @@ static enum error_code verify(struct rollout *rollout, struct error *error)
     enum error_code code = ERROR_NONE;
     run_print(rollout->run, "Checking:\n");
     plan_checks(rollout->survey, &steps);
+    plan_records(rollout->survey, &steps);
     for (u32 i = 0; i < steps.count && code == ERROR_NONE; i++) {
         const struct task *task = steps.items[i].task;
         code = take_step(rollout, steps.items[i], error);
@@ -377,6 +410,7 @@ enum error_code rollout_run(struct run *run, struct error *error)
         buffer_deinit(&change->section);
         memory_free(change);
     }
+    buffer_deinit(&rollout.moved_from);
     buffer_deinit(&rollout.described);
     return code;
 }

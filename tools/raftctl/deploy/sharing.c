@@ -24,6 +24,7 @@
 enum { DIGEST_SIZE = 2 * SHA256_DIGEST_LENGTH + 1 };
 
 static const char *const tracked[] = {".gitignore",
+                                      ".gitattributes",
                                       "ca.crt",
                                       "state/",
                                       "state/id",
@@ -191,6 +192,8 @@ static void add_rules(bool is_config_secret, struct files *files)
 void sharing_begin(bool is_config_secret, struct files *files)
 {
     add_rules(is_config_secret, files);
+    if (access(".gitattributes", F_OK) != 0) /* tar and the shell read some files too */
+        buffer_append_string(files_add(files, ".", ".gitattributes"), "* text=auto eol=lf\n");
     if (access(DIGEST, F_OK) == 0)
         (void)append_content(files_add(files, ".", OWN_DIGEST), &(struct files){0}, DIGEST);
 }

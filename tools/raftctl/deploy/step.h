@@ -45,6 +45,7 @@ enum step_kind {
     STEP_RETIRE_PASSWORD,
     STEP_SET_USERS,     /* `text` has their lines */
     STEP_REMOVE_MEMBER, /* `server` is its successor, or 0 */
+    STEP_MOVE_MEMBER,   /* `text` is its peer address; a running server then has that in its log */
     STEP_DEMOTE,
 
     /* Questions to the cluster. The first four set survey->cluster. */

@@ -91,6 +91,7 @@ struct task {
     struct task_file files[TASK_FILES_MAX];
     u32 file_count;
     struct buffer revisions;
+    char peer_address[ADDRESS_SIZE]; /* in a current server's line */
     bool has_first_start;
     enum joining joining;
     server_id predecessor; /* for JOINS_AS_SUCCESSOR */
@@ -110,6 +111,7 @@ struct member_view {
     server_id id;
     bool is_voter;
     bool is_healthy;
+    char peer_address[ADDRESS_SIZE]; /* in the leader's log */
 };
 
 /* Without a leader, it has no members. */
@@ -117,6 +119,7 @@ struct cluster_view {
     server_id leader;    /* 0: none */
     bool lacks_password; /* it accepts only an earlier one */
     u64 level;           /* the highest that a server reports */
+    u64 level_max;       /* the highest that all those servers support */
     u64 incarnation;
     u64 highest_id;
     struct member_view members[SERVERS_MAX];
