@@ -51,7 +51,8 @@ enum error_code text_file_check(const char *name, const char *text, size_t size,
     return ERROR_NONE;
 }
 
-/* What the file is, if its first line shows that a tool has replaced the content. Otherwise NULL. */
+/* What the file is, if its first line shows that a tool has replaced the content. Otherwise NULL.
+ */
 static const char *foreign_content(const char text[FIRST_LINE_SIZE])
 {
     static const char encrypted[] = "is encrypted. Decrypt it";
