@@ -67,12 +67,12 @@ class Faults(operated_hosts.Operated):
 
     def test_every_peer_port_changes_after_a_failed_attempt(self):
         self.install(*SERVERS)
-        for number in SERVERS:
-            shell(self.hosts[number], "systemd-run --socket-property=ListenStream=7002 true")
-        self.refused(f"sed -i s/:7001/:7002/ cluster.conf; {APPLY}", "runs with its previous files again")
+        output = self.refused(f"sed -i 's/:7001/:7002/; $ a aclfile /missing.acl' cluster.conf; {APPLY}",
+                              "runs with its previous files again")
+        self.assertRegex(output, r"has the address \S+:7001 for server \d again")
         self.assertEqual(self.admin("raftctl member list").count(":7001"), 3)
-        self.admin(f"sed -i s/:7002/:7003/ cluster.conf; {APPLY}")
-        wait_for(self.workstation, "cd prod; [ $(raftctl member list | grep -c :7003) = 3 ]")
+        self.admin(f"sed -i /^aclfile/d cluster.conf; {APPLY}")
+        wait_for(self.workstation, "cd prod; [ $(raftctl member list | grep -c :7002) = 3 ]")
 
     def test_a_colleague_fetches_a_user_line_that_has_since_moved_to_secrets_conf(self):
         self.install(1, settings="user app on >secret ~* +@all\n")
