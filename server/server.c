@@ -90,6 +90,7 @@ void server_close(struct server *server)
 static void end_parked(struct server *server)
 {
     struct command *command;
+    command_list_merge(&server->parked, &server->patient);
     while ((command = command_list_take(&server->parked)) != NULL)
         server_fail(server, command, COMMAND_STOPPING);
     barrier_end(server);

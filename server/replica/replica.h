@@ -336,6 +336,7 @@ struct server {
     struct server_news news;
     struct ways_back ways_back;   /* confirmed reads of other servers, whose answers need room */
     struct command_list parked;   /* commands that wait for a leader to be known */
+    struct command_list patient;  /* more of them, which cannot expire: see parked_set_aside */
     struct command_list barriers; /* and for this server to apply more: barrier.h */
     const struct leader_pending *lead; /* of the leadership that goes on; NULL: none. For
                                           who looks at a server from outside */
@@ -410,6 +411,11 @@ static inline u64 server_deadline_ns(const struct server *server, const struct c
 {
     return command->arrived_ns + server->options.forward_timeout_ns +
            pauses_since(&server->pauses, command->arrived_ns);
+}
+
+static inline u32 server_parked_count(const struct server *server)
+{
+    return server->parked.count + server->patient.count;
 }
 
 /* For how long the oldest parked command may wait for a leader. */

@@ -110,11 +110,10 @@ static void choose_read_path(struct server *server)
 
 static void take_parked(struct server *server, u64 now_ns)
 {
-    if (server->parked.first == NULL)
+    if (server_parked_count(server) == 0)
         return;
     hold_expire_retries(server, now_ns);
-    struct command_list waiting = server->parked;
-    server->parked = (struct command_list){0};
+    struct command_list waiting = hold_release(server);
     forwarding_take_back(&server->forwarding, &waiting); /* they came later, and go later */
     struct command *command;
     while ((command = command_list_take(&waiting)) != NULL)

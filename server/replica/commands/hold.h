@@ -23,4 +23,7 @@ u64 hold_expire(struct server *server, u64 now_ns);
  * those whose attempts keep failing. */
 void hold_expire_retries(struct server *server, u64 now_ns);
 
+/* Takes all parked commands, in the order of their arrival. */
+struct command_list hold_release(struct server *server);
+
 #endif

@@ -5,6 +5,7 @@
 #include "server/replica/batch.h"
 #include "server/replica/commands/answers.h"
 #include "server/replica/commands/barrier.h"
+#include "server/replica/commands/hold.h"
 #include "server/replica/commands/local.h"
 #include "server/replica/commands/own_writes.h"
 #include "server/replica/commands/parked.h"
@@ -39,8 +40,7 @@ void lead_take_parked(struct server *server, struct leader_pending *lead, u64 no
     lead->get_clock = server->machine->ops->get_clock;
     lead->set_clock = server->machine->ops->set_clock;
     struct command *command;
-    struct command_list waiting = server->parked;
-    server->parked = (struct command_list){0};
+    struct command_list waiting = hold_release(server);
     while ((command = command_list_take(&waiting)) != NULL)
         lead_take(server, lead, command, now_ns);
 }

@@ -13,6 +13,8 @@ struct command *own_writes_take_writer(struct server *server, struct leader_pend
     if (lead != NULL) /* what it has appended itself it finds by the index */
         return id.term != server->raft.current_term ? pending_take_executed(lead, serial) : NULL;
     writer = forwarding_take_executed(&server->forwarding, serial);
+    if (writer == NULL)
+        writer = command_list_take_write(&server->patient, serial);
     return writer != NULL ? writer : command_list_take_write(&server->parked, serial);
 }
 
@@ -23,7 +25,7 @@ bool own_writes_may_await(const struct server *server, const struct leader_pendi
         return serial != 0 ||
                (lead->writes.first != NULL && lead->writes.first->wait_index <= index);
     return serial != 0 &&
-           (server->parked.first != NULL || forwarding_may_await(&server->forwarding, serial));
+           (server_parked_count(server) > 0 || forwarding_may_await(&server->forwarding, serial));
 }
 
 /* Serials deduplicate only within a session, so a write that a leader may already have taken must

@@ -22,16 +22,18 @@ u64 parked_until_ns(const struct command_list *parked, u64 wait_ns)
     return oldest != NULL ? oldest->arrived_ns + wait_ns : UINT64_MAX;
 }
 
+void parked_set_aside(struct command_list *parked, struct command_list *patient)
+{
+    struct command_list first = {0};
+    for (const struct command *oldest = parked_oldest(parked); parked->first != oldest;)
+        command_list_put(&first, command_list_take(parked));
+    command_list_merge(patient, &first);
+}
+
 struct command *parked_expired(struct command_list *parked, u64 wait_ns, u64 now_ns)
 {
-    const struct command *oldest = parked_oldest(parked);
-    if (oldest == NULL || now_ns < oldest->arrived_ns + wait_ns)
-        return NULL;
-    struct command_list kept = {0};
-    struct command *command;
-    while ((command = command_list_take(parked)) != oldest)
-        command_list_put(&kept, command);
-    command_list_move(&kept, parked);
-    *parked = kept;
-    return command;
+    ASSERT(parked->first == parked_oldest(parked));
+    return parked->first != NULL && now_ns >= parked->first->arrived_ns + wait_ns
+               ? command_list_take(parked)
+               : NULL;
 }

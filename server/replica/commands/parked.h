@@ -16,7 +16,11 @@ const struct command *parked_oldest(const struct command_list *parked);
 /* When the first of them will have waited for `wait_ns`; UINT64_MAX when there is none. */
 u64 parked_until_ns(const struct command_list *parked, u64 wait_ns);
 
-/* Takes out the first if it has waited so long; else NULL. */
+/* Moves the first commands to `patient` until one can expire, so that each is passed over only
+ * once. Merging the two lists restores the order. */
+void parked_set_aside(struct command_list *parked, struct command_list *patient);
+
+/* After parked_set_aside: takes out the first if it has waited so long; else NULL. */
 struct command *parked_expired(struct command_list *parked, u64 wait_ns, u64 now_ns);
 
 #endif

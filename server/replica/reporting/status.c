@@ -44,7 +44,7 @@ static void take_server(const struct server *server, struct server_status *statu
     status->raft_election_timeout_ms = raft->election_timeout_ns_max / NS_PER_MS;
     status->raft_directory_id = server->metadata.directory_id;
     status->raft_start_count = server->metadata.start_count;
-    status->raft_parked_commands = server->parked.count;
+    status->raft_parked_commands = server_parked_count(server);
     status->raft_follower_reads = server->follower_reads;
     status->raft_local_reads = server->local_reads.count;
     status->raft_answers_lost = server->answers_lost;

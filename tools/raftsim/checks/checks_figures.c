@@ -242,6 +242,7 @@ void checks_counters(struct cluster *cluster, const struct sim_server *server)
     if (lead != NULL)
         look_at_lead(cluster, server, lead);
     look_at_list(cluster, server, &live->parked, "of commands that wait for a leader");
+    look_at_list(cluster, server, &live->patient, "of writes that wait for a leader");
     for (u32 i = 0; i < live->ways_back.count; i++)
         look_at_list(cluster, server, &live->ways_back.ways[i].waiting,
                      "of reads under backpressure");
@@ -278,7 +279,7 @@ static void look_at_rest(struct cluster *cluster, const struct sim_server *serve
         const char *what;
         u64 count;
     } waits[] = {
-        {"commands wait for a leader", is_member && reads_rest ? live->parked.count : 0},
+        {"commands wait for a leader", is_member && reads_rest ? server_parked_count(live) : 0},
         {"bytes of a snapshot are to be written", snapshots->take_bytes},
         {"bytes of a received snapshot are to be written", snapshots->receive_bytes},
         {"messages wait for the disk", outbox_is_empty(&live->outbox) ? 0 : 1},

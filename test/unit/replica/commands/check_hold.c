@@ -94,6 +94,33 @@ START_TEST(hold_expire__who_has_waited_too_long_is_told_and_the_next_one_counts)
 }
 END_TEST
 
+START_TEST(hold_expire__passes_each_patient_write_once)
+{
+    constexpr u32 WRITES = 100;
+    begin_waiting();
+    for (u32 serial = 1; serial <= WRITES; serial++) {
+        struct command *write = arrived(command_of('A', COMMAND_WRITE, serial, "x"), serial, T_MS);
+        write->is_patient = write->again = true;
+        hold_command(server, write);
+    }
+    hold_command(server, arrived(command_of('B', COMMAND_READ, 1, "x"), WRITES, 2 * T_MS));
+    hold_command(server, arrived(command_of('A', COMMAND_WRITE, 0, "x"), WRITES + 1, WAIT));
+    ck_assert_uint_eq(hold_expire(server, WAIT + 2 * T_MS), 2 * WAIT);
+    CK_TAPE("answer B1:-CLUSTERDOWN no leader is known");
+    ck_assert_uint_eq(server->parked.count, 1); /* all that a later round looks at */
+    ck_assert_uint_eq(server_parked_count(server), WRITES + 1);
+    struct command_list waiting = hold_release(server);
+    ck_assert_uint_eq(server_parked_count(server), 0);
+    u64 serial = 0;
+    for (struct command *command; (command = command_list_take(&waiting)) != NULL;) {
+        ck_assert_uint_eq(command->serial, ++serial);
+        command_destroy(command);
+    }
+    ck_assert_uint_eq(serial, WRITES + 1);
+    end();
+}
+END_TEST
+
 /* Who ordered a transfer waits for the next leader to be known; in vain, and is told so. */
 START_TEST(hold_expire__an_order_ends_with_what_became_of_it)
 {
