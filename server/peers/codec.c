@@ -434,8 +434,8 @@ static enum error_code forward_from_wire(const mailraft_ForwardRequest *wire,
                                                            .session = wire->session};
     if (wire->serial == 0)
         return refuse(error, message, "sequence number 0");
-    if (wire->attempt == 0 && (wire->first_write != 0 || wire->previous_write != 0))
-        return refuse(error, message, "numbered writes without an attempt");
+    if (wire->attempt == 0)
+        return refuse(error, message, "attempt 0");
     if (wire->first_write > MESSAGE_NUMBER_MAX || wire->previous_write > MESSAGE_NUMBER_MAX ||
         (wire->first_write != 0 && wire->previous_write >= wire->first_write))
         return refuse(error, message, "invalid write sequence numbers");

@@ -226,12 +226,14 @@ static void run(const u8 *data, size_t size)
     size_t commands_size = (size_t)u64_min(load_u16(data), size - 3);
     u8 count = data[2];
     data += 3;
+    bool has_writes = commands_size > 0 && data[0] != 2; /* the class of a read */
     struct raft raft;
     struct outbox outbox;
     struct command_sink nobody = {NULL};
     struct command_list commands = {0}, first = {0}, second = {0};
     struct message request = {.kind = MESSAGE_FORWARD, .from = 2, .to = 1, .call = 1};
-    request.as.forward_request = (struct forward_request){.start = 1, .serial = 1, .count = count};
+    request.as.forward_request = (struct forward_request){
+        .start = 1, .serial = 1, .count = count, .attempt = 1, .first_write = has_writes};
     request.spans[0] = copy_of(data, commands_size);
     request.span_count = 1;
     raft_init(&raft, 1, MIB);

@@ -240,7 +240,6 @@ static size_t encoded_size(const u8 *at, size_t left)
 bool forward_is_sound(const struct message *request)
 {
     u32 count = request->as.forward_request.count;
-    bool numbered = request->as.forward_request.attempt != 0;
     bool once = request->as.forward_request.first_write != 0;
     if (request->span_count != 1 || count == 0)
         return false;
@@ -248,7 +247,7 @@ bool forward_is_sound(const struct message *request)
     size_t left = request->spans[0].size;
     for (u32 i = 0; i < count; i++) {
         size_t size = encoded_size(at, left);
-        if (size == 0 || (numbered && (at[0] != CLASS_READ) != once))
+        if (size == 0 || (at[0] != CLASS_READ) != once)
             return false;
         at += size;
         left -= size;

@@ -46,17 +46,6 @@ static bool is_of_writes(const struct forward_request *forward)
     return forward->first_write != 0;
 }
 
-/* A build that does not number attempts: only rising messages are taken, so that one that arrives
- * twice is not executed twice. */
-static enum stream_verdict take_unnumbered(struct stream *stream,
-                                           const struct forward_request *forward, bool closed)
-{
-    if (forward->serial <= stream->message)
-        return STREAM_KNOWN;
-    stream->message = forward->serial;
-    return closed ? STREAM_REFUSED : STREAM_TAKEN;
-}
-
 static enum stream_verdict take_reads(struct stream *stream, const struct forward_request *forward,
                                       bool closed)
 {
@@ -98,8 +87,6 @@ enum stream_verdict streams_take(struct streams *streams, const struct message *
         *stream = (struct stream){.taker = request->from, .start = forward->start};
     if (forward->start < stream->start)
         return STREAM_KNOWN; /* of a life that is over: nobody waits for it */
-    if (forward->attempt == 0)
-        return take_unnumbered(stream, forward, closed);
     if (forward->attempt < stream->attempt)
         return streams_know(streams, request) ? STREAM_KNOWN : STREAM_REFUSED;
     if (forward->attempt > stream->attempt) {
@@ -126,8 +113,6 @@ bool streams_know(const struct streams *streams, const struct message *request)
     const struct forward_request *forward = &request->as.forward_request;
     if (stream == NULL)
         return false;
-    if (forward->attempt == 0)
-        return forward->serial <= stream->message;
     return is_of_writes(forward) && forward->first_write <= stream->taken;
 }
 

@@ -161,7 +161,8 @@ END_TEST
 static struct frame_head large_head(struct block **payload)
 {
     struct message message = {.kind = MESSAGE_FORWARD, .from = 2, .to = 1, .term = 3, .call = 12};
-    message.as.forward_request = (struct forward_request){.start = 1, .serial = 1, .count = 1};
+    message.as.forward_request =
+        (struct forward_request){.start = 1, .serial = 1, .count = 1, .attempt = 1};
     *payload = block_create(LARGE);
     memset((*payload)->data, 'c', LARGE);
     message.spans[0] = span_of(*payload, (*payload)->data, LARGE);
@@ -226,7 +227,8 @@ static u32 forward_slowly(struct house *house)
             .kind = MESSAGE_FORWARD, .from = 2, .to = 1, .term = 3, .call = i};
         struct block *payload = block_create(PART);
         memset(payload->data, 'c', PART);
-        message.as.forward_request = (struct forward_request){.start = 1, .serial = i, .count = 1};
+        message.as.forward_request =
+            (struct forward_request){.start = 1, .serial = i, .count = 1, .attempt = 1};
         message.spans[message.span_count++] = (struct span){payload, payload->data, PART};
         ck_assert(transport->ops->send(transport, &message));
         mail_destroy(node_take(&house->node[0], MAIL_FORWARD));

@@ -127,20 +127,6 @@ START_TEST(streams_take__another_start_and_another_directory)
 }
 END_TEST
 
-START_TEST(streams_take__of_a_build_that_numbers_no_attempts)
-{
-    streams_begin(&streams, TERM);
-    struct message request = forward_of(0, 0, 1, 0);
-    ck_assert_int_eq(streams_take(&streams, &request, false), STREAM_TAKEN);
-    ck_assert_int_eq(streams_take(&streams, &request, false), STREAM_KNOWN);
-    ck_assert(streams_know(&streams, &request));
-    request.as.forward_request.serial = 2;
-    ck_assert(!streams_know(&streams, &request));
-    ck_assert_int_eq(streams_take(&streams, &request, true), STREAM_REFUSED);
-    ck_assert_uint_eq(streams_refused_from(&streams, &request), 0);
-}
-END_TEST
-
 START_TEST(streams_know__of_the_leadership_that_is_over)
 {
     streams_begin(&streams, TERM);

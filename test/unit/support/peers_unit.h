@@ -274,7 +274,8 @@ UNIT_HELPER bool send_numbered(struct node *from, server_id to, u64 number, u32 
 {
     struct message message = {
         .kind = MESSAGE_FORWARD, .from = from->id, .to = to, .term = 1, .call = number};
-    message.as.forward_request = (struct forward_request){.start = 1, .serial = number, .count = 1};
+    message.as.forward_request =
+        (struct forward_request){.start = 1, .serial = number, .count = 1, .attempt = 1};
     struct block *payload = block_create(size);
     memset(payload->data, (int)('a' + number % 26), size);
     message.spans[0] = span_of(payload, payload->data, size / 2);

@@ -599,7 +599,8 @@ END_TEST
 static bool takes(u32 count, const u8 *bytes, u32 size)
 {
     struct message request = {.kind = MESSAGE_FORWARD, .from = 1, .term = 1, .call = 5};
-    request.as.forward_request = (struct forward_request){.start = 33, .serial = 1, .count = count};
+    request.as.forward_request = (struct forward_request){
+        .start = 33, .serial = 1, .count = count, .attempt = 1, .first_write = 1};
     struct block *block = block_create_copy(bytes, size);
     request.spans[0] = (struct span){block, block->data, size};
     request.span_count = 1;
@@ -617,8 +618,8 @@ static bool takes(u32 count, const u8 *bytes, u32 size)
 
 START_TEST(forward_unpack__malformed_bytes_are_refused_whole)
 {
-    /* A write of "ab", then a read of nothing. */
-    static const u8 good[] = {1, 0, 0, 0, 2, 0, 0, 0, 'a', 'b', 2, 1, 0, 0, 0, 0, 0, 0};
+    /* A write of "ab", then an empty one. */
+    static const u8 good[] = {1, 0, 0, 0, 2, 0, 0, 0, 'a', 'b', 1, 0, 0, 0, 0, 0, 0, 0};
     begin();
     ck_assert(takes(2, good, sizeof(good)));
     ck_assert(takes(1, good, 10));
