@@ -338,6 +338,8 @@ static bool upgrade(int fd, const char *address, int cancel, long long deadline_
     return is_ours;
 }
 
+constexpr int MULTI_QUICK_EXIT = CURLOPTTYPE_LONG + 21; /* CURLMOPT_QUICK_EXIT */
+
 static int http_connect(void *context, const char *caller, const char *address, int timeout_ms,
                         int cancel, char *trouble)
 {
@@ -348,6 +350,10 @@ static int http_connect(void *context, const char *caller, const char *address, 
     CURLM *all = curl_multi_init();
     CURL *one = curl_easy_init();
     int fd = -1;
+    /* From libcurl 8.20 on, the multi handle owns the name lookups, and has its own option for
+     * them. The library at run time can be newer than these headers; an older one refuses it. */
+    if (all != NULL)
+        (void)curl_multi_setopt(all, (CURLMoption)MULTI_QUICK_EXIT, 1L);
     if (all != NULL && one != NULL && curl_easy_setopt(one, CURLOPT_URL, url) == CURLE_OK &&
         curl_easy_setopt(one, CURLOPT_CONNECT_ONLY, 1L) == CURLE_OK &&
         curl_easy_setopt(one, CURLOPT_HTTPPROXYTUNNEL, 1L) == CURLE_OK &&
