@@ -359,11 +359,27 @@ struct reader {
     struct buffer lines;       /* the distinct lines so far, as is_duplicate spells them */
 };
 
+/* A list that is shown as one text may be quoted as one text. Modifies that text. */
+static struct config_line unquote_list(const struct config_key *key, const struct config_line *line)
+{
+    struct config_line list = *line;
+    char *rest = NULL;
+    if (line->count != 2 || key->syntax->format == NULL ||
+        line->words[1][strspn(line->words[1], " \t")] == '\0')
+        return list;
+    list.count = 1;
+    for (char *word = strtok_r(line->words[1], " \t", &rest); word != NULL;
+         word = strtok_r(NULL, list.count + 1 < CONFIG_WORDS_MAX ? " \t" : "", &rest))
+        list.words[list.count++] = word;
+    return list;
+}
+
 static enum error_code take_value(struct reader *reader, const struct config_key *key,
                                   const struct config_line *line, struct error *error)
 {
     if (key->type == CONFIG_LINE) {
-        if (key->syntax->parse((u8 *)reader->values + key->offset, line, error) == ERROR_NONE)
+        const struct config_line list = unquote_list(key, line);
+        if (key->syntax->parse((u8 *)reader->values + key->offset, &list, error) == ERROR_NONE)
             return ERROR_NONE;
         error->code = ERROR_CONFIG;
         return error_add(error, "%s", key->name);

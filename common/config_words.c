@@ -83,15 +83,16 @@ static bool is_hash(const char *word)
     return strspn(word + 1, "0123456789abcdefABCDEF") >= 16;
 }
 
-/* With `has_hashes`, a password hash in Redis' notation does not start a comment. */
-static enum error_code split(char *text, bool has_hashes, char *words[], size_t words_max,
+/* In a `user` line, a password hash in Redis' notation does not start a comment. A quote inside a
+ * word is refused there: Redis would remove it, so either reading could give a wrong password. */
+static enum error_code split(char *text, bool is_user, char *words[], size_t words_max,
                              size_t *count, struct error *error)
 {
     char *at = text;
     for (*count = 0;;) {
         while (is_blank(*at))
             at++;
-        if (*at == '\0' || (*at == '#' && !(has_hashes && is_hash(at))))
+        if (*at == '\0' || (*at == '#' && !(is_user && is_hash(at))))
             return ERROR_NONE;
         if (*count == words_max)
             return error_set(error, ERROR_FORMAT, "more than %zu words", words_max);
@@ -102,8 +103,14 @@ static enum error_code split(char *text, bool has_hashes, char *words[], size_t 
                 return error->code;
             at = text + (end - text);
         } else {
-            while (*at != '\0' && !is_blank(*at))
+            while (*at != '\0' && !is_blank(*at)) {
+                if (is_user && (*at == '"' || *at == '\''))
+                    return error_set(error, ERROR_FORMAT,
+                                     "word %zu has a quote inside it; put quotes around the whole "
+                                     "rule, as in \">PASSWORD\" or \"~PATTERN\"",
+                                     *count);
                 at++;
+            }
             if (*at != '\0')
                 *at++ = '\0';
         }

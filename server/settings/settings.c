@@ -250,6 +250,21 @@ static bool is_in_change(const char *name, const char *change, size_t size)
     return false;
 }
 
+/* A setting that needs a restart accepts the value that it has. */
+static bool confirms_fixed_value(const struct settings_values *values, const char *name,
+                                 const char *value)
+{
+    const struct config_key *key = config_find(settings_table(), name);
+    if (key == NULL || (key->flags & CONFIG_RUNTIME) != 0 || !has_value(key))
+        return false;
+    struct buffer text = {};
+    config_format(key, values, &text);
+    buffer_append(&text, "", 1);
+    bool is_equal = strcmp((const char *)text.data, value) == 0;
+    buffer_deinit(&text);
+    return is_equal;
+}
+
 /* Tries the change on a copy of what may change at run time, which is plain numbers. `*key`: the
  * last one that was tried. */
 static enum error_code try_change(const struct settings_values *values, const char *change,
@@ -259,7 +274,8 @@ static enum error_code try_change(const struct settings_values *values, const ch
     const char *value;
     *changed = *values;
     for (const char *at = change; next_pair(&at, change + size, key, &value);) {
-        if (config_set(settings_table(), changed, *key, value, true, error) != ERROR_NONE)
+        if (!confirms_fixed_value(values, *key, value) &&
+            config_set(settings_table(), changed, *key, value, true, error) != ERROR_NONE)
             return error->code;
     }
     changed->size_defaults.for_input &= !is_in_change("client-input-bytes", change, size);
