@@ -219,6 +219,8 @@ static void check_ways(const struct arguments *arguments, const struct argp_stat
             : arguments->listen != NULL || arguments->learner || arguments->voter)
         argp_error(state, "--join requires --init or --auto-init; --listen, --learner and --voter "
                           "require --join");
+    if (arguments->join != NULL && strchr(arguments->join, '@') != NULL) /* may hold a password */
+        argp_error(state, "--join: expected HOST:PORT,...; give the password in REDISCLI_AUTH");
     if (arguments->replace != 0 && arguments->join == NULL)
         argp_error(state, "--replace requires --join");
     if (arguments->learner && arguments->voter)

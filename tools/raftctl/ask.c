@@ -59,11 +59,23 @@ static enum error_code choose_targets(struct raftctl *raftctl, struct error *err
     return code;
 }
 
+static void prefer_login(const struct credentials *login)
+{
+    if (login->user[0] != '\0')
+        memcpy(own.user, login->user, sizeof(own.user));
+    if (login->password[0] != '\0') {
+        memcpy(own.password, login->password, sizeof(own.password));
+        own.may_trim = false;
+    }
+    own.are_given |= login->are_given;
+}
+
 enum error_code ask_prepare(struct raftctl *raftctl, struct error *error)
 {
     enum error_code code = choose_targets(raftctl, error);
     if (code == ERROR_NONE)
         code = credentials_find(&own, raftctl->settings.values.requirepass, error);
+    prefer_login(&raftctl->login);
     if (code == ERROR_NONE)
         code = secure_begin(raftctl, own.are_given, error);
     if (code == ERROR_NONE)

@@ -9,6 +9,7 @@
 #include "server/settings/overrides.h"
 #include "tools/raftctl/locate.h"
 #include "tools/raftctl/subcommand.h"
+#include "tools/raftctl/url.h"
 
 const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
 
@@ -94,6 +95,8 @@ static error_t parse_main(int key, char *value, struct argp_state *state)
             if (strcmp(commands[i]->name, value) == 0)
                 choice->command = commands[i];
         }
+        if (choice->command == NULL && url_is_meant(value))
+            argp_error(state, "expected a command; give a URL with -s");
         if (choice->command == NULL)
             argp_error(state, "unknown command \"%s\"", value);
         choice->first = state->next - 1;
@@ -134,7 +137,8 @@ static void parse_arguments(int argc, char **argv, struct choice *choice)
         "  $ raftctl -s 10.0.0.1:6001 member list\n"
         "  $ raftctl -c /etc/mailraft/cluster.conf backup backup.snap\n\n"
         "Environment:\n"
-        "The password comes from REDISCLI_AUTH, else from the first line of the file named by "
+        "The password comes from the URL of -s, else from REDISCLI_AUTH, else from the first line "
+        "of the file named by "
         "MAILRAFT_PASSWORD_FILE, else from requirepass in the configuration file. MAILRAFT_USER "
         "names the user. MAILRAFT_CACERT, MAILRAFT_CERT and MAILRAFT_KEY are the defaults of the "
         "TLS options.",

@@ -66,6 +66,12 @@ const struct argp_child secure_options[] = {{&argp, 0, NULL, 0}, {0}};
 
 enum error_code secure_begin(const struct raftctl *raftctl, bool has_password, struct error *error)
 {
+    if (raftctl->requires_tls) {
+        struct tls_files files = raftctl->tls;
+        tls_files_find(&files);
+        chosen = (struct tool_tls){.at_once = true, .server_name = files.server_name};
+        return tls_create(&files, nullptr, &chosen.tls, error);
+    }
     return settings_tool_tls(&raftctl->settings.values, raftctl->tls, SERVER_NONE, has_password,
                              &chosen, error);
 }

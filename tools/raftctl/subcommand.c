@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "tools/raftctl/secure.h"
+#include "tools/raftctl/url.h"
 
 bool always_offline(void)
 {
@@ -15,9 +16,38 @@ static const struct argp_option option_table[] = {
     {"config", 'c', "FILE", 0,
      "configuration file (default: cluster.conf, here or in /etc/mailraft)", 0},
     {"server", 's', "HOST:PORT", 0,
-     "client address to use instead of the configuration file; repeatable", 0},
+     "client address or redis[s]:// URL to use instead of the configuration file; repeatable", 0},
     {"timeout", 't', "TIME", 0, "reply timeout (default: 1s)", 0},
     {0}};
+
+/* Takes the login and the TLS setting of a URL, and returns its HOST:PORT. Returns any other text
+ * as it is. The result is valid until the next call. */
+static const char *take_url(struct raftctl *raftctl, const char *text, struct argp_state *state)
+{
+    static const struct url_use use = {"REDISCLI_AUTH", "--cacert, --cert or --key",
+                                       "expected HOST:PORT"};
+    static struct server_url url;
+    struct error error = {};
+    if (!url_is_meant(text))
+        return text;
+    if (strstr(text, "://") == nullptr)
+        argp_error(state, "expected HOST:PORT, or a URL that begins with redis:// or rediss://; "
+                          "repeat -s for several servers");
+    if (url_parse(text, &use, &url, &error) != ERROR_NONE)
+        argp_error(state, "%s", error.text);
+    const struct credentials *earlier = &raftctl->login;
+    if (earlier->are_given && url.credentials.are_given &&
+        (strcmp(earlier->user, url.credentials.user) != 0 ||
+         strcmp(earlier->password, url.credentials.password) != 0))
+        argp_error(state,
+                   "the URLs have different users or passwords; all servers share one login");
+    if (url.credentials.are_given)
+        raftctl->login = url.credentials;
+    raftctl->requires_tls |= url.uses_tls;
+    if (url.database > 0)
+        raftctl->database = (u32)url.database;
+    return url.address;
+}
 
 static void add_address(struct raftctl *raftctl, const char *address, struct argp_state *state)
 {
@@ -45,10 +75,12 @@ static error_t parse_common(int key, char *value, struct argp_state *state)
     struct raftctl *raftctl = state->input;
     switch (key) {
     case 'c':
+        if (strstr(value, "://") != nullptr)
+            argp_error(state, "-c takes a configuration file; give a URL with -s");
         raftctl->config = value;
         return 0;
     case 's':
-        add_address(raftctl, value, state);
+        add_address(raftctl, take_url(raftctl, value, state), state);
         return 0;
     case 't':
         raftctl->timeout_ns = time_of(value, "--timeout", state);
@@ -81,7 +113,10 @@ error_t parse_server_argument(int key, char *value, struct argp_state *state)
     case ARGP_KEY_ARG:
         if (raftctl->where != NULL)
             argp_error(state, "expected at most one server");
-        raftctl->where = value;
+        /* The address is at most five bytes longer than the host, so it fits in place of a URL. */
+        const char *address = take_url(raftctl, value, state);
+        ASSERT(strlen(address) <= strlen(value));
+        raftctl->where = memmove(value, address, strlen(address) + 1);
         return 0;
     case ARGP_KEY_INIT:
         state->child_inputs[0] = raftctl;

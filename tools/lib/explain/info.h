@@ -3,6 +3,7 @@
 #define MAILRAFT_TOOLS_EXPLAIN_INFO_H
 
 #include "common/caller.h"
+#include "common/credentials.h"
 #include "server/settings/settings.h"
 #include "tools/lib/explain/question.h"
 
@@ -34,6 +35,10 @@ struct raftctl {
     u64 timeout_ns;
     struct tls_files tls; /* without authorities: cluster.conf decides */
     const char *where;    /* the SERVER argument, an ID or HOST:PORT; NULL: none */
+    /* These three come from the URLs of -s. */
+    struct credentials login; /* a part that is not empty overrides the environment */
+    bool requires_tls;
+    u32 database;
     struct settings settings;
     struct target targets[SERVERS_MAX];
     u32 target_count;

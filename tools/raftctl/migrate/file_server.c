@@ -229,7 +229,7 @@ static void run_server(const struct file_server *server, const char *program, pi
     _exit(NOT_INSTALLED);
 }
 
-static bool has_loaded(const struct source *source)
+static bool has_loaded(const struct server_url *source)
 {
     struct endpoint endpoint = {0};
     struct error ignored = {0};
@@ -295,7 +295,7 @@ static bool has_loaded_all(const struct file_server *server, const char *program
 
 /* Returns whether the program is installed. If it has loaded the file, it keeps running. */
 static bool try_program(struct file_server *server, const char *program,
-                        const struct source *source)
+                        const struct server_url *source)
 {
     pid_t parent = getpid();
     int status = 0;
@@ -320,7 +320,7 @@ static bool try_program(struct file_server *server, const char *program,
 }
 
 enum error_code file_server_start(struct file_server *server, const char *path, const char *program,
-                                  struct source *source, struct error *error)
+                                  struct server_url *source, struct error *error)
 {
     struct source_file file = {.kind = SOURCE_AOF_DIRECTORY};
     struct stat status;
@@ -338,7 +338,7 @@ enum error_code file_server_start(struct file_server *server, const char *path, 
         return code;
     source_file_print(&file, path);
     (void)fflush(stdout);
-    *source = (struct source){.socket_path = server->socket_path, .database = -1};
+    *source = (struct server_url){.socket_path = server->socket_path, .database = -1};
     (void)snprintf(source->address, sizeof(source->address), "%s", path);
     bool is_installed = try_program(server, program != NULL ? program : "redis-server", source);
     if (server->server <= 0 && program == NULL)

@@ -31,7 +31,7 @@ struct file_server {
  * ERROR_FORMAT (no server can load it), ERROR_UNAVAILABLE (none is installed), and those of files.
  */
 WARN_UNUSED enum error_code file_server_start(struct file_server *server, const char *path,
-                                              const char *program, struct source *source,
+                                              const char *program, struct server_url *source,
                                               struct error *error);
 void file_server_stop(struct file_server *server);
 

@@ -25,6 +25,7 @@ enum {
     OPTION_PRUNE = 512,
     OPTION_FOLLOW,
     OPTION_INSECURE,
+    OPTION_INTO_DB,
     OPTION_REDIS_SERVER,
     OPTION_SKIP_FUNCTIONS,
     OPTION_SOURCE_CACERT,
@@ -38,6 +39,8 @@ static const struct argp_option option_table[] = {
      0},
     {"follow", OPTION_FOLLOW, NULL, 0,
      "copy while the application writes, and keep copying its changes until the cutover", 0},
+    {"into-db", OPTION_INTO_DB, "N", 0,
+     "copy the source's db 0, or the URL's, into db N; or map several, as in 0=3,1=4,2=none", 0},
     {"prune", OPTION_PRUNE, NULL, 0, "delete the cluster's keys that the source does not have", 0},
     {"yes", 'y', NULL, 0, "do not ask before importing into a cluster that has keys", 0},
     {"insecure", OPTION_INSECURE, NULL, 0, "do not verify the source's TLS certificate", 0},
@@ -51,6 +54,13 @@ static const struct argp_option option_table[] = {
     {"source-key", OPTION_SOURCE_KEY, "FILE", 0, "private key of that certificate", 0},
     {0}};
 
+static void add_databases(const char *value, struct argp_state *state)
+{
+    struct error error = {};
+    if (database_map_add(&options.map, value, &error) != ERROR_NONE)
+        argp_error(state, "%s", error.text);
+}
+
 static error_t parse_option(int key, char *value, struct argp_state *state)
 {
     if (key == ARGP_KEY_INIT)
@@ -63,6 +73,8 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         options.follows_source = true;
     else if (key == OPTION_PRUNE)
         options.prune = true;
+    else if (key == OPTION_INTO_DB)
+        add_databases(value, state);
     else if (key == OPTION_INSECURE)
         options.insecure = true;
     else if (key == OPTION_REDIS_SERVER)
@@ -291,13 +303,18 @@ static enum error_code copy(struct import *import, struct error *error)
                : ERROR_NONE;
 }
 
-static enum error_code open_source(struct source *source, struct file_server *server,
+static enum error_code open_source(struct server_url *source, struct file_server *server,
                                    struct error *error)
 {
+    static const struct url_use use = {"MAILRAFT_SOURCE_PASSWORD",
+                                       "--source-cacert, --source-cert or --source-key",
+                                       "no such file: expected an RDB file, an AOF directory"};
     const struct tls_files *files = &options.source_tls;
     bool is_file = access(options.source, F_OK) == 0 ||
                    (errno == EACCES && strchr(options.source, ':') == NULL);
-    if (!is_file && source_parse(options.source, source, error) != ERROR_NONE)
+    if (!is_file && url_parse(options.source, &use, source, error) != ERROR_NONE)
+        return error->code;
+    if (database_map_finish(&options.map, is_file ? -1 : source->database, error) != ERROR_NONE)
         return error->code;
     if (!source->uses_tls &&
         (files->authorities || files->certificate || files->key || options.insecure))
@@ -321,6 +338,10 @@ static enum error_code import_run(struct raftctl *raftctl, struct error *error)
 {
     struct import import = {.raftctl = raftctl, .options = &options};
     struct file_server server = {0};
+    if (raftctl->database > 0 && options.map.count == 0)
+        return error_set(error, ERROR_USAGE,
+                         "the URL of -s does not choose the destination: add --into-db %u",
+                         raftctl->database);
     if (options.follows_source)
         import_follow_catch_signal();
     enum error_code code = open_source(&import.url, &server, error);
@@ -363,12 +384,13 @@ const struct subcommand import_command = {
             "It first prints the source, its age, what is left out, and how many keys would be "
             "replaced or deleted. If the cluster has keys, it asks at a terminal, and otherwise "
             "needs --yes to replace or delete any, or to follow the source.\n\n"
-            "--follow needs Redis 6 or later, and an empty cluster or --prune. For the "
+            "--follow needs Redis 6 or later, and empty destination databases or --prune. For the "
             "cutover, stop all "
             "writers, press Enter or send SIGUSR1, and wait for exit status 0.\n\n"
             "URL is redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], or rediss://... for TLS. "
             "Without DB, all "
-            "databases are copied. MAILRAFT_SOURCE_PASSWORD keeps the password off the "
+            "databases are copied, and keep their numbers unless --into-db maps them. "
+            "MAILRAFT_SOURCE_PASSWORD keeps the password off the "
             "command line.\n\n"
             "FILE is an RDB file, an AOF file or an AOF directory. A private redis-server "
             "loads a copy of it, in TMPDIR.\n\n"
@@ -376,7 +398,8 @@ const struct subcommand import_command = {
             "  $ raftctl import --dry-run redis://10.0.0.9\n"
             "  $ raftctl import dump.rdb\n"
             "  $ raftctl import --follow redis://10.0.0.9\n"
-            "  $ raftctl import redis://10.0.0.9:6379/2\n\n"
+            "  $ raftctl import redis://10.0.0.9:6379/2\n"
+            "  $ raftctl import --into-db 1 redis://10.0.0.10\n\n"
             "Exit status: 0 success; 65 some keys do not fit or differ, or --dry-run found an "
             "obstacle; "
             "69 a server is unreachable or refuses; 64 usage error, or cancelled; 78 invalid "

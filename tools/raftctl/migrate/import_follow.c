@@ -235,15 +235,17 @@ static enum error_code check_failed_page(struct import *import, struct key_page 
 
 /* ---- rounds ---- */
 
-/* Sets `found` for each of the databases that has a key. Changes the selected database. */
-static enum error_code find_keys(struct endpoint *endpoint, const bool *asked, bool *found,
-                                 struct error *error)
+/* Sets `found` for each of the databases that has a key. `map` gives the endpoint's own numbers.
+ * Changes the selected database. */
+static enum error_code find_keys(struct endpoint *endpoint, const struct database_map *map,
+                                 const bool *asked, bool *found, struct error *error)
 {
     const struct kv_argument count = word_of("DBSIZE");
     for (u32 database = 0; database < KV_DATABASES; database++) {
         u8 digits[VALUE_NUMBER_SIZE];
-        const struct kv_argument select[] = {word_of("SELECT"),
-                                             {digits, value_format_number(database, digits)}};
+        const struct kv_argument select[] = {
+            word_of("SELECT"),
+            {digits, value_format_number(database_map_source(map, database), digits)}};
         if (!asked[database])
             continue;
         endpoint_put(endpoint, select, ARRAY_LENGTH(select));
@@ -270,7 +272,7 @@ static enum error_code find_databases(struct import *import, void *context, stru
     for (u32 database = 0; database < KV_DATABASES; database++)
         asked[database] = import->survey.databases[database].exists && !is_active[database];
     import->is_selected = false;
-    return find_keys(&import->source, asked, is_active, error);
+    return find_keys(&import->source, &import->options->map, asked, is_active, error);
 }
 
 struct batch {
@@ -335,14 +337,16 @@ static enum error_code collect_changes(struct follow *follow, struct error *erro
         return error->code;
     if (import_check_functions(import, follow->tracker.info, error) != ERROR_NONE)
         return error->code;
+    if (import->options->map.count > 0)
+        return survey_check_map(&import->options->map, follow->tracker.info, error);
     if (import->survey.unfit == 0 &&
-        (import->url.database >= 0 ||
-         survey_counts(follow->tracker.info, KV_DATABASES, UINT64_MAX).all == 0))
+        survey_counts(follow->tracker.info, KV_DATABASES, UINT64_MAX).all == 0)
         return ERROR_NONE;
-    return error_set(error, ERROR_FORMAT,
-                     "%s has keys in a database above %d, which mailraft lacks: move them, or end "
-                     "the URL with a database number",
-                     import->url.address, KV_DATABASES - 1);
+    return error_set(
+        error, ERROR_FORMAT,
+        "%s has keys in a database above %d, which mailraft lacks: add --into-db, or end "
+        "the URL with a database number",
+        import->url.address, KV_DATABASES - 1);
 }
 
 static enum error_code catch_up(struct follow *follow, bool sweeps, struct error *error)
@@ -379,11 +383,13 @@ static enum error_code compare_counts(struct import *import, void *context, stru
             u64_max(found, expected[database].persistent) -
                     u64_min(found, expected[database].persistent) >
                 expected[database].with_field_ttls)
-            code = error_set(error, ERROR_FORMAT,
-                             "db %u has %" PRIu64 " keys without a TTL in the source and %" PRIu64
-                             " in the cluster: check that no client writes to the cluster, and "
-                             "run it again with --prune",
-                             database, expected[database].persistent, found);
+            code = error_set(
+                error, ERROR_FORMAT,
+                "db %u has %" PRIu64 " keys without a TTL in the source and %" PRIu64
+                " in the cluster: check that no client writes to db %u of the cluster, and "
+                "run it again with --prune",
+                database_map_source(&import->options->map, database), expected[database].persistent,
+                found, database);
     }
     answer_free(info);
     return code;
@@ -398,7 +404,8 @@ static enum error_code find_writers(struct follow *follow, struct key_counts *co
         (void)poll(NULL, 0, 10);
     enum error_code code = collect_changes(follow, error);
     for (u32 database = 0; database < KV_DATABASES; database++)
-        counts[database] = survey_counts(follow->tracker.info, database, database);
+        counts[database] =
+            survey_source_counts(&follow->import->options->map, follow->tracker.info, database);
     follow->differences = 0;
     if (code == ERROR_NONE)
         code = sweep_streams(follow, error);
@@ -438,7 +445,7 @@ static enum error_code cut_over(struct follow *follow, bool *is_done, struct err
         return error->code;
     u64 keys = 0;
     for (u32 database = 0; database < KV_DATABASES; database++)
-        keys += import_is_wanted(import, database) ? counts[database].all : 0;
+        keys += counts[database].all;
     import_clear_progress(import);
     printf("cutover complete in %.1f s: %" PRIu64
            " keys are equal. Start the application on the cluster.\n",
@@ -542,10 +549,9 @@ static struct holdings holdings_of(const struct follow *follow)
     struct holdings holdings = {0};
     (void)snprintf(holdings.origin, sizeof(holdings.origin), "%s %.*s", import->survey.instance,
                    (int)strcspn(history, "\r\n"), history);
-    for (u32 database = 0; database < KV_DATABASES; database++) {
-        if (import_is_wanted(import, database))
-            holdings.persistent += survey_counts(info, database, database).persistent;
-    }
+    for (u32 database = 0; database < KV_DATABASES; database++)
+        holdings.persistent +=
+            survey_source_counts(&import->options->map, info, database).persistent;
     return holdings;
 }
 
@@ -599,7 +605,7 @@ enum error_code import_follow_check(struct import *import, struct error *error)
     for (u32 database = 0; database < KV_DATABASES; database++)
         asked[database] = !import->options->prune && import_is_wanted(import, database);
     if (code == ERROR_NONE)
-        code = find_keys(&import->cluster, asked, found, error);
+        code = find_keys(&import->cluster, &(struct database_map){}, asked, found, error);
     for (u32 database = 0; database < KV_DATABASES && code == ERROR_NONE; database++) {
         if (found[database])
             code = error_set(error, ERROR_USAGE,

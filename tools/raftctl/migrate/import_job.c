@@ -25,7 +25,11 @@ void import_print_key(const struct import *import, const char *verdict, const st
                       const char *reason)
 {
     import_clear_progress(import);
-    printf("%s: db %u, key \"", verdict, import->database);
+    u32 source = database_map_source(&import->options->map, import->database);
+    printf("%s: db %u", verdict, source);
+    if (source != import->database)
+        printf(" (db %u of the cluster)", import->database);
+    printf(", key \"");
     for (u32 i = 0; i < key->name.size && i < NAME_SHOWN_MAX; i++) {
         u8 byte = key->name.data[i];
         if (byte >= ' ' && byte <= '~' && byte != '"' && byte != '\\')
@@ -85,7 +89,8 @@ static enum error_code select_database(struct import *import, struct error *erro
 {
     enum error_code code = endpoint_select(&import->cluster, import->database, error);
     if (code == ERROR_NONE && import->survey.databases[import->database].exists)
-        code = endpoint_select(&import->source, import->database, error);
+        code = endpoint_select(&import->source,
+                               database_map_source(&import->options->map, import->database), error);
     import->is_selected = code == ERROR_NONE;
     return code;
 }
@@ -105,9 +110,9 @@ static enum error_code send_commands(void *context, const struct buffer *command
 
 /* ---- what both sides say of themselves ---- */
 
-bool import_is_wanted(const struct import *import, u64 database)
+bool import_is_wanted(const struct import *import, u32 database)
 {
-    return import->url.database < 0 || database == (u64)import->url.database;
+    return database_map_source(&import->options->map, database) != DATABASE_NONE;
 }
 
 /* A node of a Redis Cluster answers only for the keys in its own slots, and a replica for none. */
@@ -141,12 +146,15 @@ static enum error_code take_destination(struct import *import, const struct answ
                                         (u32)survey_number(info, "max_value_bytes"), UINT32_MAX};
     import->destination = (struct destination){
         .level = survey_number(info, "raft_feature_level"),
-        .keys = survey_counts(info, 0, KV_DATABASES - 1).all,
         .used_bytes = survey_number(info, "raft_state_bytes"),
         .maxmemory = survey_number(info, "maxmemory"),
         .is_quota_derived = strncmp(quota, "derived", 7) == 0,
         .disk_quota_bytes =
             strncmp(quota, "advisory", 8) == 0 ? 0 : survey_number(info, "raft_disk_quota_bytes")};
+    for (u32 database = 0; database < KV_DATABASES; database++) {
+        if (import_is_wanted(import, database))
+            import->destination.keys += survey_counts(info, database, database).all;
+    }
     if (import->limits.key_bytes_max == 0)
         return error_set(error, ERROR_UNAVAILABLE, "%s does not report its limits: upgrade it",
                          import->cluster.name);
@@ -183,7 +191,7 @@ static enum error_code take_info(struct import *import, const struct answer *sou
         accept_shard(import, source, error) != ERROR_NONE)
         return error->code;
     enum error_code code =
-        survey_begin(&import->survey, &import->source, source, import->url.database, error);
+        survey_begin(&import->survey, &import->source, source, &import->options->map, error);
     import->unfit = import->survey.unfit;
     (void)!import_check_functions(import, source, &import->functions);
     return code;

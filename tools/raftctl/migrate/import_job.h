@@ -22,6 +22,7 @@ struct import_options {
     const char *source;         /* a URL or a path */
     const char *server_program; /* that loads a file; NULL: any that is installed */
     struct tls_files source_tls;
+    struct database_map map;
     bool dry_run;
     bool prune;
     bool is_confirmed; /* do not ask */
@@ -33,7 +34,7 @@ struct import_options {
 /* What the cluster reported at the start. A quota of 0 is none. */
 struct destination {
     u64 level;
-    u64 keys;
+    u64 keys; /* in the databases that the import writes */
     u64 used_bytes;
     u64 maxmemory;
     bool is_quota_derived;
@@ -43,7 +44,7 @@ struct destination {
 struct import {
     struct raftctl *raftctl;
     const struct import_options *options;
-    struct source url;
+    struct server_url url;
     struct endpoint source; /* for raftctl undelete, a machine */
     struct pace pace;
     struct endpoint cluster;
@@ -55,10 +56,10 @@ struct import {
     struct key_writer writer;
     struct progress_bar progress;
     bool shows_status; /* in place of the progress bar */
-    u32 database;
-    bool is_selected; /* that database, on both connections */
-    bool retrying;    /* the current step */
-    bool is_shard;    /* the source is one master of a Redis Cluster */
+    u32 database;      /* of the cluster */
+    bool is_selected;  /* that database, on both connections */
+    bool retrying;     /* the current step */
+    bool is_shard;     /* the source is one master of a Redis Cluster */
 
     /* Both NULL without --follow. `attend` runs before each step and after each batch of writes. */
     struct follow *follow;
@@ -84,7 +85,7 @@ void import_print_key(const struct import *import, const char *verdict, const st
 
 /* For a reply, and for the retries of one step. */
 u64 import_patience_ns(const struct import *import);
-bool import_is_wanted(const struct import *import, u64 database);
+bool import_is_wanted(const struct import *import, u32 database);
 
 /* Opens both connections, and fills in the limits and the survey. Errors: also ERROR_USAGE. */
 WARN_UNUSED enum error_code import_survey(struct import *import, struct error *error);

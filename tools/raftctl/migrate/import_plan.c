@@ -58,10 +58,11 @@ static void warn_of_eviction(const struct answer *info)
 void import_plan_print_source(const struct import *import, const struct answer *info)
 {
     bool is_file = import->url.socket_path != NULL;
-    i64 only = import->url.database;
+    const struct database_map *map = &import->options->map;
     u64 all = survey_counts(info, 0, UINT64_MAX).all;
-    u64 wanted = only < 0 ? survey_counts(info, 0, KV_DATABASES - 1).all
-                          : survey_counts(info, (u64)only, (u64)only).all;
+    u64 wanted = 0;
+    for (u32 database = 0; database < KV_DATABASES; database++)
+        wanted += survey_source_counts(map, info, database).all;
     if (is_file) {
         printf("loaded by ");
         print_product(info);
@@ -73,10 +74,15 @@ void import_plan_print_source(const struct import *import, const struct answer *
         printf("all writes that are newer than the file; ");
         print_omitted(survey_number(info, "rdb_last_load_keys_expired"), "keys that have expired");
     }
-    print_omitted(all - wanted, only < 0 ? "keys in databases that mailraft lacks"
-                                         : "keys in other databases than the URL's");
+    print_omitted(all - wanted, map->count == 0     ? "keys in databases that mailraft lacks"
+                                : map->omits_others ? "keys in other databases than the URL's"
+                                                    : "keys in databases without a destination");
     print_omitted(survey_number(info, "number_of_functions"), "functions");
     printf("users, scripts and settings; any key listed below as not fitting\n");
+    for (const struct database_pair *pair = map->pairs; pair < map->pairs + map->count; pair++) {
+        if (pair->destination != DATABASE_NONE && pair->destination != pair->source)
+            printf("db %u of the source goes into db %u\n", pair->source, pair->destination);
+    }
     warn_of_eviction(info);
 }
 

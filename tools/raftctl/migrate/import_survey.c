@@ -80,9 +80,45 @@ struct key_counts survey_counts(const struct answer *info, u64 first, u64 last)
     return sum;
 }
 
-static struct key_counts counts_of(const struct answer *info, u32 database)
+struct key_counts survey_source_counts(const struct database_map *map, const struct answer *info,
+                                       u32 destination)
 {
-    return survey_counts(info, database, database);
+    u32 source = database_map_source(map, destination);
+    return source != DATABASE_NONE ? survey_counts(info, source, source) : (struct key_counts){};
+}
+
+/* Steps through the databases that have keys. `*at` starts at the reply's text. */
+static bool next_database(const char **at, u64 *database, u64 *keys)
+{
+    while ((*at = strstr(*at, "\ndb")) != nullptr) {
+        char *rest;
+        *database = strtoull(*at + 3, &rest, 10);
+        *keys = *rest == ':' ? parse_counts(rest + 1).all : 0;
+        *at = rest;
+        if (*keys > 0)
+            return true;
+    }
+    return false;
+}
+
+static enum error_code refuse_unmapped(u64 database, struct error *error)
+{
+    return error_set(error, ERROR_USAGE,
+                     "db %" PRIu64 " of the source has keys, but no destination: add --into-db "
+                     "%" PRIu64 "=N, or --into-db %" PRIu64 "=none to leave it out",
+                     database, database, database);
+}
+
+enum error_code survey_check_map(const struct database_map *map, const struct answer *info,
+                                 struct error *error)
+{
+    u64 database;
+    u64 keys;
+    for (const char *at = info->text; map->count > 0 && next_database(&at, &database, &keys);) {
+        if (database_map_lacks(map, database))
+            return refuse_unmapped(database, error);
+    }
+    return ERROR_NONE;
 }
 
 /* At least so many keys cannot expire. */
@@ -158,12 +194,11 @@ static enum error_code find_a_key(struct endpoint *source, bool *found, struct e
 static bool take_counts(struct survey *survey, const struct answer *info)
 {
     bool has_counts = false;
-    for (const char *at = strstr(info->text, "\ndb"); at != NULL; at = strstr(at + 1, "\ndb")) {
-        char *rest;
-        u64 database = strtoull(at + 3, &rest, 10);
-        u64 keys = *rest == ':' ? parse_counts(rest + 1).all : 0;
-        has_counts = has_counts || keys > 0;
-        if (keys == 0 || database < KV_DATABASES || survey->only_database >= 0)
+    u64 database;
+    u64 keys;
+    for (const char *at = info->text; next_database(&at, &database, &keys);) {
+        has_counts = true;
+        if (!database_map_lacks(&survey->map, database))
             continue;
         printf("does not fit: db %" PRIu64 ", %" PRIu64 " keys: mailraft has %d databases\n",
                database, keys, KV_DATABASES);
@@ -176,7 +211,9 @@ static bool take_counts(struct survey *survey, const struct answer *info)
 static enum error_code probe_further_databases(struct survey *survey, struct endpoint *source,
                                                struct error *error)
 {
-    for (u32 database = KV_DATABASES; database < PROBED_DATABASES_MAX; database++) {
+    for (u32 database = 0; database < PROBED_DATABASES_MAX; database++) {
+        if (!database_map_lacks(&survey->map, database))
+            continue;
         enum selection selection;
         bool found = false;
         enum error_code code = try_select(source, database, &selection, error);
@@ -184,6 +221,8 @@ static enum error_code probe_further_databases(struct survey *survey, struct end
             code = find_a_key(source, &found, error);
         if (code != ERROR_NONE || selection != SELECTED)
             return code;
+        if (found && survey->map.count > 0)
+            return refuse_unmapped(database, error);
         if (found)
             printf("does not fit: db %u: mailraft has %d databases\n", database, KV_DATABASES);
         survey->unfit += found;
@@ -199,11 +238,12 @@ struct source_traits {
 };
 
 static enum error_code survey_database(struct survey *survey, struct endpoint *source,
-                                       const struct answer *info, u32 database,
+                                       const struct answer *info, u32 destination,
                                        struct source_traits traits, struct error *error)
 {
-    struct key_counts counts = counts_of(info, database);
-    bool is_expected = database == 0 || counts.all > 0 || survey->only_database >= 0;
+    u32 database = database_map_source(&survey->map, destination);
+    struct key_counts counts = survey_source_counts(&survey->map, info, destination);
+    bool is_expected = database == 0 || counts.all > 0 || survey->map.count > 0;
     enum selection selection = ABSENT;
     if ((database == 0 || !traits.ignores_select) &&
         try_select(source, database, &selection, error) != ERROR_NONE)
@@ -216,21 +256,24 @@ static enum error_code survey_database(struct survey *survey, struct endpoint *s
                          "%s: cannot select db %u, which may have keys: to import only db 0, end "
                          "the URL with /0",
                          source->name, database);
-    survey->databases[database].exists = selection == SELECTED;
-    survey->databases[database].is_read =
+    survey->databases[destination].exists = selection == SELECTED;
+    survey->databases[destination].is_read =
         selection == SELECTED && (is_expected || !traits.has_counts);
-    survey->databases[database].persistent = lasting_keys(counts);
+    survey->databases[destination].persistent = lasting_keys(counts);
     survey->keys += counts.all;
     return ERROR_NONE;
 }
 
 enum error_code survey_begin(struct survey *survey, struct endpoint *source,
-                             const struct answer *info, i64 only_database, struct error *error)
+                             const struct answer *info, const struct database_map *map,
+                             struct error *error)
 {
     enum selection impossible = REFUSED;
-    *survey = (struct survey){.only_database = only_database};
+    *survey = (struct survey){.map = *map};
     name_instance(info, survey->instance, sizeof(survey->instance));
     enum error_code code = check_holds_data(source->name, info, error);
+    if (code == ERROR_NONE)
+        code = survey_check_map(map, info, error);
     if (code == ERROR_NONE)
         code = try_select(source, IMPOSSIBLE_DATABASE, &impossible, error);
     if (code != ERROR_NONE)
@@ -238,10 +281,10 @@ enum error_code survey_begin(struct survey *survey, struct endpoint *source,
     const struct source_traits traits = {.has_counts = take_counts(survey, info),
                                          .ignores_select = impossible == SELECTED};
     for (u32 database = 0; database < KV_DATABASES && code == ERROR_NONE; database++) {
-        if (only_database < 0 || database == only_database)
+        if (database_map_source(map, database) != DATABASE_NONE)
             code = survey_database(survey, source, info, database, traits, error);
     }
-    if (code == ERROR_NONE && only_database < 0 && !traits.has_counts && !traits.ignores_select)
+    if (code == ERROR_NONE && !map->omits_others && !traits.has_counts && !traits.ignores_select)
         code = probe_further_databases(survey, source, error);
     return code;
 }
@@ -282,7 +325,7 @@ static enum error_code confirm_empty(struct endpoint *source, const struct answe
         code = find_a_key(source, &found, error);
     if (code != ERROR_NONE || !found)
         return code;
-    if (counts_of(info, database).all == 0)
+    if (survey_counts(info, database, database).all == 0)
         return error_set(error, ERROR_FORMAT,
                          "db %u has keys that INFO does not count: import each database by ending "
                          "the URL with its number",
@@ -299,14 +342,14 @@ static enum error_code confirm_count(const struct survey *survey, const struct a
                                      u32 database, struct error *error)
 {
     u64 scanned = survey->databases[database].scanned;
-    u64 expected =
-        u64_max(survey->databases[database].persistent, lasting_keys(counts_of(info, database)));
+    u64 expected = u64_max(survey->databases[database].persistent,
+                           lasting_keys(survey_source_counts(&survey->map, info, database)));
     if (scanned >= expected)
         return ERROR_NONE;
     return error_set(error, ERROR_FORMAT,
                      "SCAN returned %" PRIu64 " keys of db %u, but INFO counted %" PRIu64
                      " without a TTL: stop all writers and run it again",
-                     scanned, database, expected);
+                     scanned, database_map_source(&survey->map, database), expected);
 }
 
 enum error_code survey_confirm(const struct survey *survey, struct endpoint *source, bool is_live,
@@ -314,11 +357,14 @@ enum error_code survey_confirm(const struct survey *survey, struct endpoint *sou
 {
     struct answer *info = NULL;
     enum error_code code = ask_again(survey, source, &info, error);
+    if (code == ERROR_NONE)
+        code = survey_check_map(&survey->map, info, error);
     for (u32 database = 0; database < KV_DATABASES && code == ERROR_NONE; database++) {
         if (survey->databases[database].is_read && !is_live)
             code = confirm_count(survey, info, database, error);
         else if (!survey->databases[database].is_read && survey->databases[database].exists)
-            code = confirm_empty(source, info, database, is_live, error);
+            code = confirm_empty(source, info, database_map_source(&survey->map, database), is_live,
+                                 error);
     }
     answer_free(info);
     return code;

@@ -165,8 +165,8 @@ enum error_code tracker_sync(struct tracker *tracker, struct error *error)
 }
 
 /* The first INFO precedes the tracking, so that a flush cannot be mistaken for a refusal. */
-enum error_code tracker_open(struct tracker *tracker, const struct source *source, u64 patience_ns,
-                             struct error *error)
+enum error_code tracker_open(struct tracker *tracker, const struct server_url *source,
+                             u64 patience_ns, struct error *error)
 {
     *tracker = (struct tracker){.patience_ns = patience_ns};
     enum error_code code = source_connect(source, patience_ns, &tracker->endpoint, error);

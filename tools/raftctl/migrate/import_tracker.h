@@ -24,7 +24,7 @@ struct tracker {
 
 /* Every change after this call is reported. Errors: ERROR_UNAVAILABLE if the source refuses a
  * command, and as source_connect. Blocks. */
-WARN_UNUSED enum error_code tracker_open(struct tracker *tracker, const struct source *source,
+WARN_UNUSED enum error_code tracker_open(struct tracker *tracker, const struct server_url *source,
                                          u64 patience_ns, struct error *error);
 void tracker_close(struct tracker *tracker);
 
