@@ -47,6 +47,13 @@ class IntoDatabase(Migration):
         self.assert_result(self.run_import("--into-db", "9", url=self.url + "/20"), 0, "1 keys are equal")
         self.assertEqual(self.queues()[9], "of-20")
 
+    def test_the_copy_finishes_without_a_reader_of_its_output(self):
+        process = subprocess.Popen([RAFTCTL, "-c", self.one.cluster.config, "import", "--into-db", "1", self.url],
+                                   stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
+        process.stdout.close()
+        process.wait(60)
+        self.assertEqual(self.queues(), {0: "first", 1: "second"})
+
     def test_a_file(self):
         self.source().save()
         self.assert_result(self.run_import("--into-db", "4", url=Path(self.directory, "redis", "dump.rdb")), 0)

@@ -6,6 +6,7 @@
  * import_follow.h describes --follow. */
 #include <errno.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -342,6 +343,8 @@ static enum error_code import_run(struct raftctl *raftctl, struct error *error)
         return error_set(error, ERROR_USAGE,
                          "the URL of -s does not choose the destination: add --into-db %u",
                          raftctl->database);
+    /* The copy must not stop halfway when the reader of its output exits. */
+    (void)signal(SIGPIPE, SIG_IGN);
     if (options.follows_source)
         import_follow_catch_signal();
     enum error_code code = open_source(&import.url, &server, error);
