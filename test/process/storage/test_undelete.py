@@ -14,6 +14,7 @@ import pytest
 from archives import Archives, fill
 from backup_dates import date_of, set_date
 from cluster import CALM, RAFTCTL, run, wait_until
+from diverging import NO_TRAIL, compact_past
 from mailraft.harness.authority import Authority
 from small_disks import see_mounts_alone
 from migrating import HOUR_MS, connect, contents
@@ -152,14 +153,52 @@ class Undelete(Archives):
         self.undelete(self.archive, "--before", self.writes("--command", "eval")[0]["index"], "--match", "*")
         self.assertCountEqual(self.client.keys(), [b"declared", b"undeclared", b"marker"])
 
-    def test_a_gap_in_the_later_writes_is_reported(self):
+    def test_the_cluster_fills_a_gap_in_the_archive(self):
+        self.client.set("login", "ann")
         self.follow(self.one.cluster, "--every", "1s")
-        index, _ = self.archived(self.one)
+        self.client.flushall()
+        self.archived(self.one)
+        point = self.archive, "--before", self.writes("--command", "flushall")[0]["index"]
         count = len(self.logs())
-        wait_until("two more files", lambda: self.archived(self.one) and len(self.logs()) >= count + 2)
-        self.assertNotIn("gap", self.undelete(self.archive, "--through", index))
+        wait_until("two more files", lambda: self.client.delete("login") == 0 and self.archived(self.one) and
+                   len(self.logs()) >= count + 2)
         self.logs()[count].unlink()
-        self.assertIn("has a gap", self.undelete(self.archive, "--through", index))
+        self.assertNotIn("gap", self.undelete(*point))
+        self.assertIsNone(self.client.get("login"))
+
+    def test_a_backup_file_revives_nothing_that_ended_before_or_after_the_flush(self):
+        self.send("MSET data 1 login:early ann login:late bob", "SET lock first EX 600")
+        self.assertEqual(self.raftctl("backup", self.output)[0], 0)
+        self.send("DEL login:early", "FLUSHALL", "DEL login:late", "SET lock second NX", "GETDEL lock")
+        self.assertIn("restored 1 keys; 3 conflicts", self.undelete(self.output))
+        self.assertEqual(self.client.keys(), [b"data"])
+
+    def test_a_backup_file_undoes_deletes_but_no_logout(self):
+        self.send("SET data 1", "SET login ann EX 600")
+        self.assertEqual(self.raftctl("backup", self.output)[0], 0)
+        self.send("DEL login", "DEL data")
+        self.assertIn("restored 1 keys; 1 conflicts", self.undelete(self.output))
+        self.assertEqual(self.client.keys(), [b"data"])
+
+    def test_a_logout_during_the_run_is_seen(self):
+        other = connect(self.one.port, 1)
+        self.client.set("data", 1)
+        other.set("login", "ann")
+        self.back_up_and_flush()
+
+        def log_out():
+            other.delete("login")
+        self.assertIn("restored 1 keys; 1 conflicts", self.undelete_with_event(b"RENAMENX", log_out)[1])
+
+    def test_another_cluster_or_a_forbidden_log_is_a_gap(self):
+        self.client.set("data", 1)
+        self.back_up_and_flush()
+        words = "undelete", self.output, "--match", "*"
+        other = self.cluster(1, name="other").start()
+        self.assert_fails(run(RAFTCTL, "-c", other.config, *words), 64, "another cluster")
+        self.assert_fails(run(RAFTCTL, "-c", other.config, *words, "--ignore-gap"), 0, "restored 1 keys")
+        self.send("ACL SETUSER default -raft.backup")
+        self.assert_fails(self.raftctl(*words), 64, "may not read")
 
     def test_a_series_of_deletes_is_found_and_undone(self):
         self.follow(self.one.cluster)
@@ -244,6 +283,33 @@ class Undelete(Archives):
         self.assertEqual(self.client.keys(), [])
 
 
+@pytest.mark.extended
+class WithoutArchive(Archives):
+    def test_later_writes_come_from_any_server_and_a_gap_needs_consent(self):
+        on_request = NO_TRAIL.replace("snapshot-log-bytes 64KiB", "snapshot-log-bytes 64MiB")
+        cluster = self.cluster(settings=CALM + on_request).start()
+        leader = cluster.wait_for_leader()
+        stopped, follower = cluster.others(leader)
+        client = leader.client()
+        client.mset({"data": 1, "login": "ann"})
+        client.flushall()
+        cluster.wait_until_equal()
+        stopped.kill()
+        client.delete("login")
+        index = run(RAFTCTL, "writes", stopped.data, "--command", "flushall")[1].split()[0]
+        words = RAFTCTL, "-c", cluster.config, "undelete", stopped.data, "--before", index
+        for _ in range(12):  # the leader can read compacted entries until it deletes their segment
+            client.set("filler", "x" * 200000)
+        last = leader.info()["raft_last_index"]
+        for server in leader, follower:
+            self.assert_fails(run(*words, "--dry-run"), 0, "would restore 1 keys; 1 conflicts")
+            compact_past(server, last)
+        wait_until("the segment is deleted", lambda: run(*words, "--dry-run")[0] != 0)
+        self.assert_fails(run(*words), 64, "ended logins")
+        self.assertEqual(follower.client().keys("[dl]*"), [])
+        self.assert_fails(run(*words, "--ignore-gap", "--exclude", "login"), 0, "restored 1 keys")
+
+
 @pytest.mark.nightly
 class Failover(Archives):
     def test_a_large_state_is_restored_through_a_leader_kill(self):
@@ -254,7 +320,8 @@ class Failover(Archives):
             client.rpush("list", *[f"{i:0800}" for i in range(first, first + 5000)])  # above a transaction's limit
         self.assertEqual(run(RAFTCTL, "-c", cluster.config, "backup", self.output)[0], 0)
         client.flushall()
-        process = subprocess.Popen([RAFTCTL, "-c", cluster.config, "undelete", self.output, "--match", "*"],
+        process = subprocess.Popen([RAFTCTL, "-c", cluster.config, "undelete", self.output, "--match", "*",
+                                    "--ignore-gap"],
                                    stdout=subprocess.PIPE)
         self.addCleanup(process.kill)
         wait_until("it has begun", lambda: client.dbsize() > 2000)
@@ -262,7 +329,8 @@ class Failover(Archives):
         self.assertIn(b"restored 50001 keys; 0 conflicts", process.communicate()[0])
         self.assertEqual(cluster.wait_for_leader().client().dbsize(), 50001)
         self.assertIn("50001 unchanged",
-                      run(RAFTCTL, "-c", cluster.config, "undelete", "-n", self.output, "--match", "*")[1])
+                      run(RAFTCTL, "-c", cluster.config, "undelete", "-n", self.output, "--match", "*",
+                          "--ignore-gap")[1])
 
 
 @pytest.mark.extended

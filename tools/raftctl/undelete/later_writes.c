@@ -6,8 +6,8 @@
 
 struct scan {
     struct later_writes *later;
-    u64 after;
-    u64 index; /* of the current entry */
+    u64 last; /* the highest index to take */
+    bool crosses_gaps;
 };
 
 static bool is_staged(const struct kv_argument *name)
@@ -16,56 +16,93 @@ static bool is_staged(const struct kv_argument *name)
            memcmp(name->data, STAGING_PREFIX, strlen(STAGING_PREFIX)) == 0;
 }
 
+static void take_flush(struct later_writes *later, const struct logged_write *write)
+{
+    bool is_found = later->mistake_index == 0;
+    if (is_found)
+        later->mistake_index = later->last.index;
+    later->begins_with_flush |= later->last.index == later->mistake_index;
+    for (u32 i = 0; i < KV_DATABASES; i++) {
+        struct later_database *database = &later->databases[i];
+        if (is_found)
+            name_set_absorb(&database->settled, &database->lost);
+        if (i != write->database && write->call.info->command != KV_FLUSHALL)
+            continue;
+        database->is_flushed = true;
+        name_set_clear(&database->restored);
+    }
+}
+
 static void take_write(void *context, const struct logged_write *write)
 {
-    const struct scan *scan = context;
-    struct later_writes *later = scan->later;
-    bool is_first = scan->index == scan->after + 1;
+    struct later_writes *later = context;
     struct later_database *database = &later->databases[write->database];
     enum kv_command command = write->call.info->command;
     bool deletes = command == KV_DEL || command == KV_UNLINK;
     bool restores = command == KV_RENAMENX && is_staged(&write->call.arguments[0]);
-    later->begins_with_flush |= is_first && logged_write_is_flush(write);
+    if (logged_write_is_flush(write))
+        take_flush(later, write);
+    bool is_mistake = later->last.index == later->mistake_index;
     later->keyless_writes +=
-        !is_first && (logged_write_is_script(write) || logged_write_is_flush(write));
-    database->is_flushed |= command == KV_FLUSHDB;
-    for (u32 i = 0; i < KV_DATABASES && command == KV_FLUSHALL; i++)
-        later->databases[i].is_flushed = true;
+        !is_mistake && (logged_write_is_script(write) || logged_write_is_flush(write));
     for (u32 i = 0; i < write->call.count; i++) {
         const struct kv_argument name = write->call.arguments[i];
         if (!logged_write_is_key(write, i) || is_staged(&name))
             continue;
-        if (!is_first && !restores)
+        if (!is_mistake && !restores)
             (void)name_set_add(&database->named, name);
-        if (restores || database->is_flushed || name_set_has(&database->lost, name))
-            (void)name_set_add(deletes || restores ? &database->settled : &database->written, name);
-        else if (is_first || (deletes && !later->begins_with_flush))
+        bool is_lost = database->is_flushed || name_set_has(&database->lost, name);
+        if (restores)
+            (void)name_set_add(&database->restored, name);
+        else if (!is_lost && (is_mistake || (deletes && !later->begins_with_flush)))
             (void)name_set_add(&database->lost, name);
         else
             (void)name_set_add(deletes ? &database->settled : &database->written, name);
     }
 }
 
-static void take_entry(void *context, const struct entry *entry)
+void later_writes_note_gap(struct later_writes *later, u64 index)
 {
-    struct scan *scan = context;
-    if (entry->id.index <= scan->index)
-        return;
-    if (entry->id.index > scan->index + 1 && scan->later->missing_index == 0)
-        scan->later->missing_index = scan->index + 1;
-    scan->index = entry->id.index;
-    logged_writes_visit(entry, take_write, scan);
+    if (later->missing_index == 0)
+        later->missing_index = index;
 }
 
-enum error_code later_writes_read(struct later_writes *later, struct log_source *source, u64 index,
+void later_writes_take(struct later_writes *later, const struct entry *entry)
+{
+    ASSERT(entry->id.index > later->last.index);
+    if (entry->id.index > later->last.index + 1)
+        later_writes_note_gap(later, later->last.index + 1);
+    later->last = entry->id;
+    later->last_time_ns = entry->time_ns;
+    logged_writes_visit(entry, take_write, later);
+}
+
+static void take_entry(void *context, const struct entry *entry)
+{
+    const struct scan *scan = context;
+    u64 next = scan->later->last.index + 1;
+    if (entry->id.index <= scan->last &&
+        (entry->id.index == next || (entry->id.index > next && scan->crosses_gaps)))
+        later_writes_take(scan->later, entry);
+}
+
+static enum error_code scan_source(struct scan scan, struct log_source *source, struct error *error)
+{
+    const struct entry_visitor visitor = {take_entry, &scan};
+    const struct log_range range = {.first = scan.later->last.index + 1};
+    return log_source_scan(source, range, &visitor, error);
+}
+
+enum error_code later_writes_read(struct later_writes *later, struct log_source *source,
                                   struct error *error)
 {
-    struct scan scan = {later, index, index};
-    const struct entry_visitor visitor = {take_entry, &scan};
-    enum error_code code =
-        log_source_scan(source, (struct log_range){.first = index + 1}, &visitor, error);
-    later->last_index = scan.index;
-    return code;
+    return scan_source((struct scan){.later = later, .last = source->committed}, source, error);
+}
+
+enum error_code later_writes_read_across_gaps(struct later_writes *later, struct log_source *source,
+                                              u64 last, struct error *error)
+{
+    return scan_source((struct scan){later, last, true}, source, error);
 }
 
 void later_writes_deinit(struct later_writes *later)
@@ -75,6 +112,7 @@ void later_writes_deinit(struct later_writes *later)
         name_set_clear(&later->databases[i].lost);
         name_set_clear(&later->databases[i].written);
         name_set_clear(&later->databases[i].settled);
+        name_set_clear(&later->databases[i].restored);
     }
 }
 
@@ -86,8 +124,10 @@ const char *later_writes_conflict(const struct later_writes *later, u32 database
     bool is_written = name_set_has(&names->written, key->name);
     if (!is_lost && later->begins_with_flush)
         return "it is missing, but the flush did not delete it";
-    if (name_set_has(&names->settled, key->name) ||
+    if (name_set_has(&names->settled, key->name) || name_set_has(&names->restored, key->name) ||
         (is_written && (!is_lost || key->type == KEY_STRING || key->ttl_ms >= 0)))
         return "it is missing, but a later write changed or deleted it";
+    if (is_lost && later->mistake_index == 0 && key->ttl_ms >= 0)
+        return "it is missing and had a TTL, so it may have been deleted on purpose";
     return NULL;
 }

@@ -25,6 +25,41 @@ struct batch {
     struct buffer name;                  /* scratch */
 };
 
+/* ---- later writes ---- */
+
+static enum error_code follow_log(struct import *import, void *context, struct error *error)
+{
+    struct restorer *restorer = context;
+    return cluster_log_follow(&restorer->log, import->raftctl, &restorer->later, error);
+}
+
+enum error_code restorer_follow(struct restorer *restorer, struct error *error)
+{
+    return import_retry(&restorer->import, restorer->import.database, follow_log, restorer, error);
+}
+
+enum error_code restorer_check_gap(struct restorer *restorer, struct error *error)
+{
+    const char *refusal = restorer->log.refusal;
+    if (restorer->later.missing_index == 0 || restorer->has_warned_of_gap)
+        return ERROR_NONE;
+    struct error risk;
+    (void)error_set(&risk, ERROR_USAGE,
+                    "the record of later writes has a gap from entry %" PRIu64
+                    " (%s), so keys that the application deleted then can return, such as released "
+                    "locks and ended logins",
+                    restorer->later.missing_index,
+                    refusal != NULL ? refusal : "no reachable server still has it");
+    if (!restorer->ignores_gap && !restorer->restores_all_missing)
+        return error_set(error, ERROR_USAGE,
+                         "%s: leave those out with --exclude PATTERN, and add --ignore-gap",
+                         risk.text);
+    import_clear_progress(&restorer->import);
+    error_print("raftctl: warning", &risk);
+    restorer->has_warned_of_gap = true;
+    return ERROR_NONE;
+}
+
 /* ---- deciding ---- */
 
 static enum error_code describe(struct import *import, struct batch *batch, struct error *error)
@@ -283,6 +318,9 @@ enum error_code restorer_run(struct restorer *restorer, const struct kv_exported
                              struct error *error)
 {
     static const import_step steps[] = {classify, stage, check_staged, publish, discard};
+    if (restorer_follow(restorer, error) != ERROR_NONE ||
+        restorer_check_gap(restorer, error) != ERROR_NONE)
+        return error->code;
     struct batch *batch = memory_alloc_zero(1, sizeof(*batch));
     enum error_code code = ERROR_NONE;
     batch->restorer = restorer;

@@ -10,7 +10,7 @@
 
 #include "server/kv/snapshot/kv_export.h"
 #include "tools/raftctl/migrate/import_job.h"
-#include "tools/raftctl/undelete/later_writes.h"
+#include "tools/raftctl/undelete/cluster_log.h"
 
 #define STAGING_PREFIX "raftctl-undelete:"
 
@@ -29,12 +29,21 @@ enum restore_outcome {
 struct restorer {
     struct import import; /* its source is the earlier state */
     struct later_writes later;
+    struct cluster_log log;
     const char *suffix; /* for the earlier value of a conflicting key; NULL: that is not restored */
     bool restores_all_missing; /* later writes cause no conflict */
+    bool ignores_gap;
+    bool has_warned_of_gap;
     bool has_leftovers;        /* temporary keys may remain */
     u64 named_later;           /* restored keys that a later write named */
     u64 counts[RESTORE_OUTCOMES];
 };
+
+/* Brings `later` up to the present. */
+WARN_UNUSED enum error_code restorer_follow(struct restorer *restorer, struct error *error);
+
+/* At a gap in the later writes: ERROR_USAGE, or a warning if the risk was accepted. */
+WARN_UNUSED enum error_code restorer_check_gap(struct restorer *restorer, struct error *error);
 
 /* Takes up to RESTORE_BATCH_KEYS keys of one database. Prints conflicts, failures, and all other
  * keys that a later write named. */

@@ -24,6 +24,7 @@ static struct {
     u32 databases; /* a bit for each; 0: all */
     const char *suffix;
     bool ignores_later_writes;
+    bool ignores_gap;
     bool has_age;
     u64 age_ns;
 } options = {.recovery.needs_point = true};
@@ -36,6 +37,7 @@ enum {
     OPTION_DB,
     OPTION_SUFFIX,
     OPTION_IGNORE_LATER,
+    OPTION_IGNORE_GAP,
     OPTION_AGE
 };
 
@@ -53,6 +55,10 @@ static const struct argp_option option_table[] = {
     {"suffix", OPTION_SUFFIX, "TEXT", 0, "restore a conflicting key under its name plus TEXT", 0},
     {"all-missing", OPTION_IGNORE_LATER, NULL, 0,
      "also restore missing keys that were written again after their loss", 0},
+    {"ignore-gap", OPTION_IGNORE_GAP, NULL, 0,
+     "proceed although some later writes are unknown, so that keys that were deleted on purpose "
+     "can return",
+     0},
     {"subtract-age", OPTION_AGE, "TIME", 0,
      "shorten TTLs by TIME (default: the time since POINT, or since the backup was taken)", 0},
     {0}};
@@ -86,6 +92,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     case OPTION_IGNORE_LATER:
         options.ignores_later_writes = true;
         return 0;
+    case OPTION_IGNORE_GAP:
+        options.ignores_gap = true;
+        return 0;
     case OPTION_AGE:
         options.has_age = true;
         if (!quantity_parse_duration(value, &options.age_ns) || options.age_ns > INT64_MAX)
@@ -106,6 +115,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
 
 struct undelete {
     struct salvage state;
+    struct log_source source; /* while restorer.log.source points to it */
     u64 date_ms; /* of that state; 0: unknown */
     u64 age_ns;  /* at began_ns */
     u64 began_ns;
@@ -117,21 +127,27 @@ struct undelete {
     struct error *error;
 };
 
+static enum error_code needs_match(const char *reason, struct error *error)
+{
+    return error_set(error, ERROR_USAGE,
+                     "%s, so keys that were deleted on purpose would return too: select the lost "
+                     "keys with --match PATTERN, or all with --match '*'",
+                     reason);
+}
+
 static enum error_code load_file(struct undelete *undelete, const char *path, struct error *error)
 {
-    struct loaded_backup loaded;
-    struct snapshot_head *head = &undelete->state.head;
+    struct loaded_backup loaded = {.head = &undelete->state.head};
     if (options.recovery.point.text != NULL)
         return error_set(
             error, ERROR_USAGE,
             "%s is a backup file, which has only one state: omit --before and --through", path);
-    enum error_code code = backup_load(path, &loaded, error);
-    undelete->state.machine = loaded.machine;
-    head->last = loaded.info.last;
-    head->time_ns = loaded.time_ns;
-    memcpy(head->cluster_id, loaded.cluster_id, CLUSTER_ID_SIZE);
+    loaded.machine = undelete->state.machine = kv_create();
+    enum error_code code = backup_read(path, &loaded, error);
     if (code == ERROR_NONE && loaded.custom)
         return error_set(error, ERROR_USAGE, "%s: a custom state machine has no keys", path);
+    if (code == ERROR_NONE && options.matches.count == 0)
+        return needs_match("a backup file does not show the mistake", error);
     struct backup_date date;
     if (code != ERROR_NONE || !backup_date_read(path, &date))
         return code;
@@ -148,38 +164,31 @@ static enum error_code load_directory(struct undelete *undelete, const char *pat
                                       struct error *error)
 {
     const struct snapshot_head *head = &undelete->state.head;
-    struct log_source source;
+    struct log_source *source = &undelete->source;
     if (options.recovery.point.text == NULL)
         return error_set(error, ERROR_USAGE,
                          "--before is missing: \"raftctl writes %s\" lists the index of each write",
                          path);
-    enum error_code code = log_source_open(&source, path, error);
-    if (code == ERROR_NONE)
-        code = recover_state(&options.recovery, &source, &undelete->state, error);
-    if (code == ERROR_NONE) {
-        undelete->date_ms = recover_date_ms(&source, head);
-        code = later_writes_read(&undelete->restorer.later, &source, head->last.index, error);
-        if (code != ERROR_NONE && options.ignores_later_writes) {
-            error_print("raftctl: warning", error);
-            code = error_forgive(error, code, code);
-        }
-    }
-    if (undelete->restorer.later.missing_index != 0)
-        (void)fprintf(stderr,
-                      "raftctl: warning: %s has a gap from entry %" PRIu64
-                      ", so keys that the application deleted then are restored too\n",
-                      path, undelete->restorer.later.missing_index);
-    log_source_close(&source);
-    return code;
+    undelete->restorer.log.source = source;
+    if (log_source_open(source, path, error) != ERROR_NONE ||
+        recover_state(&options.recovery, source, &undelete->state, error) != ERROR_NONE)
+        return error->code;
+    undelete->date_ms = recover_date_ms(source, head);
+    undelete->restorer.later.mistake_index = head->last.index + 1;
+    return ERROR_NONE;
+}
+
+/* A data directory is locked until then. */
+static void close_source(struct undelete *undelete)
+{
+    if (undelete->restorer.log.source != NULL)
+        log_source_close(&undelete->source);
+    undelete->restorer.log.source = NULL;
 }
 
 static void print_unknown_writes(const struct later_writes *later)
 {
-    if (later->last_index == 0)
-        printf("a backup file shows no later writes, so keys and elements that the application has "
-               "removed since return too\n");
-    else
-        printf("later writes are known through entry %" PRIu64 "\n", later->last_index);
+    printf("later writes are known through entry %" PRIu64 "\n", later->last.index);
     if (later->keyless_writes > 0)
         printf("warning: %" PRIu64 " later scripts or flushes may have changed keys without naming "
                "them; such keys are not listed\n",
@@ -197,12 +206,6 @@ static enum error_code load(struct undelete *undelete, struct error *error)
                                                    : load_file(undelete, path, error);
     if (code != ERROR_NONE)
         return code;
-    if (options.matches.count == 0 && !undelete->restorer.later.begins_with_flush)
-        return error_set(error, ERROR_USAGE,
-                         "%s, so keys that were deleted on purpose would return too: select the "
-                         "lost keys with --match PATTERN, or all with --match '*'",
-                         S_ISDIR(status.st_mode) ? "the entry after that state is not a flush"
-                                                 : "a backup file does not show the mistake");
     if (undelete->date_ms == 0 && !options.has_age)
         return error_set(
             error, ERROR_USAGE,
@@ -215,7 +218,35 @@ static enum error_code load(struct undelete *undelete, struct error *error)
            " (%s); TTLs are shortened by %" PRIu64 " s\n",
            undelete->state.head.cluster_id, undelete->state.head.last.index,
            date_format(undelete->date_ms, date), (u64)(undelete->age_ns / NS_PER_S));
-    print_unknown_writes(&undelete->restorer.later);
+    return ERROR_NONE;
+}
+
+/* Connects to the cluster, and reads everything since the earlier state. */
+static enum error_code read_later_writes(struct undelete *undelete, struct error *error)
+{
+    const struct snapshot_head *head = &undelete->state.head;
+    struct restorer *restorer = &undelete->restorer;
+    restorer->later.last = head->last;
+    restorer->later.last_time_ns = head->time_ns;
+    restorer->log.incarnation = head->configuration.incarnation;
+    restorer->import.source =
+        (struct endpoint){.name = "backup",
+                          .machine = undelete->state.machine,
+                          .context = {.id = head->last, .level = FEATURE_NEWEST}};
+    if (restorer->log.source != NULL &&
+        later_writes_read(&restorer->later, restorer->log.source, error) != ERROR_NONE) {
+        error_print("raftctl: warning", error); /* the cluster has the rest, or it is a gap */
+        error_clear(error);
+        close_source(undelete);
+    }
+    if (import_survey(&restorer->import, error) != ERROR_NONE ||
+        restorer_follow(restorer, error) != ERROR_NONE)
+        return error->code;
+    if (options.matches.count == 0 && !restorer->later.begins_with_flush)
+        return needs_match("the entry after that state is not a flush", error);
+    if (restorer_check_gap(restorer, error) != ERROR_NONE)
+        return error->code;
+    print_unknown_writes(&restorer->later);
     return ERROR_NONE;
 }
 
@@ -281,11 +312,7 @@ static enum error_code restore_all(struct undelete *undelete, struct error *erro
     struct restorer *restorer = &undelete->restorer;
     struct import *import = &restorer->import;
     struct error ignored = {0};
-    import->source =
-        (struct endpoint){.name = "backup",
-                          .machine = undelete->state.machine,
-                          .context = {.id = undelete->state.head.last, .level = FEATURE_NEWEST}};
-    if (import_survey(import, error) != ERROR_NONE || restorer_clean(restorer, error) != ERROR_NONE)
+    if (restorer_clean(restorer, error) != ERROR_NONE)
         return error->code;
     progress_bar_begin(&import->progress, "undelete", 0, kv_key_count(undelete->state.machine));
     import->progress.counts_keys = true;
@@ -310,7 +337,8 @@ static enum error_code undelete_run(struct raftctl *raftctl, struct error *error
     struct undelete undelete = {
         .restorer = {.import = {.raftctl = raftctl, .options = &options.import},
                      .suffix = options.suffix,
-                     .restores_all_missing = options.ignores_later_writes},
+                     .restores_all_missing = options.ignores_later_writes,
+                     .ignores_gap = options.ignores_gap},
         .error = error};
     struct import *import = &undelete.restorer.import;
     /* A pattern given as --key would otherwise be ignored, and all keys restored. */
@@ -319,10 +347,14 @@ static enum error_code undelete_run(struct raftctl *raftctl, struct error *error
                          "--key names a TLS key file: select keys with --match");
     enum error_code code = load(&undelete, error);
     if (code == ERROR_NONE)
+        code = read_later_writes(&undelete, error);
+    close_source(&undelete);
+    if (code == ERROR_NONE)
         code = restore_all(&undelete, error);
     key_writer_reset(&import->writer);
     endpoint_close(&import->source);
     endpoint_close(&import->cluster);
+    cluster_log_deinit(&undelete.restorer.log);
     later_writes_deinit(&undelete.restorer.later);
     salvage_deinit(&undelete.state);
     if (code == ERROR_BUSY)
@@ -341,7 +373,8 @@ const struct subcommand undelete_command = {
         .doc = "Restore the keys of an earlier state that the running cluster lacks.\v"
                "The application may keep running. Each key appears atomically. An existing key is "
                "never changed, and is listed as a conflict if it differs. Every other key that a "
-               "later write named is listed for you to check.\n\n"
+               "later write named is listed for you to check. Later writes are read from DIR and "
+               "from the cluster's log.\n\n"
                "DIR is an archive or a stopped server's data directory, and FILE a backup. The "
                "earlier state is loaded into memory. POINT is a log index from \"raftctl writes\", "
                "or a time such as " DATE_EXAMPLE ".\n\n"
@@ -350,6 +383,6 @@ const struct subcommand undelete_command = {
                "  $ raftctl undelete backup.snap --match 'user:*'\n\n"
                "Exit status: 0 all keys but the conflicts are restored; 65 corrupt data, or some "
                "keys do not fit; 66 no such file, or DIR does not cover POINT; 69 the cluster is "
-               "unreachable or refuses; 75 a server is running on DIR; 64 usage error; 78 invalid "
-               "configuration, or another build of Lua.",
+               "unreachable or refuses; 75 a server is running on DIR; 64 usage error, or a gap in "
+               "the later writes; 78 invalid configuration, or another build of Lua.",
         .children = connection_options}};
