@@ -558,6 +558,12 @@ enum mailraft_result mailraft_add(struct mailraft *server, uint32_t id, const ch
 enum mailraft_result mailraft_remove(struct mailraft *server, uint32_t id,
                                      struct mailraft_error *error);
 
+/* While the servers' states differ and no majority agrees, a removal can decide which state
+ * survives. mailraft_remove and mailraft_replace then return MAILRAFT_REFUSED, and name the state
+ * that would win. This function accepts that outcome, and is otherwise mailraft_remove. */
+enum mailraft_result mailraft_remove_in_dispute(struct mailraft *server, uint32_t id,
+                                                struct mailraft_error *error);
+
 /* As mailraft_add, but the server stays a learner: it gets the log and serves requests, and counts
  * in no quorum. mailraft_promote gives it a vote once it has caught up.
  *

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/address.h"
 #include "common/clock.h"
 #include "common/credentials.h"
 #include "common/memory.h"
@@ -19,6 +20,7 @@
 #include "server/library/announce.h"
 #include "server/library/directory.h"
 #include "server/library/inside.h"
+#include "server/library/local.h"
 #include "server/library/misuse.h"
 #include "server/library/opening.h"
 #include "server/replica/stored_state.h"
@@ -202,6 +204,12 @@ static enum stored_state_policy stored_state_policy_of(const struct mailraft *se
     return server->reopening ? STORED_STATE_YIELDED : STORED_STATE_RECOVER;
 }
 
+static bool roams(const struct mailraft *server)
+{
+    const struct member *line = configuration_member(&server->settings.written, server->options.id);
+    return server->options.founding == MAILRAFT_JOIN || address_is_wildcard(line->peer_address);
+}
+
 static enum error_code open_server(struct mailraft *server, struct error *error)
 {
     const struct machine_owner owner = machine_owner_of(server->options.machine);
@@ -224,6 +232,7 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
                                  .address_crc = bootstrap_address_crc(server->self),
                                  .initial_members = &server->settings.values.configuration,
                                  .initial_context = &server->settings.values};
+    world.roams = roams(server);
     world.confirms_bootstrap = server->options.founding == MAILRAFT_FOUND;
     world.stored_state = stored_state_policy_of(server);
     if (server->options.machine == NULL && server->settings.values.users != NULL)
@@ -282,6 +291,9 @@ static enum error_code open_peers(struct mailraft *server, struct error *error)
     settings_limits(&server->settings, &own);
     limits_init(&server->limits, &own);
     options.limits = &server->limits;
+    options.roams = roams(server);
+    options.is_one_host = local_is_transport(server->options.transport) ||
+                          address_is_loopback(server->self->peer_address);
     publications_init(&server->publications, PUBLICATIONS_BYTES);
     if (server->options.machine == NULL)
         options.publications = &server->publications;

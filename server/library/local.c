@@ -2,6 +2,8 @@
  *
  * A connection is a pair of sockets, one end for each server. A duplicate of one end is kept, to
  * end the connection when the way is cut; the library's shutdown ends it for all. */
+#include "server/library/local.h"
+
 #include <fcntl.h>
 #include <poll.h>
 #include <string.h>
@@ -180,6 +182,11 @@ static int local_connect(void *context, const char *caller, const char *address,
 }
 
 /* ---- cuts ---- */
+
+bool local_is_transport(const struct mailraft_transport *transport)
+{
+    return transport != NULL && transport->connect == local_connect;
+}
 
 void mailraft_local_cut(struct mailraft_transport *transport, const char *from, const char *to)
 {

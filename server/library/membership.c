@@ -60,13 +60,12 @@ enum mailraft_result mailraft_replace(struct mailraft *server, uint32_t old_id, 
     return admit(server, &order, address, error);
 }
 
-static enum mailraft_result change_member(struct mailraft *server, enum membership_kind kind,
-                                          uint32_t id, struct mailraft_error *error)
+static enum mailraft_result change_member(struct mailraft *server, struct membership_order order,
+                                          struct mailraft_error *error)
 {
-    const struct membership_order order = {.kind = kind, .server = id};
     if (misuse_server(server, error))
         return MAILRAFT_MISUSE;
-    if (id == SERVER_NONE)
+    if (order.server == SERVER_NONE)
         return error_say(error, MAILRAFT_REFUSED, "server IDs start at 1");
     return server_change_members(server, &order, error);
 }
@@ -74,13 +73,23 @@ static enum mailraft_result change_member(struct mailraft *server, enum membersh
 enum mailraft_result mailraft_promote(struct mailraft *server, uint32_t id,
                                       struct mailraft_error *error)
 {
-    return change_member(server, MEMBERSHIP_PROMOTE, id, error);
+    const struct membership_order order = {.kind = MEMBERSHIP_PROMOTE, .server = id};
+    return change_member(server, order, error);
 }
 
 enum mailraft_result mailraft_remove(struct mailraft *server, uint32_t id,
                                      struct mailraft_error *error)
 {
-    return change_member(server, MEMBERSHIP_REMOVE, id, error);
+    const struct membership_order order = {.kind = MEMBERSHIP_REMOVE, .server = id};
+    return change_member(server, order, error);
+}
+
+enum mailraft_result mailraft_remove_in_dispute(struct mailraft *server, uint32_t id,
+                                                struct mailraft_error *error)
+{
+    const struct membership_order order = {
+        .kind = MEMBERSHIP_REMOVE, .server = id, .settles_dispute = true};
+    return change_member(server, order, error);
 }
 
 enum mailraft_result mailraft_readmit(struct mailraft *server, uint32_t id,

@@ -188,7 +188,7 @@ bool command_order_is_readmit(const struct command *command)
     return command->body.size == READMIT_BODY_SIZE;
 }
 
-enum { MEMBER_HEAD_SIZE = 32, MEMBER_LEARNER = 1, MEMBER_FORCE = 2 };
+enum { MEMBER_HEAD_SIZE = 32, MEMBER_LEARNER = 1, MEMBER_FORCE = 2, MEMBER_SETTLE = 4 };
 
 static u8 *encode_address(u8 *to, const char *address)
 {
@@ -202,7 +202,8 @@ struct span command_member_body(const struct membership_order *order)
 {
     u8 bytes[MEMBER_HEAD_SIZE + SERVERS_MAX * sizeof(u32) + 2 * ADDRESS_SIZE] = {0};
     bytes[0] = (u8)order->kind;
-    bytes[1] = (u8)((order->learner ? MEMBER_LEARNER : 0) | (order->force ? MEMBER_FORCE : 0));
+    bytes[1] = (u8)((order->learner ? MEMBER_LEARNER : 0) | (order->force ? MEMBER_FORCE : 0) |
+                    (order->settles_dispute ? MEMBER_SETTLE : 0));
     store_u16(bytes + 2, (u16)order->voter_count);
     store_u32(bytes + 4, order->server);
     store_u32(bytes + 8, order->replaced);
@@ -233,11 +234,13 @@ static bool decode_address(const u8 **at, const u8 *end, char address[ADDRESS_SI
 static bool decode_member_order(const u8 *body, size_t size, struct membership_order *order)
 {
     if (size < MEMBER_HEAD_SIZE || body[0] < MEMBERSHIP_ADD || body[0] > MEMBERSHIP_MOVE ||
-        (body[1] & ~(MEMBER_LEARNER | MEMBER_FORCE)) != 0 || load_u32(body + 12) != 0)
+        (body[1] & ~(MEMBER_LEARNER | MEMBER_FORCE | MEMBER_SETTLE)) != 0 ||
+        load_u32(body + 12) != 0)
         return false;
     *order = (struct membership_order){.kind = (enum membership_kind)body[0],
                                        .learner = (body[1] & MEMBER_LEARNER) != 0,
                                        .force = (body[1] & MEMBER_FORCE) != 0,
+                                       .settles_dispute = (body[1] & MEMBER_SETTLE) != 0,
                                        .voter_count = load_u16(body + 2),
                                        .server = load_u32(body + 4),
                                        .replaced = load_u32(body + 8),

@@ -46,6 +46,13 @@
     X(MEMBER_TOO_SMALL, "ERR as a voter, server %u would lower the quota below the stored data, " \
                         "which stops writes: "                                                    \
                         "enlarge it, delete keys, or use --force; nothing changed")               \
+    X(MEMBER_SETTLES,                                                                             \
+      "ERR the servers are in dispute, and this change would let the state of server %u win: "    \
+      "check its data, then use raftctl member --settle-dispute; nothing changed")                \
+    X(MEMBER_MAY_SETTLE,                                                                          \
+      "ERR the servers are in dispute. No state would win at once, but without server %u a "      \
+      "leader's could later: repair first, or use raftctl member --settle-dispute; nothing "      \
+      "changed")                                                                                  \
     X(MEMBER_TOO_MANY, "ERR server %u exceeds the limit of 32 members, including those leaving")  \
     X(MEMBER_ADDRESS_TAKEN,                                                                       \
       "ERR the address of server %u is used by another member; nothing changed")                  \

@@ -107,6 +107,9 @@ static struct introduction introduction_of(const struct peers *peers, const stru
                                 .named_directory = hello->to_directory_id,
                                 .same_members = hello->seed_crc == peers->options.identity.seed_crc,
                                 .addresses = hello->addresses};
+    /* It may first try the member's other address, with a pause before and after. */
+    from.redial_ns = 2 * peers->options.reconnect_ns_max +
+                     (peers->options.is_one_host ? 0 : peers->options.handshake_ns_max);
     if (dialled != NULL) {
         from.dialled_crc = addresses_crc(hello->from, dialled);
         from.dialled_ip = address_is_ip(dialled);

@@ -64,12 +64,6 @@ struct frame_out {
     struct span spans[]; /* hold references */
 };
 
-/* Which addresses may be dialled (rules/membership/addresses.h), and since when. */
-struct dialling {
-    enum address_use use;
-    u64 since_ns;
-};
-
 /* The publications to and from one peer. Batches are numbered, so the receiver notices a loss. */
 struct peer_stream {
     u64 id;             /* of the outgoing stream; 0: no batch yet */
@@ -112,7 +106,7 @@ struct peer {
     char address[2][ADDRESS_SIZE];
     char configured[2][ADDRESS_SIZE]; /* its newest and previous address as a member */
     char announced[ADDRESS_SIZE]; /* by its last accepted handshake, else its line; "": neither */
-    struct dialling dialling;     /* as of when it was last a member */
+    bool lines_only;              /* that of the peers, as of when it was last a member */
     struct member_limits limits;  /* the newest that it has sent; in force while it is a member */
     bool limits_from_hello;       /* a hello has set `limits` since the writer's handshake began */
     u32 turn;
@@ -189,7 +183,7 @@ struct peers {
     struct kin kin;               /* what the log says of the members' directories */
     struct origin origin;
     struct configuration logged; /* the newest; no members: none yet */
-    struct dialling dialling;
+    bool lines_only; /* logged addresses may not be dialled (rules/membership/addresses.h) */
     struct dials dials;
     struct faults faults;
     struct said crowd; /* that a server cannot be called */
@@ -227,7 +221,8 @@ struct peer *peers_find_or_add(struct peers *peers, server_id id, const char *ad
 /* Locks: that of the peers is held while the result is used. */
 static inline struct address_book peers_address_book(const struct peers *peers)
 {
-    return (struct address_book){peers->options.identity.from, &peers->file, &peers->logged};
+    return (struct address_book){peers->options.identity.from, &peers->file, &peers->logged,
+                                 peers->options.roams};
 }
 
 /* Where it is to be called now: the caller's copy. "": no address may be dialled. */

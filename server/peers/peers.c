@@ -26,9 +26,7 @@ static void take_configuration(struct peers *peers, const struct configuration *
     kin_take(&peers->kin, configuration);
     peers->logged = *configuration;
     const struct address_book book = peers_address_book(peers);
-    enum address_use use = addresses_use(&book, &peers->origin);
-    if (use != peers->dialling.use)
-        peers->dialling = (struct dialling){use, clock_monotonic_ns()};
+    peers->lines_only = !addresses_may_dial_logged(&book, &peers->origin);
     if (peers->kin.feature >= FEATURE_IDENTITY && peers->options.limits != NULL)
         limits_allow_wide(peers->options.limits);
 }
@@ -75,20 +73,20 @@ void peer_learn_limits_from_reply(struct peer *peer, const struct hello *reply)
 }
 
 /* An address that was once void stays so: it may be that of the original of a copy. */
-static void note_dialling_locked(struct peer *peer, const struct dialling *dialling)
+static void note_dialling_locked(struct peer *peer, bool lines_only)
 {
-    bool was_void = peer->dialling.use == ADDRESSES_LINES_ONLY;
+    bool was_void = peer->lines_only;
     if (was_void && !peer->member)
         return;
     if (was_void)
         memcpy(peer->address[1], peer->announced, ADDRESS_SIZE);
-    peer->dialling = *dialling;
+    peer->lines_only = lines_only;
 }
 
 static void note_member(struct peer *peer, const struct member *member)
 {
     mutex_lock(&peer->peers->lock);
-    const struct dialling dialling = peer->peers->dialling;
+    bool lines_only = peer->peers->lines_only;
     mutex_unlock(&peer->peers->lock);
     mutex_lock(&peer->lock);
     peer->member = member != NULL;
@@ -103,7 +101,7 @@ static void note_member(struct peer *peer, const struct member *member)
         memcpy(peer->configured[1], peer->configured[0], ADDRESS_SIZE);
         memcpy(peer->configured[0], member->peer_address, ADDRESS_SIZE);
     }
-    note_dialling_locked(peer, &dialling);
+    note_dialling_locked(peer, lines_only);
     mutex_unlock(&peer->lock);
     apply_limits(peer);
 }
@@ -216,8 +214,7 @@ void peer_address(struct peer *peer, char address[ADDRESS_SIZE])
     mutex_lock(&peer->lock);
     const char *first = peer->address[0];
     const char *second = peer->address[1];
-    if (!addresses_may_dial_logged(peer->dialling.use,
-                                   clock_monotonic_ns() - peer->dialling.since_ns)) {
+    if (peer->lines_only) {
         first = line != NULL ? line->peer_address : "";
         second = peer->announced;
     }
@@ -318,7 +315,7 @@ static struct peer *peer_create(struct peers *peers, server_id id, const char *a
     peer->id = id;
     memcpy(peer->address[0], address, ADDRESS_SIZE);
     (void)snprintf(peer->dialled, ADDRESS_SIZE, "%s", dialled_address(&peers->dials, id));
-    peer->dialling = peers->dialling;
+    peer->lines_only = peers->lines_only;
     peer->fault = faults_to(&peers->faults, id);
     rng_init(&peer->chance, clock_monotonic_ns() + id);
     peer->wanted_ns = clock_monotonic_ns();

@@ -66,6 +66,8 @@ struct peers_options {
         *lua_required;      /* the fingerprint that peers must have; borrowed; may be NULL */
     struct tls *tls;        /* borrowed; NULL: there are no certificates, */
     enum tls_mode tls_mode; /* and this is TLS_OFF */
+    bool roams;             /* as in struct address_book */
+    bool is_one_host;       /* a call to this server succeeds or fails at once */
     u64 frame_bytes_max;    /* payload and FRAME_HEAD_SIZE_MAX, as this server takes and sends them;
                                a peer that takes less is sent less */
     u64 queue_bytes_max;    /* of each writer; one frame always fits into an empty queue */

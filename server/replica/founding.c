@@ -147,31 +147,59 @@ static void stop_superseded(struct server *server)
     REPORT(server->world.report, REPORT_ERROR, "server", "stopping: %s", server->failure.text);
 }
 
-static void relocate(struct server *server, server_id peer)
+static struct address_book address_book_of(const struct server *server)
+{
+    return (struct address_book){server->raft.self, server->world.initial_members,
+                                 &server->raft.configuration, server->world.roams};
+}
+
+bool founding_lines_are_unmatched(const struct server *server)
+{
+    const struct address_book book = address_book_of(server);
+    return book.lines != NULL && addresses_are_unmatched(&book);
+}
+
+static void relocate(struct server *server)
 {
     server->raft.trust.own.origin.relocated = true;
     if (!save_origin(server, &server->raft.trust.own))
         return;
     REPORT(server->world.report, REPORT_WARN, "server",
-           "server %" PRIu32
-           " answered at its configured address, and the log has other addresses: "
-           "this server is a copy, or its cluster has moved. It will not dial logged addresses "
-           "until the log has every member at its server line event=relocated",
-           peer);
+           "the log has other addresses than the server lines: this server is a copy, or its "
+           "cluster has moved. It will not dial logged addresses until the log has every member at "
+           "its server line event=relocated");
     server->identity_changed = true;
     identity_show(server);
+}
+
+static void check_lines(struct server *server)
+{
+    const struct address_book book = address_book_of(server);
+    const struct origin *origin = &server->raft.trust.own.origin;
+    if (!founding_lines_are_unmatched(server) || origin->relocated)
+        return;
+    if (addresses_must_relocate_alone(&book, origin)) {
+        relocate(server);
+        return;
+    }
+    const struct member *line = configuration_member(book.lines, book.self);
+    REPORT(server->world.report, REPORT_WARN, "server",
+           "no server line has an address from the log, so this server may be a copy, and does not "
+           "dial the logged addresses. If it has moved and its cluster still runs there, run this "
+           "on that cluster: raftctl member move %" PRIu32 " %s event=lines_unmatched",
+           book.self, line != NULL ? line->peer_address : "HOST:PORT");
 }
 
 void founding_meet(struct server *server, const struct introduction *from, u64 now_ns)
 {
     const struct raft *raft = &server->raft;
     const struct configuration *members = server->world.initial_members;
-    const struct address_book book = {raft->self, members, &raft->configuration};
+    const struct address_book book = address_book_of(server);
     if (server->failure.code != ERROR_NONE)
         return;
     if (from->is_kin) {
         if (members != NULL && addresses_must_relocate(&book, &raft->trust.own.origin, from))
-            relocate(server, from->peer);
+            relocate(server);
     } else if (from->identity.blank) {
         if (members != NULL && bootstrap_roll_call(&server->roll_call, raft, members, from, now_ns))
             bootstrap(server);
@@ -206,6 +234,7 @@ enum error_code founding_recover(struct server *server, struct error *error)
         return refuse_superseded(server, error);
     if (raft->trust.own.blank && raft->configuration.index != 0)
         finish_bootstrap(server);
+    check_lines(server);
     if (server->failure.code != ERROR_NONE)
         *error = server->failure;
     return server->failure.code;

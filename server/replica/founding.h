@@ -1,7 +1,7 @@
 /* founding.h - carries out the decisions of rules/membership/bootstrap.h and
  * rules/membership/addresses.h in all designs.
  *
- * Thread: the one that runs the server's rules. Both functions may block on the disk. */
+ * Thread: the one that runs the server's rules. The functions may block on the disk. */
 #ifndef MAILRAFT_REPLICA_FOUNDING_H
 #define MAILRAFT_REPLICA_FOUNDING_H
 
@@ -12,7 +12,11 @@
  * message of its old incarnation survives; after yielding, server->must_reopen is set. */
 void founding_meet(struct server *server, const struct introduction *from, u64 now_ns);
 
-/* At start: completes a bootstrap that a crash interrupted, and confirms or refuses a lone one.
+/* Whether none of the server's lines matches its log, as in a copy. Never blocks. */
+bool founding_lines_are_unmatched(const struct server *server);
+
+/* At start: completes a bootstrap that a crash interrupted, confirms or refuses a lone one, and
+ * reports lines that do not match the log.
  * Errors: ERROR_MISMATCH, ERROR_IO. */
 WARN_UNUSED enum error_code founding_recover(struct server *server, struct error *error);
 

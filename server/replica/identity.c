@@ -189,7 +189,7 @@ static void end_relocation(struct server *server)
 {
     struct raft *raft = &server->raft;
     const struct address_book book = {raft->self, server->world.initial_members,
-                                      &raft->configuration};
+                                      &raft->configuration, server->world.roams};
     if (!raft->trust.own.origin.relocated || book.lines == NULL ||
         server->failure.code != ERROR_NONE || raft->configuration.index > raft->commit_index ||
         !addresses_are_recorded(&book))

@@ -132,6 +132,7 @@ struct server_world {
     enum stored_state_policy stored_state;
     /* The `server` lines. Borrowed. NULL: it never bootstraps, and joins any cluster. */
     const struct configuration *initial_members;
+    bool roams;              /* as in struct address_book */
     bool confirms_bootstrap; /* a cluster that this server created alone is meant to exist */
     /* Puts a new cluster's initial state into an empty machine. NULL: it starts empty. */
     void (*initial_state)(const void *context, struct machine *machine,
@@ -422,7 +423,9 @@ static inline u32 server_parked_count(const struct server *server)
 static inline u64 server_leader_wait_ns(const struct server *server)
 {
     const struct command *oldest = parked_oldest(&server->parked);
-    return server->options.leader_wait_ns +
+    /* The wait before a bootstrap must not use up that of a cluster's first commands. */
+    u64 bootstrap_ns = server->raft.commit_index == 0 ? server->roll_call.wait_ns : 0;
+    return server->options.leader_wait_ns + bootstrap_ns +
            (oldest != NULL ? pauses_since(&server->pauses, oldest->arrived_ns) : 0);
 }
 

@@ -104,6 +104,8 @@ bool transfer_may_succeed_later(enum transfer_result result)
     case MEMBER_WAIT:
     case MEMBER_TOO_OLD:
     case MEMBER_TOO_SMALL:
+    case MEMBER_SETTLES:
+    case MEMBER_MAY_SETTLE:
         return false;
     }
     UNREACHABLE();

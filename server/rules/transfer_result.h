@@ -41,7 +41,9 @@
     X(MEMBER_TOO_OLD)       \
     X(MEMBER_NO_SPACE)      \
     X(TRANSFER_DIVERGED)    \
-    X(MEMBER_TOO_SMALL)
+    X(MEMBER_TOO_SMALL)     \
+    X(MEMBER_SETTLES)       \
+    X(MEMBER_MAY_SETTLE)
 
 enum transfer_result {
 #define X(name) name,

@@ -264,6 +264,8 @@ static bool add_members_of(struct raftctl *raftctl, const struct target *told_by
 {
     static const char key[] = "raft_member_";
     bool added = false;
+    if (info_number(told_by, "raft_lines_unmatched") != 0)
+        return false; /* a copy names the originals */
     for (const char *at = told_by->info; (at = strstr(at, key)) != NULL; at++) {
         server_id id = (server_id)strtoul(at + sizeof(key) - 1, NULL, 10);
         char address[ADDRESS_SIZE];

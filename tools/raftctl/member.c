@@ -19,6 +19,7 @@
 static struct {
     bool json;
     bool force;
+    bool settles_dispute;
     bool learner;
     bool no_wait;
     const char *words[WORDS_MAX];
@@ -279,6 +280,34 @@ static enum error_code check_held(const struct target *leader, u64 change, struc
     return ERROR_NONE;
 }
 
+/* Fails if the leader holds the change because of a dispute. Asking for its learner's vote again
+ * tells that, and repeats --settle-dispute to a new leader. */
+static enum error_code check_dispute(const struct target *leader, u64 change, struct error *error)
+{
+    static const char refusal[] = "ERR the servers are in dispute";
+    struct listed listed;
+    if (info_number(leader, "raft_disputed") == 0)
+        return ERROR_NONE;
+    for (const char *at = leader->info; next_listed(leader, &at, &listed);) {
+        if (listed.change != change || listed.voter != 0 || strcmp(listed.becomes, "voter") != 0)
+            continue;
+        char id[16];
+        const char *const words[] = {"RAFT.MEMBER", "PROMOTE", id, "SETTLE-DISPUTE"};
+        struct answer *reply = NULL;
+        struct error told;
+        (void)snprintf(id, sizeof(id), "%u", listed.id);
+        enum error_code code =
+            ask_one(leader, ANSWER_NS, options.settles_dispute ? 4 : 3, words, &reply, &told);
+        answer_free(reply);
+        if (code == ERROR_NONE || strncmp(told.text, refusal, strlen(refusal)) != 0)
+            break;
+        *error = told;
+        return error_add(error, "change %" PRIu64 " waits; \"member promote %u\" repeats it",
+                         change, listed.id);
+    }
+    return ERROR_NONE;
+}
+
 /* Prints how it goes on, and returns when it is committed how it has ended. Blocks. */
 static enum error_code follow(struct raftctl *raftctl, u64 change, struct error *error)
 {
@@ -300,7 +329,8 @@ static enum error_code follow(struct raftctl *raftctl, u64 change, struct error 
         heard_ns = now_ns;
         if (!has_ended(leader, change, error)) {
             ended_by = 0;
-            if (check_held(leader, change, error) != ERROR_NONE) {
+            if (check_dispute(leader, change, error) != ERROR_NONE ||
+                check_held(leader, change, error) != ERROR_NONE) {
                 progress_bar_end(&progress);
                 return error->code;
             }
@@ -434,6 +464,8 @@ static enum error_code member_run(struct raftctl *raftctl, struct error *error)
         order.words[order.count++] = options.words[i];
     if (options.force)
         order.words[order.count++] = "FORCE";
+    if (options.settles_dispute)
+        order.words[order.count++] = "SETTLE-DISPUTE";
     if (options.learner)
         order.words[order.count++] = "LEARNER";
     u64 change;
@@ -460,13 +492,17 @@ static enum error_code member_run(struct raftctl *raftctl, struct error *error)
     return follow(raftctl, change, error);
 }
 
-enum { OPTION_LEARNER = 256, OPTION_NO_WAIT };
+enum { OPTION_LEARNER = 256, OPTION_NO_WAIT, OPTION_SETTLE };
 
 static const struct argp_option option_table[] = {
     {"learner", OPTION_LEARNER, NULL, 0, "add the server as a non-voting member", 0},
     {"force", 'f', NULL, 0,
      "proceed even if writes then fail: the remaining voters have no reachable majority, or a new "
      "voter lowers a quota below the stored data",
+     0},
+    {"settle-dispute", OPTION_SETTLE, NULL, 0,
+     "remove, replace or demote servers although their states differ and no majority agrees; that "
+     "can decide which state survives",
      0},
     {"no-wait", OPTION_NO_WAIT, NULL, 0, "do not wait for the change to complete", 0},
     {"write-out", 'w', "FORMAT", 0, "output format of list: table (default) or json", 0},
@@ -483,6 +519,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         return 0;
     case OPTION_LEARNER:
         options.learner = true;
+        return 0;
+    case OPTION_SETTLE:
+        options.settles_dispute = true;
         return 0;
     case OPTION_NO_WAIT:
         options.no_wait = true;

@@ -22,15 +22,16 @@ struct member_word {
 };
 
 #define ADDRESS_WORDS "host:port [host:port for clients]"
+#define OPTION_WORDS  "[FORCE] [SETTLE-DISPUTE]"
 
 static const struct member_word member_words[] = {
     {"ADD", MEMBERSHIP_ADD, 0, 1, 1, 2, true, "[server] " ADDRESS_WORDS " [LEARNER] [FORCE]"},
-    {"REMOVE", MEMBERSHIP_REMOVE, 1, 1, 0, 0, true, "server [FORCE]"},
-    {"PROMOTE", MEMBERSHIP_PROMOTE, 1, 1, 0, 0, true, "server [FORCE]"},
-    {"DEMOTE", MEMBERSHIP_DEMOTE, 1, 1, 0, 0, true, "server [FORCE]"},
+    {"REMOVE", MEMBERSHIP_REMOVE, 1, 1, 0, 0, true, "server " OPTION_WORDS},
+    {"PROMOTE", MEMBERSHIP_PROMOTE, 1, 1, 0, 0, true, "server " OPTION_WORDS},
+    {"DEMOTE", MEMBERSHIP_DEMOTE, 1, 1, 0, 0, true, "server " OPTION_WORDS},
     {"REPLACE", MEMBERSHIP_REPLACE, 1, 2, 0, 2, true,
-     "server [next server] [" ADDRESS_WORDS "] [FORCE]"},
-    {"SET", MEMBERSHIP_SET, 1, SERVERS_MAX, 0, 0, true, "server... [FORCE]"},
+     "server [next server] [" ADDRESS_WORDS "] " OPTION_WORDS},
+    {"SET", MEMBERSHIP_SET, 1, SERVERS_MAX, 0, 0, true, "server... " OPTION_WORDS},
     {"MOVE", MEMBERSHIP_MOVE, 1, 1, 1, 2, false, "server " ADDRESS_WORDS},
 };
 
@@ -42,6 +43,7 @@ struct member_arguments {
     char addresses[2][ADDRESS_SIZE];
     bool learner;
     bool force;
+    bool settles_dispute;
 };
 
 static bool take_argument(const struct member_word *word, const struct kv_argument *argument,
@@ -60,9 +62,12 @@ static bool take_argument(const struct member_word *word, const struct kv_argume
     if (strchr(text, ':') == NULL) {
         bool learner = word->kind == MEMBERSHIP_ADD && strcasecmp(text, "LEARNER") == 0;
         bool force = word->may_force && strcasecmp(text, "FORCE") == 0;
+        bool settles = word->may_force && word->kind != MEMBERSHIP_ADD &&
+                       strcasecmp(text, "SETTLE-DISPUTE") == 0;
+        taken->settles_dispute |= settles;
         taken->learner |= learner;
         taken->force |= force;
-        return learner || force;
+        return learner || force || settles;
     }
     if (taken->address_count == word->addresses_max)
         return false;
@@ -76,6 +81,7 @@ static struct membership_order order_of(const struct member_word *word,
     struct membership_order order = {.kind = word->kind, .server = taken->servers[0]};
     order.learner = taken->learner;
     order.force = taken->force;
+    order.settles_dispute = taken->settles_dispute;
     if (word->kind == MEMBERSHIP_REPLACE) {
         order.replaced = taken->servers[0];
         order.server = taken->servers[1];

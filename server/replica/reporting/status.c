@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "common/text.h"
 #include "server/replica/apply.h"
+#include "server/replica/founding.h"
 #include "server/replica/freshness.h"
 #include "server/replica/reporting/operator_log.h"
 #include "server/replica/reporting/tolerance.h"
@@ -28,6 +29,7 @@ static void take_server(const struct server *server, struct server_status *statu
     memcpy(status->raft_cluster_id, server->metadata.cluster_id,
            sizeof(server->metadata.cluster_id));
     status->raft_id = raft->self;
+    status->raft_lines_unmatched = founding_lines_are_unmatched(server);
     status->raft_design = server_design_word(server->options.design);
     status->raft_state = raft_state_word(server->state);
     status->raft_state_seconds = (clock_monotonic_ns() - server->state_since_ns) / NS_PER_S;

@@ -92,6 +92,7 @@ struct introduction {
     struct address_list addresses;
     u32 dialled_crc; /* addresses_crc of where this server dialled it; 0: the peer dialled */
     bool dialled_ip; /* that was a literal IP address */
+    u64 redial_ns;   /* within this time, a running server calls each of its members again */
 };
 
 /* X(NAME, words for people). Why nothing of a server counts. The order is the number on the wire;

@@ -39,7 +39,7 @@ struct address_list addresses_show(const struct address_book *book, const struct
                                    const char *own_address, server_id to)
 {
     const struct configuration *members = book->logged->count > 0 ? book->logged : book->lines;
-    struct address_list list = {.prefers_lines = addresses_use(book, own) != ADDRESSES_LOGGED};
+    struct address_list list = {.prefers_lines = !addresses_may_dial_logged(book, own)};
     list_add(&list, addresses_crc(book->self, own_address));
     list_add(&list, crc_in(members, to));
     list_add(&list, crc_in(members, book->self));
@@ -76,24 +76,32 @@ static bool line_is_logged(const struct address_book *book, server_id id)
     return line != NULL && logged != NULL && strcmp(line->peer_address, logged->peer_address) == 0;
 }
 
-enum address_use addresses_use(const struct address_book *book, const struct origin *own)
+bool addresses_are_unmatched(const struct address_book *book)
 {
-    if (own->relocated)
-        return ADDRESSES_LINES_ONLY;
+    bool has_peer = false;
     bool has_peer_line = false;
     for (u32 p = 0; p < book->logged->count; p++) {
         server_id id = book->logged->members[p].id;
         if (line_is_logged(book, id))
-            return ADDRESSES_LOGGED;
+            return false;
+        has_peer |= id != book->self;
         has_peer_line |= id != book->self && configuration_member(book->lines, id) != NULL;
     }
-    return has_peer_line ? ADDRESSES_LINES_FIRST : ADDRESSES_LOGGED;
+    /* A new member's log begins with configurations from before its lines. */
+    bool is_member = configuration_member(book->logged, book->self) != NULL;
+    return has_peer_line || (has_peer && is_member && !book->roams);
 }
 
-bool addresses_may_dial_logged(enum address_use use, u64 elapsed_ns)
+bool addresses_may_dial_logged(const struct address_book *book, const struct origin *own)
 {
-    return use == ADDRESSES_LOGGED ||
-           (use == ADDRESSES_LINES_FIRST && elapsed_ns >= LINES_FIRST_NS);
+    return !own->relocated && !addresses_are_unmatched(book);
+}
+
+bool addresses_must_relocate_alone(const struct address_book *book, const struct origin *own)
+{
+    int position = configuration_position(book->logged, book->self);
+    return !own->relocated && addresses_are_unmatched(book) && position >= 0 &&
+           book->logged->voters == (member_set)1 << position;
 }
 
 bool addresses_must_relocate(const struct address_book *book, const struct origin *own,
@@ -102,7 +110,7 @@ bool addresses_must_relocate(const struct address_book *book, const struct origi
     if (own->relocated || !answered_at_its_line(book, from))
         return false;
     /* An empty or late server gets its log from such a peer, with some lines matching. */
-    return addresses_use(book, own) == ADDRESSES_LINES_FIRST ||
+    return addresses_are_unmatched(book) ||
            (from->addresses.prefers_lines && !line_is_logged(book, book->self));
 }
 

@@ -9,11 +9,11 @@
  * IP address from its lines, which no DNS record can misdirect.
  *
  * Dialling. A server none of whose lines matches its log is either a copy that runs elsewhere, or
- * one of a cluster whose addresses all change. It dials its lines first. If nobody answers there,
- * it is the first to move, and needs the logged addresses. If a peer answers, it becomes
- * *relocated*: the logged addresses may belong to the originals, so it dials only its lines and the
- * addresses that its peers announce. That is durable, because the log soon matches some lines. It
- * ends when the committed configuration has every member at its line.
+ * one of a cluster whose addresses all change. It cannot tell which, and the logged addresses may
+ * belong to the originals, so it dials only its lines and the addresses that its peers announce.
+ * The first server of a rolling change therefore needs `member move`. Once it can commit with other
+ * copies, or alone, its log soon matches some lines, so it first becomes *relocated*. That is
+ * durable, and ends when the committed configuration has every member at its line.
  *
  * Thread: any. All functions are pure. */
 #ifndef MAILRAFT_RULES_ADDRESSES_H
@@ -21,16 +21,14 @@
 
 #include "server/rules/identity/identity.h"
 
-/* For how long ADDRESSES_LINES_FIRST avoids the logged addresses. */
-#define LINES_FIRST_NS (3 * NS_PER_S)
-
-enum address_use { ADDRESSES_LOGGED, ADDRESSES_LINES_FIRST, ADDRESSES_LINES_ONLY };
-
 /* A server's two sources of addresses. Borrowed. */
 struct address_book {
     server_id self;
     const struct configuration *lines;
     const struct configuration *logged; /* no members: its log has no configuration yet */
+    /* It runs with --join or a wildcard address. If it has no lines for its peers, a new address
+     * is then no sign of a copy, and its log is the only way to find them. */
+    bool roams;
 };
 
 /* The checksum of a server ID with its peer address. Never 0. */
@@ -44,10 +42,14 @@ struct address_list addresses_show(const struct address_book *book, const struct
 bool addresses_allow_join(const struct address_book *book, const struct origin *own,
                           const struct introduction *from);
 
-enum address_use addresses_use(const struct address_book *book, const struct origin *own);
+/* Whether the log has other members, and no member at the address of its line. */
+bool addresses_are_unmatched(const struct address_book *book);
 
-/* Whether logged addresses may be dialled, `elapsed_ns` after `use` took effect. */
-bool addresses_may_dial_logged(enum address_use use, u64 elapsed_ns);
+/* Whether the addresses in the log may be dialled. */
+bool addresses_may_dial_logged(const struct address_book *book, const struct origin *own);
+
+/* Whether the server is relocated from its start, because it needs no peer to change its log. */
+bool addresses_must_relocate_alone(const struct address_book *book, const struct origin *own);
 
 /* Whether this handshake with a member of its own cluster makes the server relocated. */
 bool addresses_must_relocate(const struct address_book *book, const struct origin *own,

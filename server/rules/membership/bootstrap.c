@@ -17,17 +17,25 @@ bool bootstrap_roll_call(struct roll_call *call, const struct raft *raft,
 {
     const struct identity *own = &raft->trust.own;
     int position = configuration_position(members, from->peer);
-    if (!own->blank || !own->origin.automatic || members->members[0].id != raft->self)
+    if (!own->blank || !own->origin.automatic)
+        return false;
+    call->wait_ns = from->redial_ns;
+    if (members->members[0].id != raft->self)
         return false;
     if (position <= 0 || !from->identity.blank || !from->same_members ||
         from->identity.feature < own->feature)
         return false;
-    bool all_fresh = call->directory_id[position] == from->identity.directory_id;
+    bool all_fresh = call->directory_id[position] == from->identity.directory_id &&
+                     call->start_count[position] == from->identity.start_count;
     for (u32 p = 1; p < members->count; p++)
         all_fresh = all_fresh && now_ns < call->fresh_until_ns[p];
-    call->confirmed = all_fresh ? call->confirmed | (member_set)1 << position : 0;
+    if (!all_fresh || call->complete_ns == 0)
+        call->complete_ns = all_fresh ? now_ns : 0;
+    bool has_waited = all_fresh && now_ns >= call->complete_ns + call->wait_ns;
+    call->confirmed = has_waited ? call->confirmed | (member_set)1 << position : 0;
     call->fresh_until_ns[position] = now_ns + ROLL_CALL_FRESH_NS;
     call->directory_id[position] = from->identity.directory_id;
+    call->start_count[position] = from->identity.start_count;
     return (u32)__builtin_popcount(call->confirmed) == members->count - 1;
 }
 

@@ -5,6 +5,10 @@
  * data. Blank servers keep no connections but repeat their handshake. The roll call needs a recent
  * one from each, and then a second one from each, so all were alive and blank at the same moment.
  *
+ * The cluster may have grown beyond these lines. Its other members are known only by their calls,
+ * which make a blank server join. So the second handshakes count only after all servers have been
+ * listening for as long as such a call can take.
+ *
  * Restore on every server. Each restore creates its own incarnation and base index. Until it has
  * known a leader or held an entry, a directory is *provisional*, and yields to another restore of
  * the same backup and members: to one that has had a leader, otherwise to the highest base index,
@@ -30,7 +34,10 @@
 struct roll_call {
     u64 fresh_until_ns[SERVERS_MAX];
     u64 directory_id[SERVERS_MAX];
-    member_set confirmed; /* heard again since all have been fresh */
+    u64 start_count[SERVERS_MAX];
+    u64 wait_ns;          /* for other members' calls; 0: this server is in no roll call */
+    u64 complete_ns;      /* since when all have been fresh, without a restart; 0: they are not */
+    member_set confirmed; /* heard again after every other member has had time to call */
 };
 
 /* Records a handshake, and returns whether this server is to bootstrap a cluster of `members`. */

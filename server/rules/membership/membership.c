@@ -4,6 +4,7 @@
 #include "server/rules/identity/trust.h"
 #include "server/rules/membership/catch_up.h"
 #include "server/rules/membership/reconfigure.h"
+#include "server/rules/safeguards/divergence.h"
 
 /* A change that is being made of an order. */
 struct making {
@@ -231,6 +232,59 @@ static server_id waits_for(const struct raft *raft, struct leadership *leadershi
             return member->id;
     }
     return SERVER_NONE;
+}
+
+/* ---- disputes ---- */
+
+/* The first member that leaves by this change, or loses its vote; SERVER_NONE: it only adds. */
+static server_id first_loser(const struct configuration *configuration, u64 change)
+{
+    for (u32 p = 0; p < configuration->count; p++) {
+        const struct member *member = &configuration->members[p];
+        if (member->plan.change == change && member->plan.goal != GOAL_VOTER)
+            return member->id;
+    }
+    return SERVER_NONE;
+}
+
+/* TRANSFER_BEGUN if the change needs no consent. Otherwise sets `*who` for the result. */
+static enum transfer_result check_dispute(const struct raft *raft,
+                                          const struct leadership *leadership,
+                                          const struct configuration *configuration, u64 change,
+                                          server_id *who)
+{
+    server_id loser = first_loser(configuration, change);
+    if (loser == SERVER_NONE)
+        return TRANSFER_BEGUN;
+    if (!divergence_has_dispute(raft, leadership))
+        return divergence_awaits_verdict(leadership) ? MEMBER_WAIT : TRANSFER_BEGUN;
+    struct configuration after = *configuration;
+    after.voters = voters_after(configuration, change);
+    finish(&after, change);
+    server_id winner = divergence_winner(raft, leadership, &after);
+    *who = winner != SERVER_NONE ? winner : loser;
+    return winner != SERVER_NONE ? MEMBER_SETTLES : MEMBER_MAY_SETTLE;
+}
+
+/* The same for a change in progress, which may have its consent already. */
+static enum transfer_result check_waiting_dispute(const struct raft *raft,
+                                                  const struct leadership *leadership, u64 change,
+                                                  server_id *who)
+{
+    for (u32 p = 0; p < raft->configuration.count; p++) {
+        if (leadership->peers[p].settling_change == change)
+            return TRANSFER_BEGUN;
+    }
+    return check_dispute(raft, leadership, &raft->configuration, change, who);
+}
+
+/* Consent that was given without a dispute does not apply to a later one. */
+static void consent_to_settle(const struct raft *raft, struct leadership *leadership, u64 change)
+{
+    for (u32 p = 0; p < raft->configuration.count; p++) {
+        if (joins(&raft->configuration, p, change) && divergence_has_dispute(raft, leadership))
+            leadership->peers[p].settling_change = change;
+    }
 }
 
 /* ---- orders ---- */
@@ -491,6 +545,12 @@ static enum transfer_result check(const struct raft *raft, struct leadership *le
     const struct membership_order *order = making->order;
     if (voters_after(&making->changed, making->number) == 0)
         return MEMBER_LAST;
+    enum transfer_result dispute =
+        order->settles_dispute
+            ? TRANSFER_BEGUN
+            : check_dispute(raft, leadership, &making->changed, making->number, &making->who);
+    if (dispute != TRANSFER_BEGUN)
+        return dispute;
     bool only_adds = order->kind == MEMBERSHIP_ADD || order->kind == MEMBERSHIP_PROMOTE;
     if (order->force && !only_adds)
         return TRANSFER_BEGUN;
@@ -512,6 +572,25 @@ static enum transfer_result check(const struct raft *raft, struct leadership *le
     return MEMBER_TOO_SMALL;
 }
 
+/* An order for the vote that the learner at `position` is waiting for can release its change, or
+ * tells why that is held. TRANSFER_BEGUN: it does neither. */
+static enum transfer_result repeat(const struct raft *raft, struct leadership *leadership,
+                                   const struct membership_order *order, u32 position,
+                                   server_id *who)
+{
+    u64 change = raft->configuration.members[position].plan.change;
+    if (order->settles_dispute)
+        consent_to_settle(raft, leadership, change);
+    enum transfer_result dispute = check_waiting_dispute(raft, leadership, change, who);
+    if (dispute != TRANSFER_BEGUN && order->directory_id == 0)
+        return dispute;
+    if (order->force)
+        force_votes(raft, leadership, change);
+    else if (order->directory_id == 0 && membership_is_held(raft, leadership, position))
+        return MEMBER_TOO_SMALL;
+    return order->force || order->settles_dispute ? TRANSFER_DONE : TRANSFER_BEGUN;
+}
+
 enum transfer_result membership_begin(struct raft *raft, struct leadership *leadership,
                                       const struct membership_order *order, u64 now_ns, u64 *index,
                                       server_id *who)
@@ -524,13 +603,10 @@ enum transfer_result membership_begin(struct raft *raft, struct leadership *lead
     if (!reconfigure_may(raft, leadership) || raft->configuration.joint != 0)
         return MEMBER_WAIT;
     int waiting = awaits_vote(&raft->configuration, order);
-    if (waiting >= 0 && order->force) {
-        force_votes(raft, leadership, raft->configuration.members[waiting].plan.change);
-        return TRANSFER_DONE;
-    }
-    if (waiting >= 0 && order->directory_id == 0 &&
-        membership_is_held(raft, leadership, (u32)waiting))
-        return MEMBER_TOO_SMALL;
+    enum transfer_result repeated =
+        waiting >= 0 ? repeat(raft, leadership, order, (u32)waiting, who) : TRANSFER_BEGUN;
+    if (repeated != TRANSFER_BEGUN)
+        return repeated;
     u64 patience_ns = order->patience_ns != 0 ? order->patience_ns : MEMBERSHIP_PATIENCE_NS;
     struct making making = {.order = order,
                             .changed = raft->configuration,
@@ -548,6 +624,8 @@ enum transfer_result membership_begin(struct raft *raft, struct leadership *lead
     *index = reconfigure(raft, leadership, &making.changed);
     if (order->force)
         force_votes(raft, leadership, making.number);
+    if (order->settles_dispute)
+        consent_to_settle(raft, leadership, making.number);
     return TRANSFER_BEGUN;
 }
 
@@ -616,6 +694,10 @@ static bool advance(const struct raft *raft, struct leadership *leadership, u64 
 {
     const struct configuration *configuration = &raft->configuration;
     server_id who = waits_for(raft, leadership, configuration, change, now_ns);
+    server_id party;
+    if (who == SERVER_NONE &&
+        check_waiting_dispute(raft, leadership, change, &party) != TRANSFER_BEGUN)
+        return false; /* the learner has caught up, so the change is not late */
     if (who == SERVER_NONE &&
         could_go_on(raft, leadership, configuration, change, now_ns) == PRESENT &&
         leaves_only_diverged(raft, leadership, configuration, change, now_ns) == SERVER_NONE) {

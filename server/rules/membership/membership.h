@@ -24,6 +24,11 @@
  * that is no longer so, or until an operator forces it. Only the leader that received the order
  * knows that it was forced, so its successor holds the learner again.
  *
+ * In a dispute (divergence.h), the loss of any member or vote can decide which state survives, at
+ * once or after the next snapshot. Such a change needs the operator's consent, which `force` is
+ * not. One that was already waiting for a learner is held in the same way. Changes that only add
+ * need none, because a new voter counts only with a state that it has computed itself.
+ *
  * A leader that is not in the new set leads until that is committed, and counts itself nowhere;
  * then it hands over (transfer.h), and steps down if nobody takes over.
  *
@@ -54,6 +59,7 @@ struct membership_order {
     server_id replaced;
     bool learner; /* ADD: it is to stay one */
     bool force;   /* also if a new voter would be held, or too few remaining voters reply */
+    bool settles_dispute; /* also if it can decide a dispute */
     /* ADD, REPLACE of one that joins: the directory that it runs on; 0: not known. Whoever asks
      * again for the same directory gets the same id. */
     u64 directory_id;

@@ -208,3 +208,76 @@ void divergence_take_reply(struct raft *raft, struct leadership *leadership,
     if (report->wants_snapshot && raft->commit_index >= leadership->first_index)
         install_begin_repair(raft, progress);
 }
+
+/* ---- what a membership change would do to a dispute ---- */
+
+bool divergence_has_dispute(const struct raft *raft, const struct leadership *leadership)
+{
+    bool disputed = raft->divergence.own.verdict == DIGEST_DISPUTED;
+    for (u32 p = 0; p < leadership->count; p++) {
+        const struct progress *progress = &leadership->peers[p];
+        /* A majority has decided. An absent server's verdict is from before that. */
+        if (progress->id == raft->self && progress->digests.verdict_index != 0 &&
+            progress->digests.verdict == DIGEST_AGREES)
+            return false;
+        disputed |= progress->digests.verdict == DIGEST_DISPUTED;
+    }
+    return disputed;
+}
+
+bool divergence_awaits_verdict(const struct leadership *leadership)
+{
+    for (u32 slot = 0; slot < CHECKPOINTS_MAX; slot++) {
+        if (leadership->checkpoints.conflict_ns[slot] != 0)
+            return true;
+    }
+    return false;
+}
+
+/* The newest checkpoint that both members have reported; -1: there is none. */
+static int common_slot(const struct leadership *leadership, u32 a, u32 b)
+{
+    for (u32 age = 0; age < CHECKPOINTS_MAX; age++) {
+        u32 slot = (leadership->checkpoints.newest + CHECKPOINTS_MAX - age) % CHECKPOINTS_MAX;
+        if (leadership->checkpoints.index[slot] != 0 && sample_of(leadership, a, slot) != NULL &&
+            sample_of(leadership, b, slot) != NULL)
+            return (int)slot;
+    }
+    return -1;
+}
+
+/* As is_decisive, but a member that has not been compared in the dispute may yet agree. */
+static bool would_win(const struct raft *raft, const struct leadership *leadership,
+                      const struct configuration *after, u32 candidate)
+{
+    member_set witnesses = 0;
+    bool loses_member = false;
+    bool is_opposed = false;
+    for (u32 p = 0; p < raft->configuration.count; p++) {
+        const struct digest_progress *known = &leadership->peers[p].digests;
+        int position = configuration_position(after, raft->configuration.members[p].id);
+        int slot = common_slot(leadership, candidate, p);
+        loses_member |= position < 0;
+        if (position < 0 || slot < 0 || known->verdict < DIGEST_DISPUTED)
+            continue;
+        if (known->samples[slot].digest != sample_of(leadership, candidate, (u32)slot)->digest)
+            is_opposed = true;
+        else if (!known->copied)
+            witnesses |= (member_set)1 << position;
+    }
+    bool alone = (witnesses & (witnesses - 1)) == 0;
+    return (loses_member && !is_opposed) || (quorum(after, witnesses) && !alone);
+}
+
+server_id divergence_winner(const struct raft *raft, const struct leadership *leadership,
+                            const struct configuration *after)
+{
+    for (u32 p = 0; p < raft->configuration.count; p++) {
+        server_id id = raft->configuration.members[p].id;
+        if (configuration_position(after, id) >= 0 && common_slot(leadership, p, p) >= 0 &&
+            leadership->peers[p].digests.verdict == DIGEST_DISPUTED &&
+            would_win(raft, leadership, after, p))
+            return id;
+    }
+    return SERVER_NONE;
+}

@@ -34,4 +34,15 @@ void divergence_settle(struct raft *raft, struct leadership *leadership, u64 now
 void divergence_take_reply(struct raft *raft, struct leadership *leadership,
                            struct progress *progress, const struct message *reply, u64 now_ns);
 
+/* Leader: whether it knows of a dispute, also from the reports on an earlier leader's verdicts. */
+bool divergence_has_dispute(const struct raft *raft, const struct leadership *leadership);
+
+/* Leader: whether digests differ, and it is still waiting for the reports that may decide. */
+bool divergence_awaits_verdict(const struct leadership *leadership);
+
+/* Leader, in a dispute: a server whose state would win, by the reports so far, if `after` were in
+ * force. SERVER_NONE: the dispute would continue. */
+server_id divergence_winner(const struct raft *raft, const struct leadership *leadership,
+                            const struct configuration *after);
+
 #endif

@@ -27,6 +27,25 @@ class Divergence(Case):
         wait_until("the mark is removed", lambda: not Path(away.data, "copied").exists())
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
+    def test_a_removal_settles_a_dispute_only_on_request(self):
+        cluster = self.cluster(settings=CALM + NO_TRAIL).start()
+        leader, wrong, away = begin_dispute(cluster)
+
+        def member(*words):
+            return run(RAFTCTL, "-c", cluster.config, "member", *map(str, words))
+        for words, reason in [(("remove", leader.number, "--force"), f"state of server {wrong.number} win"),
+                              (("set", leader.number), f"state of server {leader.number} win"),
+                              (("remove", away.number), "No state would win at once"),
+                              (("remove", wrong.number, "--settle-dispute"), "too few voters")]:
+            code, text = member(*words)
+            self.assertEqual((code, reason in text), (69, True), text)
+        with wrong.client() as client, self.assertRaisesRegex(redis.ResponseError, "in dispute"):
+            client.execute_command("RAFT.MEMBER", "DEMOTE", away.number)
+        for server in away, wrong:
+            code, text = member("remove", server.number, "--settle-dispute")
+            self.assertEqual(code, 0, text)
+        wait_until("the dispute ends", lambda: not is_disputed(leader))
+
     def test_a_server_that_missed_an_election_gets_no_forced_repair(self):
         cluster = self.cluster(settings=CALM).start("--allow-faults")
         leader = cluster.wait_for_leader()

@@ -1,8 +1,10 @@
 """The same command on every server creates exactly one cluster: --init and --restore."""
 import os
 import shutil
+import signal
+import time
 
-from cluster import DESIGNS, PATIENCE, RAFTCTL, Case, run, wait_until
+from cluster import CALM, DESIGNS, PATIENCE, RAFTCTL, Case, run, wait_until
 
 SMALL = "segment-bytes 2MiB\nclient-input-bytes 1MiB\nmax-value-bytes 512KiB\n"
 
@@ -60,6 +62,29 @@ class FirstStart(Case):
         cluster[3].start()
         for server in cluster.servers:
             wait_until("it joins the old cluster", lambda: server.info().get("raft_incarnation") == incarnation)
+
+    def test_wiped_founders_wait_for_a_member_that_their_lines_omit(self):
+        cluster = self.cluster(count=2, settings=CALM + SMALL).start()
+        first = shutil.copy(cluster.config, cluster.config + ".first")
+        later = cluster.add_server()
+        self.create(later, "--init", "--join", "127.0.0.1:%d" % cluster[1].port)
+        later.start()
+        self.wait_for_voters(cluster)
+        incarnation = later.info()["raft_incarnation"]
+        later.signal(signal.SIGSTOP)
+        cluster.config = first
+        for server in cluster.servers[:2]:
+            server.kill()
+        for server in cluster.servers[:2]:
+            os.remove(server.log_path)
+            self.create(server, "--init")
+            server.start("--reconnect", "5ms..60s")  # they wait twice that long, which no slow host outlasts
+        wait_until("the two have met", lambda: "neither belongs to a cluster" in cluster[1].log())
+        time.sleep(1.5)  # enough for the two handshakes that a bootstrap needs
+        later.signal(signal.SIGCONT)
+        for server in cluster.servers[:2]:
+            wait_until("it has a cluster", lambda: server.info().get("raft_blank") == 0)
+            self.assertEqual(server.info()["raft_incarnation"], incarnation)
 
     def test_servers_join_in_any_order_and_a_wiped_founder_stops(self):
         cluster = self.cluster(count=1, settings=SMALL)

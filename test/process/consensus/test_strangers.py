@@ -196,10 +196,42 @@ class SameName(Case):
         self.assertEqual(read_key(self.other[3]), "production")
         self.assert_never_dials_production(self.other[1].log().split(RECORDED)[-1])
 
+    def test_a_lone_copy_stays_away_from_production(self):
+        self.production[3].kill()
+        copy = self.other[3]
+        shutil.copytree(self.production[3].data, copy.data)
+        for absent in [], self.other.servers[:2]:
+            for server in absent:
+                edit(self.other.config, server.config_line(), "")
+            copy.start()
+            wait_until("it warns", lambda: "event=lines_unmatched" in copy.log())
+            wait_until("it answers", copy.info)
+            self.assertEqual(run(RAFTCTL, "-s", "127.0.0.1:%d" % copy.port, "status", "--wait=4s")[0], 69)
+            self.assertNotIn("connected to server", copy.log())
+            copy.kill()
+            os.remove(copy.log_path)
+        self.production[3].start()
+        wait_until("the original votes", lambda: run(
+            RAFTCTL, "-c", self.production.config, "health", "--voter", "3")[0] == 0)
+
     def test_all_lines_change_one_server_at_a_time(self):
+        code, text = run(RAFTCTL, "-c", self.production.config, "member", "move", "1",
+                         "127.0.0.1:%d" % self.other[1].peer_port)
+        self.assertEqual(code, 0, text)
         for old, new in zip(self.production.servers, self.other.servers):
             old.kill()
             shutil.move(old.data, new.data)
             new.start()
             self.wait_until_recorded(new, self.production)
             self.assertEqual(read_key(new), "production")
+
+    def test_a_first_server_that_moved_unannounced_returns_after_member_move(self):
+        self.production[1].kill()
+        shutil.move(self.production[1].data, self.other[1].data)
+        self.other[1].start()
+        address = "127.0.0.1:%d" % self.other[1].peer_port
+        wait_until("it names the command", lambda: "raftctl member move 1 " + address in self.other[1].log())
+        self.production.wait_for_leader()
+        code, text = run(RAFTCTL, "-c", self.production.config, "member", "move", "1", address)
+        self.assertEqual(code, 0, text)
+        self.assertEqual(read_key(self.other[1]), "production")

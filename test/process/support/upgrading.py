@@ -118,7 +118,7 @@ class Upgrading(SmallDisks):
             self.assertTrue(client.set("after", 1))
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
         self.assertEqual([is_disputed(intact), away.info()["raft_state_copied"]], [True, 1])
-        code, text = run(RAFTCTL, "member", "remove", str(wrong.number), "-c", cluster.config)
+        code, text = run(RAFTCTL, "member", "remove", str(wrong.number), "--settle-dispute", "-c", cluster.config)
         self.assertEqual(code, 0, text)
         wait_until("the dispute ends", lambda: not any(map(is_disputed, cluster.running())))
 

@@ -291,10 +291,10 @@ START_TEST(member__orders)
          "-ERR RAFT.MEMBER ADD takes [server] host:port [host:port for clients] [LEARNER] [FORCE]"},
         {"ADD h:7 SOON",
          "-ERR RAFT.MEMBER ADD takes [server] host:port [host:port for clients] [LEARNER] [FORCE]"},
-        {"REMOVE", "-ERR RAFT.MEMBER REMOVE takes server [FORCE]"},
-        {"REMOVE 3 4", "-ERR RAFT.MEMBER REMOVE takes server [FORCE]"},
+        {"REMOVE", "-ERR RAFT.MEMBER REMOVE takes server [FORCE] [SETTLE-DISPUTE]"},
+        {"REMOVE 3 4", "-ERR RAFT.MEMBER REMOVE takes server [FORCE] [SETTLE-DISPUTE]"},
         {"REPLACE 4 4", "-ERR RAFT.MEMBER REPLACE: a server cannot replace itself"},
-        {"PROMOTE 0", "-ERR RAFT.MEMBER PROMOTE takes server [FORCE]"},
+        {"PROMOTE 0", "-ERR RAFT.MEMBER PROMOTE takes server [FORCE] [SETTLE-DISPUTE]"},
         {"MOVE 2 h:7 h:6 h:5",
          "-ERR RAFT.MEMBER MOVE takes server host:port [host:port for clients]"},
     };

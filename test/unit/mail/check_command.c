@@ -295,6 +295,7 @@ START_TEST(command_member_order__says_what_the_body_was_made_of)
                                      .replaced = 0x80000003,
                                      .learner = true,
                                      .force = true,
+                                     .settles_dispute = true,
                                      .directory_id = 0x8000000000000001,
                                      .patience_ns = 5,
                                      .voter_count = SERVERS_MAX};

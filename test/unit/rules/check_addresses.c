@@ -25,7 +25,7 @@ static struct configuration hosts(const char *domains)
 static const struct address_book *book(const char *lines, const char *logged)
 {
     static struct configuration sources[2];
-    static const struct address_book own = {1, &sources[0], &sources[1]};
+    static const struct address_book own = {1, &sources[0], &sources[1], false};
     sources[0] = hosts(lines);
     sources[1] = hosts(logged);
     return &own;
@@ -36,7 +36,7 @@ static struct introduction peer(const char *lines, const char *logged, const str
                                 const char *dialled)
 {
     const struct configuration sources[] = {hosts(lines), hosts(logged)};
-    const struct address_book its = {2, &sources[0], &sources[1]};
+    const struct address_book its = {2, &sources[0], &sources[1], false};
     const char *address = configuration_member(&sources[0], 2)->peer_address;
     return (struct introduction){.peer = 2,
                                  .addresses = addresses_show(&its, origin, address, 1),
@@ -82,18 +82,39 @@ START_TEST(addresses_allow_join__a_stranger_only_when_told_to)
 }
 END_TEST
 
-START_TEST(addresses_use__lines_first_only_if_none_matches)
+START_TEST(addresses_may_dial_logged__only_if_a_line_matches)
 {
-    ck_assert_int_eq(addresses_use(book("ddd", "ppp"), &automatic), ADDRESSES_LINES_FIRST);
-    ck_assert_int_eq(addresses_use(book("ddp", "ppp"), &automatic), ADDRESSES_LOGGED);
-    ck_assert_int_eq(addresses_use(book("pdd", "ppp"), &automatic), ADDRESSES_LOGGED);
-    ck_assert_int_eq(addresses_use(book("d", "ppp"), &automatic), ADDRESSES_LOGGED);
-    ck_assert_int_eq(addresses_use(book("ddd", ""), &automatic), ADDRESSES_LOGGED);
-    ck_assert_int_eq(addresses_use(book("ddd", "ddp"), &relocated), ADDRESSES_LINES_ONLY);
-    ck_assert(addresses_may_dial_logged(ADDRESSES_LOGGED, 0));
-    ck_assert(!addresses_may_dial_logged(ADDRESSES_LINES_FIRST, LINES_FIRST_NS - 1));
-    ck_assert(addresses_may_dial_logged(ADDRESSES_LINES_FIRST, LINES_FIRST_NS));
-    ck_assert(!addresses_may_dial_logged(ADDRESSES_LINES_ONLY, UINT64_MAX));
+    ck_assert(!addresses_may_dial_logged(book("ddd", "ppp"), &automatic));
+    ck_assert(!addresses_may_dial_logged(book("d", "ppp"), &automatic));
+    ck_assert(addresses_may_dial_logged(book("ddp", "ppp"), &automatic));
+    ck_assert(addresses_may_dial_logged(book("pdd", "ppp"), &automatic));
+    ck_assert(addresses_may_dial_logged(book("ddd", ""), &automatic));
+    ck_assert(addresses_may_dial_logged(book("d", "p"), &automatic));
+    ck_assert(addresses_may_dial_logged(book("d", "-pp"), &automatic)); /* it is catching up */
+    ck_assert(!addresses_may_dial_logged(book("ddd", "ddp"), &relocated));
+}
+END_TEST
+
+START_TEST(addresses_may_dial_logged__a_roaming_server_without_peer_lines)
+{
+    struct address_book roaming = *book("d", "ppp");
+    roaming.roams = true;
+    ck_assert(addresses_may_dial_logged(&roaming, &automatic));
+    roaming.lines = book("ddd", "ppp")->lines;
+    ck_assert(!addresses_may_dial_logged(&roaming, &automatic));
+}
+END_TEST
+
+START_TEST(addresses_must_relocate_alone__only_as_the_sole_voter)
+{
+    struct configuration logged = hosts("pp");
+    struct address_book copy = *book("dd", "");
+    copy.logged = &logged;
+    ck_assert(!addresses_must_relocate_alone(&copy, &automatic));
+    logged.voters = 1;
+    ck_assert(addresses_must_relocate_alone(&copy, &automatic));
+    copy.lines = book("dp", "")->lines;
+    ck_assert(!addresses_must_relocate_alone(&copy, &automatic));
 }
 END_TEST
 

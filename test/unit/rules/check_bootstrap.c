@@ -53,6 +53,31 @@ START_TEST(bootstrap_roll_call__needs_every_server_alive)
 }
 END_TEST
 
+/* When server 1 bootstraps, if both peers call every 100 ms and server 2 restarts at that time. */
+static u64 bootstrap_ms(u64 restart_ms)
+{
+    begin_blank(1);
+    for (u64 ms = 100; ms < 20'000; ms += 100) {
+        for (server_id peer = 2; peer <= 3; peer++) {
+            struct introduction from = {.peer = peer,
+                                        .identity = {.blank = true, .directory_id = peer},
+                                        .same_members = true,
+                                        .redial_ns = 3 * NS_PER_S};
+            from.identity.start_count = peer == 2 && ms >= restart_ms ? 2 : 1;
+            if (bootstrap_roll_call(&call, &raft, &members, &from, ms * NS_PER_MS))
+                return ms;
+        }
+    }
+    return 0;
+}
+
+START_TEST(bootstrap_roll_call__gives_unlisted_members_time_to_call_every_server)
+{
+    ck_assert_uint_eq(bootstrap_ms(UINT64_MAX), 3200);
+    ck_assert_uint_eq(bootstrap_ms(2000), 5000);
+}
+END_TEST
+
 START_TEST(bootstrap_roll_call__needs_permission_the_lowest_id_and_equal_members)
 {
     begin_blank(2);

@@ -500,6 +500,78 @@ START_TEST(demote__refused_if_a_remaining_voter_has_no_space_for_a_snapshot)
 }
 END_TEST
 
+/* One letter for the state of each server, in lower case for a copy; '-': it has not reported. */
+static void dispute(const char *states)
+{
+    lead_changing((u32)strlen(states));
+    leadership.checkpoints.index[leadership.checkpoints.newest] = 1;
+    raft.divergence.own.verdict = states[0] != '-' ? DIGEST_DISPUTED : DIGEST_UNVERIFIED;
+    for (server_id id = 1; states[id - 1] != '\0'; id++) {
+        char state = states[id - 1];
+        struct digest_progress *known = &peer(id)->digests;
+        if (state == '-')
+            continue;
+        *known = (struct digest_progress){.verdict = DIGEST_DISPUTED, .copied = state >= 'a'};
+        known->samples[leadership.checkpoints.newest] = (struct digest_sample){1, (u64)state % 32};
+    }
+}
+
+START_TEST(dispute__a_refusal_names_the_state_that_would_win)
+{
+    static const struct {
+        const char *states;
+        struct membership_order order;
+        enum transfer_result result;
+        server_id who;
+    } cases[] = {
+        {"AB", {.kind = MEMBERSHIP_REMOVE, .server = 1}, MEMBER_SETTLES, 2},
+        {"AB", {.kind = MEMBERSHIP_REMOVE, .server = 2, .force = true}, MEMBER_SETTLES, 1},
+        {"AB", {.kind = MEMBERSHIP_DEMOTE, .server = 2}, MEMBER_MAY_SETTLE, 2},
+        {"AB-", {.kind = MEMBERSHIP_REMOVE, .server = 3}, MEMBER_MAY_SETTLE, 3},
+        {"AB-", {.kind = MEMBERSHIP_SET, .voter_count = 1, .voters = {2}}, MEMBER_SETTLES, 2},
+        {"ABa", {.kind = MEMBERSHIP_REMOVE, .server = 2}, MEMBER_SETTLES, 1},
+        {"ABa", {.kind = MEMBERSHIP_REMOVE, .server = 1}, MEMBER_MAY_SETTLE, 1},
+        {"AABB", {.kind = MEMBERSHIP_DEMOTE, .server = 2}, MEMBER_SETTLES, 3},
+        {"AABb", {.kind = MEMBERSHIP_DEMOTE, .server = 2}, MEMBER_MAY_SETTLE, 2},
+        {"-AB", {.kind = MEMBERSHIP_REMOVE, .server = 2}, MEMBER_SETTLES, 3}, /* a new leader */
+    };
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
+        struct membership_order wanted = cases[i].order;
+        dispute(cases[i].states);
+        enum transfer_result result = order(wanted);
+        ck_assert_msg(result == cases[i].result && who == cases[i].who, "case %zu: %d about %u", i,
+                      result, who);
+        wanted.settles_dispute = true;
+        ck_assert_int_eq(order(wanted), TRANSFER_BEGUN);
+        release();
+    }
+}
+END_TEST
+
+START_TEST(dispute__allows_additions_but_no_replacement)
+{
+    dispute("AB");
+    ck_assert_int_eq(order(joining(MEMBERSHIP_REPLACE, 1)), MEMBER_SETTLES);
+    ck_assert_uint_eq(who, 2);
+    ck_assert_int_eq(order(joining(MEMBERSHIP_ADD, 0)), TRANSFER_BEGUN);
+    release();
+}
+END_TEST
+
+START_TEST(dispute__is_awaited_and_ends_for_an_absent_party_too)
+{
+    const struct membership_order removal = {.kind = MEMBERSHIP_REMOVE, .server = 3};
+    dispute("AAB");
+    raft.divergence.own.verdict = DIGEST_AGREES;
+    peer(1)->digests = (struct digest_progress){.verdict = DIGEST_AGREES, .verdict_index = 1};
+    leadership.checkpoints.conflict_ns[0] = now_ns;
+    ck_assert_int_eq(order(removal), MEMBER_WAIT);
+    leadership.checkpoints.conflict_ns[0] = 0;
+    ck_assert_int_eq(order(removal), TRANSFER_BEGUN);
+    release();
+}
+END_TEST
+
 START_TEST(joint__a_full_leader_ends_it_before_it_transfers)
 {
     struct transfer transfer = {0};

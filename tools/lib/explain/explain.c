@@ -121,6 +121,14 @@ void explain_server(const struct raftctl *raftctl, const struct verdict *verdict
                          reasons_add(reasons, REASON_DELETED, id, "%s", HEALTH_DELETED));
     if (!is_recognised(raftctl, verdict, target))
         (void)reasons_add(reasons, REASON_UNRECOGNISED, id, HEALTH_UNRECOGNISED, id);
+    if (info_number(target, "raft_lines_unmatched") != 0 &&
+        info_number(target, "raft_leader_id") == 0)
+        reason_set_step(reasons_add(reasons, REASON_STRANGER, id,
+                                    "none of its server lines matches its log, so it may be a "
+                                    "copy, and does not dial the logged addresses"),
+                        "if server %u has moved before the others, run raftctl member move %u with "
+                        "its new addresses",
+                        id, id);
     if (info_number(target, "raft_diverged") != 0)
         (void)reasons_add(reasons, REASON_DIVERGED, id, HEALTH_DIVERGED, id);
     if (info_number(target, "raft_disputed") != 0)

@@ -283,6 +283,7 @@ struct statement {
     u32 ppm;        /* LOSS ... CORRUPT: chance; CLOCK rate: 1,000,000 is right */
     i64 jump_ns;    /* CLOCK jump; 0: the statement sets the rate */
     bool on;        /* TIMERS on; RELEASE reverse; EXHAUST once; MEMBER learner, force; RESET -> */
+    bool settles_dispute;        /* MEMBER */
     struct duration_range delay; /* DELAY */
     struct server_list who;
     struct link_list links;     /* CUT, JOIN, DELAY ... RELEASE; RESET: both sides */

@@ -33,8 +33,9 @@
  *               | "hold" , arrow , kind | "release" , arrow , [ "reverse" ]
  *               | "drop" , arrow , [ "nth" , number ]
  *               | "postpone" , arrow , [ "nth" , number ] , "by" , time
- *               | ( "crash" | "kill" | "stop" | "restart" | "pause" | "resume" | "wipe"
+ *               | ( "crash" | "kill" | "stop" | "restart" | "pause" | "resume"
  *                 | "upgrade" | "fail-start" ) , servers
+ *               | "wipe" , servers , [ "first-lines" ]
  *               | "reset" , servers , ( "-" | "->" ) , servers | "swap" , servers
  *               | "relocate" , servers , [ "stale-dns" ]
  *               | ( "restore" | "force-new-cluster" ) , server
@@ -60,9 +61,10 @@
  *               | [ "async" , name ] , admin | "client" , name , resp
  *               | ( "snapshot" | "diverge" | "flip" | "repair" ) , servers ;
  *   admin       = "transfer" , server | "readmit" , server
- *               | "member" , ( "add" , server , [ "learner" ] | "remove" , server , [ "force" ]
- *                   | ( "promote" | "demote" | "move" ) , server
- *                   | "replace" , server , "by" , server | "set" , servers ) ;
+ *               | "member" , ( "add" , server , [ "learner" ] | "move" , server )
+ *               | "member" , ( "remove" , server , [ "force" ]
+ *                   | ( "promote" | "demote" ) , server | "set" , servers
+ *                   | "replace" , server , "by" , server ) , [ "settle-dispute" ] ;
  *   resp        = "connect" , [ "via" , server ] , [ "count" , number ] , [ "buffer" , number ]
  *               | "send" , text , { text } | "split" , number
  *               | "read" , ( "all" | "none" | number ) | "shutdown" | "close" | "reset" ;

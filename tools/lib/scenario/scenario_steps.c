@@ -229,6 +229,14 @@ static bool parse_exhaust(struct line_reader *reader, struct statement *statemen
     return true;
 }
 
+static bool parse_wipe(struct line_reader *reader, struct statement *statement)
+{
+    if (!take_servers(reader, &statement->who))
+        return false;
+    statement->on = line_accept(reader, "first-lines");
+    return true;
+}
+
 static bool parse_relocate(struct line_reader *reader, struct statement *statement)
 {
     if (!take_servers(reader, &statement->who))
@@ -344,14 +352,16 @@ static bool parse_member(struct line_reader *reader, struct statement *statement
                          "demote, replace, set or move",
                          line_peek(reader));
     statement->member = actions[i].action;
-    if (statement->member == MEMBER_SET)
-        return take_servers(reader, &statement->who);
-    if (!take_server(reader, &statement->who))
+    if (!(statement->member == MEMBER_SET ? take_servers : take_server)(reader, &statement->who))
         return false;
-    if (statement->member == MEMBER_REPLACE)
-        return take_this(reader, "by") && take_server(reader, &statement->by);
+    if (statement->member == MEMBER_REPLACE &&
+        !(take_this(reader, "by") && take_server(reader, &statement->by)))
+        return false;
     statement->on = (statement->member == MEMBER_ADD && line_accept(reader, "learner")) ||
                     (statement->member == MEMBER_REMOVE && line_accept(reader, "force"));
+    statement->settles_dispute = statement->member != MEMBER_ADD &&
+                                 statement->member != MEMBER_MOVE &&
+                                 line_accept(reader, "settle-dispute");
     return true;
 }
 
@@ -393,7 +403,7 @@ static const struct step_rule step_rules[] = {
     {"fail-start", STATEMENT_FAIL_START, parse_servers},
     {"pause", STATEMENT_PAUSE, parse_servers},
     {"resume", STATEMENT_RESUME, parse_servers},
-    {"wipe", STATEMENT_WIPE, parse_servers},
+    {"wipe", STATEMENT_WIPE, parse_wipe},
     {"upgrade", STATEMENT_UPGRADE, parse_servers},
     {"restore", STATEMENT_RESTORE, parse_server},
     {"force-new-cluster", STATEMENT_FORCE_NEW, parse_server},

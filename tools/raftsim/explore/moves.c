@@ -221,7 +221,7 @@ static void write_addition(struct situation *situation, struct move move, u32 nu
                            struct script *script)
 {
     if (move.kind == MOVE_REPLACE)
-        script_add(script, "async c%u member replace %s by %u\n", number,
+        script_add(script, "async c%u member replace %s by %u settle-dispute\n", number,
                    script_servers(move.servers).text, situation->spare);
     else
         script_add(script, "async c%u member add %u%s\n", number, situation->spare,
@@ -254,8 +254,8 @@ static bool write_plain(struct move move, u32 number, struct script *script)
         [MOVE_READ] = {true, "get k via ", ""},
         [MOVE_READMIT] = {true, "readmit ", ""},
         [MOVE_PROMOTE] = {true, "member promote ", ""},
-        [MOVE_DEMOTE] = {true, "member demote ", ""},
-        [MOVE_REMOVE] = {true, "member remove ", ""},
+        [MOVE_DEMOTE] = {true, "member demote ", " settle-dispute"},
+        [MOVE_REMOVE] = {true, "member remove ", " settle-dispute"},
         [MOVE_TRANSFER] = {true, "transfer ", ""},
         [MOVE_SNAPSHOT] = {false, "snapshot ", ""},
         [MOVE_FILL_DISK] = {false, "disk ", " write=ENOSPC"},

@@ -230,6 +230,24 @@ static void repair_after_lost_replies(struct cluster *cluster, server_id id)
     cluster_join(cluster, self, others);
 }
 
+/* No change that takes a member or a vote away may begin unasked in a dispute, even by force. */
+static void try_to_settle(struct cluster *cluster, server_id id)
+{
+    cluster_set voters = cluster_voters(cluster);
+    server_id other = cluster_set_first(voters & ~cluster_set_of(id));
+    const struct cluster_change changes[] = {
+        {.kind = MEMBERSHIP_REMOVE, .server = other},
+        {.kind = MEMBERSHIP_REMOVE, .server = id, .force = true},
+        {.kind = MEMBERSHIP_DEMOTE, .server = other, .force = true},
+        {.kind = MEMBERSHIP_SET, .voters = cluster_set_of(id), .force = true}};
+    u64 drawn = world_stream(&cluster->world, "change in a dispute", 1) % ARRAY_LENGTH(changes);
+    struct client *client = cluster_client(cluster, "operator");
+    client_send(client, &(struct client_request){.op = CLIENT_TRANSFER, .change = changes[drawn]});
+    cluster_client_wait(cluster, client);
+    if (client_answer(client)->kind == ANSWER_OK)
+        cluster_fail(cluster, property, 0, "a membership change was accepted in a dispute");
+}
+
 /* An intact party to the dispute restarts, and must remember it. */
 static void restart_witness(struct cluster *cluster, server_id id, cluster_set killed)
 {
@@ -327,6 +345,8 @@ void chaos_diverge(struct cluster *cluster)
         chaos_await(cluster, id, is_disputed, property, "in dispute without a majority");
         shortages_end(&cluster->servers[id]);
         admin_send_repair(&cluster->servers[id]);
+        if (!cluster->failed && draws(cluster, "change in a dispute", 2))
+            try_to_settle(cluster, id);
         if (draws(cluster, "restart in a dispute", 3))
             restart_witness(cluster, id, killed);
         if (rng_chance(rng, 1, 2)) {

@@ -19,6 +19,11 @@ void cluster_relocate(struct cluster *cluster, server_id id, bool stale_dns)
     checks_faults_changed(cluster);
 }
 
+void cluster_keep_first_lines(struct cluster *cluster, server_id id)
+{
+    cluster->servers[id].keeps_first_lines = true;
+}
+
 bool cluster_is_founded(const struct cluster *cluster)
 {
     return cluster->config.founding == CLUSTER_FOUNDED ||

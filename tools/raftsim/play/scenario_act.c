@@ -202,7 +202,6 @@ static void act_on_server(struct player *player, const struct statement *stateme
         [STATEMENT_FAIL_START] = cluster_fail_start,
         [STATEMENT_PAUSE] = cluster_pause,
         [STATEMENT_RESUME] = cluster_resume,
-        [STATEMENT_WIPE] = cluster_wipe,
         [STATEMENT_UPGRADE] = cluster_upgrade,
     };
     struct cluster *cluster = player->cluster;
@@ -211,6 +210,11 @@ static void act_on_server(struct player *player, const struct statement *stateme
         return;
     }
     switch ((int)statement->kind) {
+    case STATEMENT_WIPE:
+        if (statement->on)
+            cluster_keep_first_lines(cluster, id);
+        cluster_wipe(cluster, id);
+        break;
     case STATEMENT_RELOCATE:
         cluster_relocate(cluster, id, statement->on);
         break;
@@ -394,6 +398,7 @@ static void act_member(struct player *player, const struct statement *statement,
                                      .change = {.kind = (u32)statement->member,
                                                 .learner = statement->on,
                                                 .force = statement->on}};
+    request.change.settles_dispute = statement->settles_dispute;
     if (statement->member == MEMBER_SET)
         request.change.voters = who;
     else

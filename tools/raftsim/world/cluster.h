@@ -287,6 +287,8 @@ void cluster_resume(struct cluster *cluster, server_id server);
  * anew with another directory id. From now on it is *lost*: it is not held to its promises, and
  * nothing counts on it. */
 void cluster_wipe(struct cluster *cluster, server_id server);
+/* From its next start, its `server` lines list only the servers that the cluster began with. */
+void cluster_keep_first_lines(struct cluster *cluster, server_id server);
 /* From its next start on it runs the newest build (cluster_config.feature). */
 void cluster_upgrade(struct cluster *cluster, server_id server);
 
@@ -447,6 +449,7 @@ struct cluster_change {
     cluster_set voters; /* SET */
     bool learner;
     bool force;
+    bool settles_dispute;
     u64 patience_ns;
     enum cluster_naming naming;
 };

@@ -6,10 +6,14 @@
 #include "server/rules/identity/kinship.h"
 #include "tools/raftsim/world/inside.h"
 
+/* Ten of the simulated network's attempts to connect. */
+constexpr u64 REDIAL_NS = 200 * NS_PER_MS;
+
 static struct address_book book_of(const struct sim_server *server)
 {
-    return (struct address_book){server->id, &server->initial_members,
-                                 &server->shown_configuration};
+    return (struct address_book){.self = server->id,
+                                 .lines = &server->initial_members,
+                                 .logged = &server->shown_configuration};
 }
 
 void network_identify(struct transport *transport, const struct identity *own,
@@ -20,11 +24,6 @@ void network_identify(struct transport *transport, const struct identity *own,
     server->shown = *own;
     server->joined = server->joined || (!own->blank && !server->stray);
     server->shown_configuration = *configuration;
-    const struct address_book book = book_of(server);
-    enum address_use use = addresses_use(&book, &own->origin);
-    if (use != server->address_use)
-        server->address_use_since_ns = server->cluster->world.now_ns;
-    server->address_use = use;
     if (anew)
         network_connect_anew(server);
 }
@@ -44,8 +43,8 @@ static bool find_address(const struct sim_server *from, const struct sim_server 
     if (leads_to(address, to))
         return true;
     const struct member *logged = configuration_member(&from->shown_configuration, to->id);
-    u64 elapsed_ns = from->cluster->world.now_ns - from->address_use_since_ns;
-    if (logged != NULL && addresses_may_dial_logged(from->address_use, elapsed_ns) &&
+    const struct address_book book = book_of(from);
+    if (logged != NULL && addresses_may_dial_logged(&book, &from->shown.origin) &&
         leads_to(logged->peer_address, to)) {
         memcpy(address, logged->peer_address, ADDRESS_SIZE);
         return true;
@@ -68,7 +67,8 @@ static struct introduction introduction_of(const struct sim_server *server,
         .named_directory = named != NULL ? named->directory_id : 0,
         .same_members = server->relocated == peer->relocated,
         .addresses = addresses_show(&book, &peer->shown.origin, address, server->id),
-        .dialled_crc = dialled != NULL ? addresses_crc(peer->id, dialled) : 0};
+        .dialled_crc = dialled != NULL ? addresses_crc(peer->id, dialled) : 0,
+        .redial_ns = REDIAL_NS};
 }
 
 static void introduce(struct sim_server *server, const struct introduction *from)

@@ -190,8 +190,7 @@ struct sim_server {
     struct configuration initial_members;     /* its `server` lines */
     bool relocated;                           /* by cluster_relocate, as the one below */
     bool stale_dns;
-    enum address_use address_use;
-    u64 address_use_since_ns;
+    bool keeps_first_lines; /* its lines never list the spares */
     struct command_sink sink;
     struct command_sink hand_over_sink; /* of the order to hand leadership over before it stops */
     struct witness witness;             /* of what its machines are given */

@@ -142,6 +142,7 @@ struct span members_order(struct cluster *cluster, const struct cluster_change *
                                      .replaced = change->replaced,
                                      .learner = change->learner,
                                      .force = change->force,
+                                     .settles_dispute = change->settles_dispute,
                                      .patience_ns = change->patience_ns};
     for (server_id id = 1; id <= cluster->count; id++) {
         if (cluster_set_has(change->voters, id))

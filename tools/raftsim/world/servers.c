@@ -227,13 +227,13 @@ static void run_server(struct sim_server *server)
     /* Once spares take part, the lines list them too. */
     cluster_set involved = cluster->members.all | cluster_set_of(server->id);
     bool has_spares = involved >= cluster_set_of(cluster->config.servers) << 1;
-    server_id listed = has_spares ? cluster->count : cluster->config.servers;
+    server_id listed =
+        has_spares && !server->keeps_first_lines ? cluster->count : cluster->config.servers;
     members_configuration((cluster_set_of(listed) << 1) - 2, &server->initial_members);
     for (u32 p = 0; p < server->initial_members.count; p++) {
         struct member *line = &server->initial_members.members[p];
         network_address(line->id, server->relocated, line->peer_address);
     }
-    server->address_use = ADDRESSES_LOGGED;
     world.initial_members = &server->initial_members;
     world.confirms_bootstrap = cluster->config.founding == CLUSTER_FOUNDED_STANDALONE;
     world.stored_state = take_policy(&server->guest_host.store);
