@@ -301,9 +301,12 @@ class WithoutArchive(Archives):
         for _ in range(12):  # the leader can read compacted entries until it deletes their segment
             client.set("filler", "x" * 200000)
         last = leader.info()["raft_last_index"]
-        for server in leader, follower:
-            self.assert_fails(run(*words, "--dry-run"), 0, "would restore 1 keys; 1 conflicts")
-            compact_past(server, last)
+        compact_past(leader, last)
+        self.assert_fails(run(*words, "--dry-run"), 0, "would restore 1 keys; 1 conflicts")
+        follower.kill()  # it is keeping its log for that run
+        follower.start()
+        cluster.wait_until_joined()
+        compact_past(follower, last)
         wait_until("the segment is deleted", lambda: run(*words, "--dry-run")[0] != 0)
         self.assert_fails(run(*words), 64, "ended logins")
         self.assertEqual(follower.client().keys("[dl]*"), [])
