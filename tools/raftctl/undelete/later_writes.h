@@ -25,10 +25,10 @@ struct later_writes {
     u64 keyless_writes; /* scripts and flushes after the mistake */
     struct later_database {
         bool is_flushed;
-        struct name_set named;   /* by any write but the mistake and restores */
-        struct name_set lost;    /* before any flush */
-        struct name_set written; /* by any write but the mistake */
-        struct name_set settled; /* deleted by the application */
+        struct name_set named;    /* by any write but the mistake and restores */
+        struct name_set lost;     /* before any flush */
+        struct name_set written;  /* by any write but the mistake */
+        struct name_set settled;  /* deleted by the application */
         struct name_set restored; /* since the last flush */
     } databases[KV_DATABASES];
 };

@@ -34,8 +34,8 @@ struct restorer {
     bool restores_all_missing; /* later writes cause no conflict */
     bool ignores_gap;
     bool has_warned_of_gap;
-    bool has_leftovers;        /* temporary keys may remain */
-    u64 named_later;           /* restored keys that a later write named */
+    bool has_leftovers; /* temporary keys may remain */
+    u64 named_later;    /* restored keys that a later write named */
     u64 counts[RESTORE_OUTCOMES];
 };
 

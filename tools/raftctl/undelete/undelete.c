@@ -116,8 +116,8 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
 struct undelete {
     struct salvage state;
     struct log_source source; /* while restorer.log.source points to it */
-    u64 date_ms; /* of that state; 0: unknown */
-    u64 age_ns;  /* at began_ns */
+    u64 date_ms;              /* of that state; 0: unknown */
+    u64 age_ns;               /* at began_ns */
     u64 began_ns;
     struct restorer restorer;
     struct kv_exported batch[RESTORE_BATCH_KEYS];
