@@ -3,7 +3,8 @@
  * Reads JSON lines (tools/lib/history/history_json.h) or Jepsen's (history_edn.h), judges them
  * (tools/lib/history/linearizability.h) and prints the verdict: exit 0 linearizable, 1 not, with
  * the smallest contradicting part found, 2 gave up at a limit. Other exits as in sysexits.h. One
- * thread. Transactions on lists are checked by their dependencies instead (isolation.h).
+ * thread. Transactions on lists are checked by their dependencies instead (isolation.h), and
+ * queues and sets by counting (collection.h).
  *
  * Memory is bounded as a whole: while the file is read, what it has become is compared with the
  * bound; what is left then is the judge's. */
@@ -18,6 +19,7 @@
 #include "common/process.h"
 #include "common/text_file.h"
 #include "server/include/mailraft.h"
+#include "tools/lib/history/collection.h"
 #include "tools/lib/history/history_edn.h"
 #include "tools/lib/history/history_json.h"
 #include "tools/lib/history/isolation.h"
@@ -35,7 +37,9 @@ enum {
     KEY_PROGRESS = 'p',
     KEY_FORMAT = 'f',
     KEY_INITIAL = 'i',
-    KEY_ISOLATION = 256
+    KEY_ISOLATION = 256,
+    KEY_DELIVERY,
+    KEY_ORDERED
 };
 
 struct options {
@@ -47,7 +51,9 @@ struct options {
     const char *format; /* NULL: detect it */
     struct history_edn_options edn;
     enum isolation isolation;
-    bool has_isolation; /* --isolation was given, so the history must be one of lists */
+    bool has_isolation; /* --isolation was given, so the history must be of lists or a set */
+    struct collection_promise promise;
+    bool needs_queue; /* --delivery or --ordered was given */
 };
 
 /* What was done so far, told twice a second on a terminal, else every five seconds. */
@@ -79,11 +85,15 @@ static const struct argp_option option_table[] = {
      "check transactions on lists for read-committed, snapshot-isolation, serializable or "
      "strictly-serializable (default: the last, which is linearizability)",
      0},
+    {"delivery", KEY_DELIVERY, "PROMISE", 0,
+     "check a queue for at-least-once or exactly-once delivery (default: at-least-once)", 0},
+    {"ordered", KEY_ORDERED, NULL, 0, "check that a queue keeps each sender's messages in order",
+     0},
     {"verbose", KEY_VERBOSE, NULL, 0, "print search statistics", 0},
     {0}};
 
 static const char documentation[] =
-    "Check a client history for linearizability, or for an isolation level.\v"
+    "Check a client history for linearizability, an isolation level or lost messages.\v"
     "FILE (\"-\" for standard input) has one JSON object per operation and line:\n"
     "  {\"c\":client, \"op\":\"get|put|append|cas|del|incr\", \"k\":key, \"v\":value,\n"
     "   \"old\":expected, \"out\":read, \"found\":bool, \"ok\":bool, \"t0\":ns, \"t1\":ns,\n"
@@ -93,8 +103,9 @@ static const char documentation[] =
     "FILE may also be a Jepsen history in EDN:\n"
     "  {:process 0, :type :invoke, :f :cas, :value [1 2]}\n"
     "  {:process 0, :type :ok, :f :cas, :value [1 2]}\n"
-    ":f is :read, :get, :write, :put, :set, :cas, :append, :delete or :txn. A key is given as "
-    ":key, "
+    ":f is :read, :get, :write, :put, :set, :cas, :append, :delete or :txn; for a lock, "
+    ":acquire or :release; for a queue, :enqueue, :dequeue or :drain; for a set, :add or :read. "
+    "A key is given as :key, "
     "or by a :value of the form [key value]. The history may also be one JSON array:\n"
     "  [{\"process\":0, \"type\":\"invoke\", \"f\":\"read\", \"value\":null}, ...]\n\n"
     "On a violation, the report names the first reply that nothing explains, the values that the "
@@ -106,11 +117,16 @@ static const char documentation[] =
     "each element: \"v\":\"3 \", \"out\":\"1 2 3 \". A read with \"final\":true must contain "
     "every append that was committed before it. The report says which levels the history rules "
     "out, and explains an example of each forbidden anomaly that it has found.\n\n"
+    "In JSON lines, a queue has the operations send and acknowledge, with a unique message in "
+    "\"v\", and receive, with a message or null in \"out\". The empty receive that ends the "
+    "drain has \"final\":true. The report counts lost, unexpected, duplicate and reordered "
+    "messages, and follows an example of each.\n\n"
     "Examples:\n"
     "  $ raftcheck --max-seconds 600 history.jsonl\n"
     "  $ raftcheck store/latest/history.edn\n"
-    "  $ raftcheck --isolation snapshot-isolation transactions.jsonl\n\n"
-    "Exit status: 0 no violation; 1 a violation; 2 gave up, or no operation completed; 64 "
+    "  $ raftcheck --isolation snapshot-isolation transactions.jsonl\n"
+    "  $ raftcheck --delivery exactly-once --ordered queue.edn\n\n"
+    "Exit status: 0 no violation; 1 a violation; 2 gave up, or too little to check; 64 "
     "usage error; 65 invalid line; "
     "66 no such file.";
 
@@ -167,6 +183,15 @@ static error_t option_parse(int key, char *argument, struct argp_state *state)
                        "--isolation must be read-committed, snapshot-isolation, serializable or "
                        "strictly-serializable: %s",
                        argument);
+        return 0;
+    case KEY_DELIVERY:
+        options->needs_queue = true;
+        options->promise.is_exactly_once = strcmp(argument, "exactly-once") == 0;
+        if (!options->promise.is_exactly_once && strcmp(argument, "at-least-once") != 0)
+            argp_error(state, "--delivery must be at-least-once or exactly-once: %s", argument);
+        return 0;
+    case KEY_ORDERED:
+        options->needs_queue = options->promise.is_ordered = true;
         return 0;
     case ARGP_KEY_ARG:
         if (options->file != NULL)
@@ -346,8 +371,53 @@ static int lists_judge(struct run *run, const struct linearizability_limits *lim
     return code;
 }
 
+static int collection_judge(struct run *run, size_t memory_left)
+{
+    const struct options *options = run->options;
+    struct collection_promise promise = options->promise;
+    promise.is_fresh = options->has_isolation && options->isolation == ISOLATION_STRICT;
+    struct buffer report;
+    buffer_init(&report);
+    enum collection_verdict verdict =
+        collection_check(&run->history, promise, memory_left, &report);
+    progress_end(run);
+    if (verdict == COLLECTION_NOT_UNIQUE)
+        fprintf(stderr, "raftcheck: %s:", file_name(options));
+    fwrite(report.data, 1, report.size, verdict == COLLECTION_NOT_UNIQUE ? stderr : stdout);
+    buffer_deinit(&report);
+    switch (verdict) {
+    case COLLECTION_KEPT:
+        return EXIT_SUCCESS;
+    case COLLECTION_VIOLATED:
+        return EXIT_NOT_LINEARIZABLE;
+    case COLLECTION_UNDECIDED:
+        return EXIT_GAVE_UP;
+    case COLLECTION_NOT_UNIQUE:
+        return error_exit_code(ERROR_FORMAT);
+    }
+    UNREACHABLE();
+}
+
+/* Why the options do not fit the history, or NULL. */
+static const char *options_mismatch(const struct options *options, enum history_model model)
+{
+    if (options->needs_queue && model != HISTORY_OF_QUEUE)
+        return "--delivery and --ordered apply only to the history of a queue";
+    if (options->has_isolation && model == HISTORY_OF_QUEUE)
+        return "--isolation does not apply to a queue; use --delivery and --ordered";
+    if (options->edn.initial != NULL && model != HISTORY_OF_KEYS)
+        return "--initial does not apply to a queue or a set, which start empty";
+    return NULL;
+}
+
 static int history_judge(struct run *run)
 {
+    const char *mismatch = options_mismatch(run->options, run->history.model);
+    if (mismatch != NULL && run->history.count > 0) {
+        progress_end(run);
+        fprintf(stderr, "raftcheck: %s: %s\n", file_name(run->options), mismatch);
+        return error_exit_code(ERROR_USAGE);
+    }
     if (!has_evidence(&run->history)) {
         progress_end(run);
         printf(
@@ -365,6 +435,8 @@ static int history_judge(struct run *run)
         .stop = judge_is_late,
         .progress = judge_progress,
         .context = run};
+    if (run->history.model != HISTORY_OF_KEYS)
+        return collection_judge(run, limits.memory_max);
     int code = lists_judge(run, &limits);
     if (code != EXIT_NEEDS_SEARCH)
         return code;

@@ -17,6 +17,8 @@ static bool fail(struct error *error, const char *text)
 static int take(struct edn_parser *parser)
 {
     int taken = parser->next;
+    if (parser->consumed != NULL && taken != EOF)
+        buffer_append(parser->consumed, &(u8){(u8)taken}, 1);
     parser->next = getc_unlocked(parser->file);
     parser->line += taken == '\n' || (taken == '\r' && parser->next != '\n');
     return taken;
@@ -25,6 +27,14 @@ static int take(struct edn_parser *parser)
 static bool is_one_of(int character, const char *set)
 {
     return character > 0 && strchr(set, character) != NULL;
+}
+
+/* Most of a file is letters and digits, which need no search. */
+static bool is_delimiter(int character)
+{
+    bool is_usual =
+        (character >= 'a' && character <= 'z') || (character >= '-' && character <= ':');
+    return !is_usual && is_one_of(character, " \t\r\n\f,;\"()[]{}");
 }
 
 static void skip_space(struct edn_parser *parser)
@@ -62,8 +72,9 @@ static bool fits(const struct edn_parser *parser, struct error *error)
 
 static bool keep(struct edn_parser *parser, int character, struct error *error)
 {
-    u8 byte = (u8)character;
-    buffer_append(&parser->text, &byte, 1);
+    if (parser->text.size == parser->text.capacity)
+        buffer_reserve(&parser->text, 1);
+    parser->text.data[parser->text.size++] = (u8)character;
     return fits(parser, error);
 }
 
@@ -89,7 +100,7 @@ static bool parse_atom(struct edn_parser *parser, struct error *error)
     bool quoted = false; /* a character literal may be a delimiter */
     if (parser->json && !is_one_of(parser->next, "-0123456789tfn"))
         return fail(error, "expected a JSON value");
-    while (parser->next != EOF && (quoted || !is_one_of(parser->next, " \t\r\n\f,;\"()[]{}"))) {
+    while (parser->next != EOF && (quoted || !is_delimiter(parser->next))) {
         if (parser->next < ' ' && !quoted)
             return fail(error, "unexpected control character; the file must be UTF-8 text");
         quoted = parser->next == '\\' && parser->text.size == start;
@@ -264,6 +275,13 @@ bool edn_is(const struct edn_parser *parser, const struct edn_node *node, const 
                is_spelled(parser, node, EDN_STRING, atom);
     return is_spelled(parser, node, EDN_ATOM,
                       parser->json && strcmp(atom, "nil") == 0 ? "null" : atom);
+}
+
+bool edn_is_big_integer(const struct edn_parser *parser, const struct edn_node *node)
+{
+    const u8 *data = parser->text.data + node->offset;
+    return node->kind == EDN_ATOM && node->size > 1 && data[node->size - 1] == 'N' &&
+           (isdigit(data[0]) || data[0] == '-');
 }
 
 const struct edn_node *edn_get(const struct edn_parser *parser, const struct edn_node *map,

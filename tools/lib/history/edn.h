@@ -33,6 +33,7 @@ struct edn_parser {
     u32 value_line;  /* where the latest value began */
     size_t size_max; /* bytes of memory for one value; the caller may change it between values */
     bool json;       /* the caller may set it before the first value */
+    struct buffer *consumed; /* if the caller sets it, gets every character before `next` */
     struct buffer nodes;
     struct buffer text;
 };
@@ -48,6 +49,9 @@ WARN_UNUSED enum error_code edn_read(struct edn_parser *parser, const struct edn
 /* Whether the node is this atom, such as "nil" or ":ok". In JSON, these are null and the string
  * "ok" or ":ok". The node may be NULL. */
 bool edn_is(const struct edn_parser *parser, const struct edn_node *node, const char *atom);
+
+/* Whether the node is an integer with the suffix N, which equals the one without. */
+bool edn_is_big_integer(const struct edn_parser *parser, const struct edn_node *node);
 
 /* The value of a keyword in a map, or NULL. */
 const struct edn_node *edn_get(const struct edn_parser *parser, const struct edn_node *map,

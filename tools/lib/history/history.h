@@ -81,7 +81,11 @@ struct operation {
     u32 line;                    /* where it stands in its file, 1 and up; 0: in none */
 };
 
+/* The operations of a queue or a set have other meanings: see collection.h. */
+enum history_model : u8 { HISTORY_OF_KEYS, HISTORY_OF_QUEUE, HISTORY_OF_SET };
+
 struct history {
+    enum history_model model;
     struct operation *operations;
     size_t count;
     size_t capacity;

@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "tools/lib/history/edn.h"
+#include "tools/lib/history/collection_edn.h"
 #include "tools/lib/history/event_times.h"
 
 enum { PEEK_MAX = 256, DIGITS_MAX = 18 };
@@ -34,6 +34,7 @@ struct reader {
     struct buffer notes;   /* a struct note for each text ID */
     struct buffer scratch; /* the text being built */
     struct event_times times;
+    struct collection_edn collection;
     enum keys keys;
     bool seen_key_field[2]; /* whether a single operation without, and with, :key was read */
     bool is_sequential;     /* the history has transactions without :process */
@@ -112,11 +113,9 @@ static bool spell(struct reader *reader, const struct edn_node *node, bool is_el
                 return false;
         buffer_append_string(to, is_element ? "]" : "");
     } else {
-        bool is_big_integer = node->kind == EDN_ATOM && node->size > 1 &&
-                              data[node->size - 1] == 'N' && (isdigit(data[0]) || data[0] == '-');
         const char *quote = is_element && node->kind == EDN_STRING ? "\"" : "";
         buffer_append_string(to, quote);
-        buffer_append(to, data, node->size - is_big_integer);
+        buffer_append(to, data, node->size - edn_is_big_integer(&reader->parser, node));
         buffer_append_string(to, quote);
     }
     buffer_append_string(to, is_element ? " " : "");
@@ -174,7 +173,8 @@ static bool read_kind(struct reader *reader, const struct edn_node *name, enum o
     }
     error_set(reader->error, ERROR_FORMAT,
               "unsupported function \"%.*s\"; expected :read, :get, :write, :put, :set, :cas, "
-              ":append, :delete or :txn",
+              ":append, :delete, :txn, :acquire or :release; a queue or a set needs a history of "
+              "its own",
               (int)u64_min(name->size, 40), (const char *)reader->parser.text.data + name->offset);
     return false;
 }
@@ -245,7 +245,8 @@ static bool read_request(struct reader *reader, const struct part *part,
 static void add_initial_value(struct reader *reader, const struct text *key)
 {
     const char *initial = reader->options->initial;
-    if (initial == NULL || note_of(reader, key)->key_used)
+    if (initial == NULL || reader->history->model != HISTORY_OF_KEYS ||
+        note_of(reader, key)->key_used)
         return;
     note_of(reader, key)->key_used = true;
     struct operation put = {.kind = OPERATION_PUT,
@@ -292,14 +293,50 @@ static bool succeed(struct reader *reader, const struct part *part, size_t posit
     return true;
 }
 
+/* As read_parts, for :acquire and :release. A :value that is not [key anything] is ignored. */
+static bool read_lock(struct reader *reader, const struct edn_node *map, u64 client,
+                      const struct note *open)
+{
+    const struct edn_parser *parser = &reader->parser;
+    const struct text *held = history_text(reader->history, "held", strlen("held"));
+    bool acquires = edn_is(parser, edn_get(parser, map, ":f"), ":acquire");
+    struct operation lock = {.client = client,
+                             .kind = OPERATION_CAS,
+                             .key = history_text(reader->history, "lock", strlen("lock")),
+                             .expected = acquires ? NULL : held,
+                             .value = acquires ? held : NULL,
+                             .t0 = reader->time,
+                             .line = parser->value_line};
+    if (open != NULL) {
+        struct operation *invoked =
+            open->count == 1 ? history_at(reader->history, open->first) : NULL;
+        if (invoked == NULL || invoked->kind != lock.kind || invoked->value != lock.value)
+            return fail(reader, "this completion does not match its invocation");
+        invoked->status = OPERATION_OK;
+        invoked->t1 = reader->time;
+        invoked->ok = true;
+        return true;
+    }
+    const struct edn_node *key = edn_get(parser, map, ":key");
+    const struct edn_node *value = edn_get(parser, map, ":value");
+    if (key == NULL && is_tuple(value, 2) && !reader->options->one_register)
+        key = edn_first(value);
+    if (key != NULL && !read_text(reader, key, false, &lock.key))
+        return false;
+    history_add(reader->history, &lock);
+    return true;
+}
+
 /* Adds the operations of an invocation or, given the `open` one, records their success. */
 static bool read_parts(struct reader *reader, const struct edn_node *map, u64 client,
                        const struct note *open)
 {
     const struct edn_parser *parser = &reader->parser;
     const struct edn_node *steps = edn_get(parser, map, ":value");
-    bool is_transaction =
-        edn_is(parser, edn_get(parser, map, ":f"), ":txn") || is_steps(parser, steps);
+    const struct edn_node *function = edn_get(parser, map, ":f");
+    if (edn_is(parser, function, ":acquire") || edn_is(parser, function, ":release"))
+        return read_lock(reader, map, client, open);
+    bool is_transaction = edn_is(parser, function, ":txn") || is_steps(parser, steps);
     if (is_transaction && edn_get(parser, map, ":key") != NULL)
         return fail(reader, NO_KEYED_TRANSACTIONS);
     if (is_tuple(steps, 2) && is_steps(parser, edn_next(edn_first(steps))))
@@ -334,7 +371,9 @@ static bool read_invocation(struct reader *reader, const struct edn_node *map,
                   note_of(reader, process)->line);
         return false;
     }
-    if (!read_parts(reader, map, client, NULL))
+    if (reader->history->model == HISTORY_OF_KEYS
+            ? !read_parts(reader, map, client, NULL)
+            : !collection_edn_invoke(&reader->collection, map, client, reader->time))
         return false;
     struct note *note = note_of(reader, process);
     size_t end = reader->history->count;
@@ -406,6 +445,11 @@ static bool read_map(struct reader *reader, const struct edn_node *map)
     if (open.line == 0)
         return fail(reader, "this process has no invocation to complete");
     note_of(reader, name)->line = 0;
+    if (reader->history->model != HISTORY_OF_KEYS) {
+        enum operation_status status = failed ? OPERATION_FAIL : OPERATION_UNKNOWN;
+        return collection_edn_complete(&reader->collection, map, open.first,
+                                       succeeded ? OPERATION_OK : status, reader->time);
+    }
     for (u32 i = 0; failed && i < open.count; i++)
         history_at(reader->history, open.first + i)->status = OPERATION_FAIL;
     return !succeeded || read_parts(reader, map, client, &open);
@@ -469,9 +513,13 @@ enum error_code history_edn_read(struct history *history, FILE *file, const char
     event_times_init(&reader.times);
     buffer_init(&reader.scratch);
     buffer_reserve(&reader.scratch, 1);
+    history->model = collection_edn_detect(file, options->json, size_limit(&reader, limits));
+    collection_edn_init(&reader.collection, history, &reader.parser, error);
     edn_init(&reader.parser, file, 0);
     reader.parser.json = options->json;
     enum error_code code = read_maps(&reader, limits);
+    if (history->model != HISTORY_OF_KEYS)
+        collection_edn_finish(&reader.collection);
     if (ferror(file))
         code = error_set_errno(error, ERROR_IO, errno, "%s", name);
     else if (code != ERROR_NONE)
@@ -481,6 +529,7 @@ enum error_code history_edn_read(struct history *history, FILE *file, const char
     else
         code = event_times_apply(&reader.times, history, name, error);
     *fall_line = reader.times.fall_line;
+    collection_edn_deinit(&reader.collection);
     event_times_deinit(&reader.times);
     edn_deinit(&reader.parser);
     buffer_deinit(&reader.scratch);

@@ -1,4 +1,4 @@
-/* history_edn.h - Jepsen's histories of registers and key-value operations.
+/* history_edn.h - Jepsen's histories of registers, key-value operations, locks, queues and sets.
  *
  *   {:process 0, :type :invoke, :f :cas, :value [1 2]}
  *   {:process 0, :type :ok, :f :cas, :value [1 2]}
@@ -15,6 +15,9 @@
  * has the form [key value] of Jepsen's independent keys. Outside a transaction, :append
  * concatenates strings; inside one, it adds an element to a list. A value that consists of steps
  * is a transaction whatever its :f.
+ *
+ * A lock is a register that :acquire changes from nil to "held", and :release back. It has no
+ * owner. collection_edn.h describes queues and sets.
  *
  * The same history may be JSON: an array of objects, with strings for keywords and null for nil.
  * There, only the process "nemesis" is ignored.

@@ -76,7 +76,8 @@ void format_operation(struct buffer *to, const struct operation *operation)
         format_value(to, operation->expected);
         buffer_append_string(to, " ->");
     }
-    if (operation->value != NULL || operation->kind == OPERATION_PUT) {
+    if (operation->value != NULL || operation->kind == OPERATION_PUT ||
+        operation->kind == OPERATION_CAS) {
         buffer_append_string(to, " ");
         format_value(to, operation->value);
     }

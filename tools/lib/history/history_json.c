@@ -8,6 +8,8 @@
 
 #include "common/bytes.h"
 #include "common/text_file.h"
+#include "tools/lib/history/collection.h"
+#include "tools/lib/history/queue_json.h"
 #include "tools/lib/json_limit.h"
 
 /* The line being read. Every helper returns false after it has set the error. */
@@ -128,7 +130,8 @@ static bool read_kind(struct reader *reader, enum operation_kind *kind)
         if (strcmp(word, operation_kind_word(*kind)) == 0)
             return true;
     }
-    return complain(reader, "op", "must be get, put, append, cas, del or incr");
+    return complain(reader, "op", 
+                    "must be get, put, append, cas, del or incr; or send, receive or acknowledge");
 }
 
 static bool read_status(struct reader *reader, enum operation_status *status)
@@ -207,6 +210,15 @@ static bool read_answer(struct reader *reader, struct operation *operation)
     UNREACHABLE();
 }
 
+static bool read_queue_request(struct reader *reader, struct operation *operation)
+{
+    if (!read_text(reader, "k", false, &operation->key))
+        return false;
+    if (operation->key == NULL)
+        operation->key = history_text(reader->history, "", 0);
+    return operation->kind == COLLECTION_READ || read_text(reader, "v", true, &operation->value);
+}
+
 static bool read_operation(struct reader *reader, struct operation *operation)
 {
     bool ok;
@@ -214,14 +226,27 @@ static bool read_operation(struct reader *reader, struct operation *operation)
         error_set(reader->error, ERROR_FORMAT, "a line must be one JSON object");
         return false;
     }
-    if (!read_kind(reader, &operation->kind) || !read_status(reader, &operation->status) ||
-        !read_text(reader, "k", true, &operation->key) || !read_request(reader, operation))
+    const json_t *word = member(reader, "op");
+    bool is_queue =
+        queue_json_kind(json_string_value(word), json_string_length(word), &operation->kind);
+    if (!is_queue && !read_kind(reader, &operation->kind))
+        return false;
+    if (reader->history->count == 0)
+        reader->history->model = is_queue ? HISTORY_OF_QUEUE : HISTORY_OF_KEYS;
+    if (is_queue != (reader->history->model == HISTORY_OF_QUEUE))
+        return complain(reader, "op", "mixes a queue with keys; give each a history of its own");
+    if (!read_status(reader, &operation->status) ||
+        !(is_queue ? read_queue_request(reader, operation)
+                   : read_text(reader, "k", true, &operation->key) &&
+                         read_request(reader, operation)))
         return false;
     ok = operation->status == OPERATION_OK;
+    bool has_answer = ok && (!is_queue || operation->kind == COLLECTION_READ);
     if (!read_time(reader, "c", false, &operation->client) ||
         !read_time(reader, "tx", false, &operation->transaction) ||
         !read_time(reader, "t0", true, &operation->t0) ||
-        !read_time(reader, "t1", ok, &operation->t1) || (ok && !read_answer(reader, operation)))
+        !read_time(reader, "t1", ok, &operation->t1) ||
+        (has_answer && !read_answer(reader, operation)))
         return false;
     if (ok && operation->t1 < operation->t0)
         return complain(reader, "t1", "is before \"t0\"");
@@ -233,6 +258,8 @@ enum error_code history_json_parse(struct history *history, const char *data, si
 {
     if (size > HISTORY_LINE_MAX)
         return error_set(error, ERROR_FORMAT, "a line is longer than %d bytes", HISTORY_LINE_MAX);
+    if (history->model == HISTORY_OF_QUEUE && queue_json_scan(history, data, size, line))
+        return ERROR_NONE;
     size_t bom = text_file_bom_size(data, size);
     json_t *object = json_load_line(
         data + bom, size - bom, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_ANY, error);

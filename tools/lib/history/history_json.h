@@ -15,6 +15,10 @@
  * t0, t1  invocation and answer, whole numbers; t1 is needed when st is "ok"
  * st   "ok", "unknown" or "fail"
  *
+ * The history of a queue (collection.h) has these operations instead, and k may be left out:
+ * send and acknowledge, with the message in v; receive, with the message or null in out. The empty
+ * receive that ends the drain has "final":true.
+ *
  * Values may be strings or whole numbers, which count as their decimal text; else null is as good
  * as left out. A string's bytes are its UTF-8; U+F780 to U+F7FF stand for the bytes 80 to FF alone,
  * so that any bytes can be told. When st is "ok", get needs out or found, cas needs ok, del needs
