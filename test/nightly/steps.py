@@ -122,7 +122,7 @@ def process_tests(name: str, count: int, variables: str, needs: tuple[Preparatio
 
 
 def process() -> Iterator[Step]:
-    needs = (*RELEASE, *setup("bench", "libraries", "gitea", "huey", "newer", "zookeeper"))
+    needs = (*RELEASE, *setup("bench", "libraries", "gitea", "huey", "newer", "rabbitmq", "zookeeper"))
     yield Step("process/timing", f'make -s process TIER=nightly PROCESS="{" ".join(TIMING_TESTS)}"', Load.ALONE, needs)
     yield Step("speed", "make -s bench-release", Load.ALONE, (*RELEASE, *setup("bench")))
     yield from process_tests("process/nightly", 4, "TIER=nightly", needs, (*TIMING_TESTS, *LAB_TESTS, BULK_LOAD_TEST))

@@ -23,9 +23,11 @@ from pathlib import Path
 
 from mailraft.harness import BUILD, inputs, open_standard_streams, release
 from mailraft.stress import (attach, compare, hosts, loop_disk, nemeses, network, pauses, play, report, run, servers,
-                             summary, systems, target_run, workloads)
+                             summary, systems, target_file, target_run, workloads)
 from mailraft.stress.adapters import new_target, processes, target as adapted
 from mailraft.stress.adapters.run import AdapterRun
+from mailraft.stress.messages.run import QueueRun
+from mailraft.stress.messages.target import Queue
 from mailraft.stress.overload import command as overload, plan as overload_plan
 from mailraft.stress.partitions import patterns, probes, sweep
 from mailraft.stress.transactions import run as transactions
@@ -302,7 +304,7 @@ def load_target(argument, build, settings, timeout_ms):
         target = systems.ALL[argument](build, settings)
     else:
         try:
-            target = adapted.load(argument, build)
+            target = target_file.load(argument, build)
         except processes.Missing as problem:
             raise attach.Refused(EXIT_MISSING, "%s: %s" % (argument, problem)) from None
         except OSError as problem:
@@ -618,7 +620,9 @@ def main():
     kind = attach.AttachedRun if options.command == "run" and options.cluster else run.Run
     if options.target:
         kind = target_run.TargetRun
-        if isinstance(options.system, adapted.Adapted):
+        if isinstance(options.system, Queue):
+            kind = QueueRun
+        elif isinstance(options.system, adapted.Adapted):
             kind = transactions.TransactionRun if options.system.has_transactions else AdapterRun
     if options.command == "play":
         kind = play.Play

@@ -31,7 +31,7 @@ class Result(NamedTuple):
     folder: str
 
     def is_caught(self) -> bool:
-        return any(state == checks.BROKEN and promise in (checks.LINEARIZABLE, checks.ISOLATED)
+        return any(state == checks.BROKEN and promise in (checks.LINEARIZABLE, checks.ISOLATED, *checks.DELIVERY)
                    for promise, state, _ in self.facts["verdicts"])
 
     def status(self) -> int:

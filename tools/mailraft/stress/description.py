@@ -19,10 +19,12 @@ COMMAND_FIELDS = (*NODE_FIELDS, "data", "peers", "others", "timeout-ms")
 KEYS = {"name": (), "start": COMMAND_FIELDS, "init": COMMAND_FIELDS, "port": (), "peer-port": (), "peer": NODE_FIELDS,
         "leader-command": (), "leader-reply": (), "rejected": (), "timeout-ms": (), "adapter": (), "python": (),
         "config": (), "bootstrap": COMMAND_FIELDS, "user": (), "start-seconds": (), "call-seconds": (), "control": (),
-        "failover": (), "isolation": ()}
+        "failover": (), "isolation": (), "delivery": (), "ordered": (), "redelivery-seconds": ()}
 SHELL_KEYS = ("start", "init", "bootstrap")  # the shell interprets their quotes and comments
 REPEATABLE_KEYS = (*SHELL_KEYS, "config")
 RESP_KEYS = ("leader-command", "leader-reply", "rejected")
+QUEUE_KEYS = ("ordered", "redelivery-seconds")
+DELIVERIES = ("at least once", "exactly once")
 LIST_LINE = re.compile(r"^([ \t]*)\{(peers|others)\}[ \t]*$", re.M)
 PLACEHOLDER = re.compile(r"(?<!\$)\{([\w-]+)\}")
 QUOTED = r"""\\.|'[^']*'|"(?:\\.|[^"\\])*\""""
@@ -80,6 +82,15 @@ def parse_isolation(value: str) -> str:
     return level
 
 
+def parse_delivery(value: str) -> str:
+    """Raises ValueError."""
+    delivery = re.sub(r"[-_ ]+", " ", value.lower())
+    if delivery not in DELIVERIES:
+        raise ValueError(f'delivery must be "at least once" or "exactly once", not "{value}"'
+                         + '; order is a line of its own, "ordered yes"' * ("order" in delivery))
+    return delivery
+
+
 def parse_statement(statement: str) -> tuple[str, str]:
     """Raises ValueError."""
     match = STATEMENT.match(statement)
@@ -105,14 +116,14 @@ def parse_statement(statement: str) -> tuple[str, str]:
         raise ValueError(f'timeout-ms must be a whole number of milliseconds, such as 300, not "{value}"')
     if key.endswith("-seconds") and not re.fullmatch(r"[1-9][0-9]{0,4}", value):
         raise ValueError(f'{key} must be a whole number of seconds, such as 120, not "{value}"')
-    if key in ("control", "failover") and value.lower() not in ("yes", "no"):
+    if key in ("control", "failover", "ordered") and value.lower() not in ("yes", "no"):
         raise ValueError(f'{key} must be yes or no, not "{value}"')
     if key == "user":
         try:
             pwd.getpwnam(value)
         except KeyError:
             raise ValueError(f'there is no user "{value}" on this host') from None
-    return key, parse_isolation(value) if key == "isolation" else value
+    return key, parse_isolation(value) if key == "isolation" else parse_delivery(value) if key == "delivery" else value
 
 
 def parse(path: str) -> dict[str, list[str]]:
@@ -127,9 +138,13 @@ def parse(path: str) -> dict[str, list[str]]:
         values.setdefault(key, []).append(value)
     if "start" not in values:
         raise inputs.BadInput(f'{path}: start is missing; add a line such as "start ./server --port {{port}}"')
-    for key in RESP_KEYS if "adapter" in values else ("python", "isolation"):
+    for key in RESP_KEYS if "adapter" in values else ("python", "isolation", "delivery"):
         if key in values:
             raise inputs.BadInput(f"{path}: {key} applies only {'without' if key in RESP_KEYS else 'with'} an adapter")
+    for key in ("isolation",) if "delivery" in values else QUEUE_KEYS:
+        if key in values:
+            raise inputs.BadInput(f"{path}: {key} applies only {'with' if key in QUEUE_KEYS else 'without'} a line "
+                                  'such as "delivery at least once", which describes a queue')
     if ("leader-command" in values) != ("leader-reply" in values):
         raise inputs.BadInput(f"{path}: leader-command and leader-reply must be set together")
     return values

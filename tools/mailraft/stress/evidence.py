@@ -11,6 +11,7 @@ from mailraft.harness import history, resp
 from mailraft.stress.counterexample import Finding, Operation, finding, steps_of
 
 State = TypeVar("State")
+LOCAL = ("receive", "acknowledge")  # a client library may complete these without a reply from its server
 ADVICE = "Check that each client talks only to its own server, without failover, redirects or a cache"
 
 
@@ -57,7 +58,8 @@ def replies_of_the_absent(operations: list[Operation], nodes: dict[str, Any], ne
                           ) -> Iterator[str]:
     """Operations that were sent to a server after it was stopped, and acknowledged before it came back."""
     for operation in operations:
-        if operation["st"] == resp.DONE and (node := nodes.get(operation.get("via", ""))):
+        node = nodes.get(operation.get("via", ""))
+        if node and operation["st"] == resp.DONE and operation["op"] not in LOCAL:
             times = operation["t0"], operation["t1"]
             barriers = network.throughout(*times)
             state = "unplugged" if barriers and node.number in barriers.unplugged else node.downtime.throughout(*times)
@@ -74,7 +76,8 @@ def newest_value(read: Operation) -> object:
 def values_across_cuts(operations: list[Operation], nodes: dict[str, Any], network: Timeline[Barriers]
                        ) -> Iterator[str]:
     """Values that were written and read within one partition, at servers that no path connected. Values are unique."""
-    writes = {(write["k"], write["v"]): write for write in operations if "v" in write and write.get("via") in nodes}
+    writes = {(write["k"], write["v"]): write for write in operations
+              if "v" in write and write["op"] not in LOCAL and write.get("via") in nodes}
     servers = [node.number for node in nodes.values()]
     for read in operations:
         if (write := writes.get((read["k"], newest_value(read)))) and read.get("via") in nodes:

@@ -8,7 +8,7 @@ from mailraft.stress import checks, counterexample, picture, summary
 from mailraft.stress.summary import TITLES
 from mailraft.stress.transactions.explanation import Explanation
 
-WRITES = {"set", "append", "cas", "incr", "del"}
+WRITES = {"set", "append", "cas", "incr", "del", "send"}
 
 
 class Phase:

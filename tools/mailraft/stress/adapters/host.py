@@ -1,4 +1,4 @@
-"""Runs an adapter under the interpreter that its target names: host.py ADAPTER SECONDS
+"""Runs an adapter under the interpreter that its target names: host.py ADAPTER SECONDS INTERFACE
 
 It imports the adapter within SECONDS, and reports the result on its standard input, which is a socket. Then it forks
 for each socket that it receives there. The child holds one client, and replies to one JSON request per line.
@@ -18,10 +18,15 @@ import traceback
 import types
 from typing import Any
 
-REQUIRED = {"connect": ("node",), "get": ("client", "key"), "set": ("client", "key", "value")}
-OPTIONAL = {"setup": ("client", "nodes"), "ready": ("client",), "leads": ("client",), "strong_get": ("client", "key"),
-            "not_executed": ("error",), "cas": ("client", "key", "old", "new"), "transact": ("client", "steps")}
-OPERATIONS = ("get", "strong_get", "set", "cas", "transact")
+REQUIRED = ("connect", "get", "set", "send", "receive")
+COMMON = {"connect": ("node",), "setup": ("client", "nodes"), "ready": ("client",), "leads": ("client",),
+          "not_executed": ("error",)}
+# An adapter may use the names of the other interface for its own helpers.
+INTERFACES: dict[str, dict[str, tuple[str, ...]]] = {
+    "keys": {"get": ("client", "key"), "set": ("client", "key", "value"), "strong_get": ("client", "key"),
+             "cas": ("client", "key", "old", "new"), "transact": ("client", "steps")},
+    "queue": {"send": ("client", "message"), "receive": ("client",), "acknowledge": ("client", "receipt")}}
+OPERATIONS = [name for functions in INTERFACES.values() for name in functions]
 # If the adapter's own code raises one of these, the system under test is not to blame.
 MISTAKES = (NameError, UnboundLocalError, AttributeError, TypeError, KeyError, IndexError, ZeroDivisionError,
             AssertionError, NotImplementedError, ImportError, ModuleNotFoundError)
@@ -44,7 +49,7 @@ def summary(error: BaseException) -> str:
     return f"{type(error).__name__}: {' '.join(str(error).split())[:300]}"
 
 
-def load(path: str) -> dict[str, Any]:
+def load(path: str, interface: str) -> dict[str, Any]:
     """Returns the adapter's functions. Its folder comes last, so that an adapter may be named after its library."""
     sys.path[:] = [entry for entry in sys.path if entry != os.path.dirname(os.path.realpath(__file__))]
     sys.path.append(os.path.dirname(path))
@@ -52,7 +57,7 @@ def load(path: str) -> dict[str, Any]:
     module.__file__ = path
     importlib.machinery.SourceFileLoader(module.__name__, path).exec_module(module)
     functions = {}
-    for name, parameters in {**REQUIRED, **OPTIONAL}.items():
+    for name, parameters in {**COMMON, **INTERFACES[interface]}.items():
         expected = f"def {name}({', '.join(parameters)})"
         if hasattr(module, name):
             functions[name] = getattr(module, name)
@@ -60,6 +65,9 @@ def load(path: str) -> dict[str, Any]:
                 inspect.signature(functions[name]).bind(*parameters)
             except (TypeError, ValueError):
                 raise Mistake(f'{name} must be a function of the form "{expected}"') from None
+        elif name == "get" and hasattr(module, "send") and hasattr(module, "receive"):
+            raise Mistake('to test a queue, add its promise to the target, such as "delivery at least once"; '
+                          f'otherwise add "{expected}"')
         elif name in REQUIRED:
             raise Mistake(f'the function {name} is missing; add "{expected}"')
     return functions
@@ -70,7 +78,8 @@ def checked_text(name: str, value: object) -> str | None:
     if isinstance(value, str):
         value = value.encode("utf-8", "replace")
     if not (value is None or isinstance(value, (bytes, bytearray, memoryview))):
-        raise Mistake(f"{name}() returned {value!r:.100}; it must return str or bytes, or None for a missing key")
+        absence = "an empty queue; a pair needs acknowledge()" if name == "receive" else "a missing key"
+        raise Mistake(f"{name}() returned {value!r:.100}; it must return str or bytes, or None for {absence}")
     return None if value is None else bytes(value).decode("latin-1")
 
 
@@ -92,8 +101,9 @@ def checked(name: str, value: object) -> object:
         if not isinstance(value, bool):
             raise Mistake(f"{name}() returned {value!r:.100}; it must return True or False")
         return value
-    if name == "set" and (value is False or isinstance(value, BaseException)):
-        raise Mistake(f"set() returned {value!r:.100}; it must raise an exception unless the write was acknowledged")
+    if name in ("set", "send", "acknowledge") and (value is False or isinstance(value, BaseException)):
+        outcome = "the write was acknowledged" if name == "set" else "the broker has confirmed it"
+        raise Mistake(f"{name}() returned {value!r:.100}; it must raise an exception unless {outcome}")
     if name == "connect" and value is None:
         raise Mistake("connect() returned None; it must return the client")
     return None
@@ -103,6 +113,7 @@ class Session:
     def __init__(self, path: str, functions: dict[str, Any]) -> None:
         self.folder, self.functions = os.path.dirname(path), functions
         self.client: Any = None
+        self.receipt: object = None  # of the last message; it may be any object, so it stays in this process
         self.loop: Any = None  # for an adapter with async functions
 
     def invoke(self, name: str, *arguments: object) -> Any:
@@ -120,6 +131,13 @@ class Session:
         if name == "transact":
             steps = [tuple(step) for step in arguments[0]]
             return checked_reads(steps, self.invoke(name, self.client, list(steps)))
+        if name == "receive":
+            value = self.invoke(name, self.client)
+            is_pair = "acknowledge" in self.functions and isinstance(value, (tuple, list)) and len(value) == 2
+            message, self.receipt = value if is_pair else (value, value)
+            return checked_text(name, message)
+        if name == "acknowledge":
+            arguments = [self.receipt]
         if name == "setup":
             arguments = [[types.SimpleNamespace(**node) for node in arguments[0]]]
         return checked(name, self.invoke(name, self.client, *arguments))
@@ -181,7 +199,7 @@ def main() -> None:
     functions: dict[str, Any] = {}
     report: dict[str, object]
     try:
-        functions = load(path)
+        functions = load(path, sys.argv[3])
         report = {"functions": list(functions)}
     except Mistake as mistake:
         report = {"mistake": str(mistake)}

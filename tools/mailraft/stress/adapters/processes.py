@@ -13,6 +13,7 @@ from mailraft.harness import inputs, resp
 NOT_EXECUTED = b"not executed: "
 SLACK_SECONDS = 10  # for a child's own watchdog, on a busy host
 LOG_LINES = 20
+REFUSING_SECONDS = 2  # a connection that gets only refusals is replaced after this long
 
 
 class Missing(Exception):
@@ -31,7 +32,7 @@ def tail(text: str) -> str:
 class Host:
     """Raises Missing, or BadInput if the adapter cannot be loaded."""
 
-    def __init__(self, python: str, adapter: str, log: Path, seconds: float) -> None:
+    def __init__(self, python: str, adapter: str, interface: str, log: Path, seconds: float) -> None:
         self.log = log
         self.control, theirs = socket.socketpair()
         self.is_closed = False
@@ -40,7 +41,7 @@ class Host:
         with theirs, open(log, "ab") as output:
             try:
                 self.process = subprocess.Popen(
-                    [python, "-B", "-u", str(Path(__file__).with_name("host.py")), adapter, str(seconds)],
+                    [python, "-B", "-u", str(Path(__file__).with_name("host.py")), adapter, str(seconds), interface],
                     stdin=theirs.fileno(), stdout=output, stderr=output, cwd=Path(adapter).parent,
                     start_new_session=True)
             except OSError as error:
@@ -120,6 +121,9 @@ class Connection:
             raise NotExecuted(NOT_EXECUTED + f"{name}(): {reply['error']}".encode(errors="replace"))
         self.is_usable = False
         raise ConnectionError(f"{name}(): {reply['error']}")
+
+    def is_worth_keeping(self) -> bool:
+        return self.is_usable and time.monotonic() < self.worked_at + REFUSING_SECONDS
 
     def close(self) -> None:
         self.replies.close()

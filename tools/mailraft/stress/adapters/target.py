@@ -12,16 +12,9 @@ from mailraft.harness import inputs
 from mailraft.harness.patience import ANSWER_SECONDS
 from mailraft.stress import description
 from mailraft.stress.adapters.processes import NOT_EXECUTED, Connection, Host, Missing, NotExecuted
-from mailraft.stress.target import Store, Target
+from mailraft.stress.target import Store
 
 IDLE_MAX = 8  # connections to each node
-REFUSING_SECONDS = 2  # a connection that gets only refusals is replaced after this long
-
-
-def load(path: str, build: str) -> Target:
-    """Any target file. Raises OSError, BadInput or Missing."""
-    values = description.parse(path)
-    return Adapted(path, build, values) if "adapter" in values else description.Described(path, build, values)
 
 
 class AdapterStore:
@@ -57,8 +50,7 @@ class AdapterStore:
             raise
 
     def close(self) -> None:
-        if (self.connection.is_usable and len(self.idle) < IDLE_MAX
-                and time.monotonic() < self.connection.worked_at + REFUSING_SECONDS):
+        if self.connection.is_worth_keeping() and len(self.idle) < IDLE_MAX:
             self.idle.append(self.connection)
         else:
             self.connection.close()
@@ -66,6 +58,7 @@ class AdapterStore:
 
 class Adapted(description.Described):
     retry_seconds = 0.2
+    interface = "keys"  # of host.INTERFACES
     host: Host
 
     def __init__(self, path: str, build: str, values: dict[str, list[str]]) -> None:
@@ -89,10 +82,16 @@ class Adapted(description.Described):
         self.source = inputs.read_text(self.adapter, 1)
 
     def open(self, directory: str) -> None:
-        self.host = Host(self.python, self.adapter, Path(directory, "adapter.log"), self.start_seconds)
+        self.host = Host(self.python, self.adapter, self.interface, Path(directory, "adapter.log"), self.start_seconds)
 
     def close(self) -> None:
         self.host.close()
+
+    def close_idle(self) -> None:
+        for idle in list(self.idle.values()):
+            with contextlib.suppress(IndexError):
+                while True:
+                    idle.pop().close()
 
     def mistake(self) -> str:
         return self.host.mistake

@@ -62,7 +62,7 @@ def result_of(facts: dict[str, Any], is_control: bool) -> Result:
 
     checked = {promise for promise, _, _ in facts["verdicts"]}
     violations, others = sentences(checks.BROKEN, checks.SAFETY), sentences(checks.BROKEN, checked - checks.SAFETY)
-    is_decided = (facts["faults"] and checked & {checks.LINEARIZABLE, checks.ISOLATED}
+    is_decided = (facts["faults"] and checked & {checks.LINEARIZABLE, checks.ISOLATED, *checks.DELIVERY}
                   and not sentences(checks.UNCLEAR, checks.SAFETY | {checks.EFFECTIVE}))
     failures = [] if is_control else violations + others
     doubts = (others if is_control else []) + sentences(checks.UNCLEAR, checked)

@@ -1,4 +1,5 @@
 """How raftstress talks to the system. connect, get and set are required; delete the others if you do not need them.
+For a queue, send and receive replace get and set: see "Test a queue" in the manual.
 
 Each client runs in a process of its own. raftstress ends a call that hangs, so the library needs no timeouts.
 Let the library's exceptions pass: raftstress records the outcome as unknown, and connects again.
