@@ -88,7 +88,8 @@
     .denies_new_channels = true, \
     .renews_scripts = true
 
-#define LEVEL_13 LEVEL_12
+#define LEVEL_13 LEVEL_12, \
+    .draws_independently = true
 
 const struct kv_level kv_levels[] = {
     [FEATURE_NONE] = {LEVEL_0},

@@ -8,6 +8,7 @@
 #define MAILRAFT_KV_SCRIPT_CALLS_H
 
 #include "server/kv/kv_execute.h"
+#include "server/kv/kv_random.h"
 
 /* The keys that the script's last SCAN has yet to return. All zeros: none. */
 struct kv_script_scan {
@@ -38,11 +39,5 @@ void kv_script_log(void *context, u32 level, const struct kv_argument *message);
 /* KEYS, SCAN and RANDOMKEY, with results that do not depend on the layout of the tables. */
 void kv_script_list_keys(struct execution *execution, enum kv_command command,
                          struct kv_script_scan *scan);
-
-/* The next random number of this entry. */
-static inline u64 kv_script_draw(struct kv *kv)
-{
-    return kv_hash_pair(kv->now.id.index ^ kv->origin.wall_us, kv->scripting.draws++);
-}
 
 #endif

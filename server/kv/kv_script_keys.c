@@ -211,7 +211,7 @@ void kv_script_list_keys(struct execution *execution, enum kv_command command,
         for (size_t i = 0; i < count; i++)
             value_bytes(reply, keys[i].name.data, keys[i].name.size);
     } else if (count > 0) {
-        const struct key *key = &keys[kv_script_draw(kv) % count];
+        const struct key *key = &keys[kv_random_of_script(kv) % count];
         value_bytes(reply, key->name.data, key->name.size);
     } else {
         value_null(reply);

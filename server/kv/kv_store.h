@@ -289,7 +289,7 @@ struct kv {
     struct kv_history *history_next; /* the same as soon as it is known which state this is */
     u64 work;                        /* bytes touched since that was last asked */
     u64 draws;                       /* random reads answered: no part of the state */
-    u64 picks;                       /* input of the next kv_pick_seed; reset for each entry */
+    u64 picks;                       /* input of the next kv_random; reset for each entry */
     struct kv_forest forest;
     struct kv_budget budget;
     struct kv_refusal refusal;

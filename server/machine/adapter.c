@@ -217,6 +217,7 @@ static void answer_question(struct machine *machine, const struct machine_contex
 {
     struct adapter *self = adapter_of(machine);
     struct mailraft_entry entry = entry_of(self, context);
+    entry.server = SERVER_NONE; /* marks a read */
     if (size == 0) {
         value_bytes(answer, NULL, 0);
         return;

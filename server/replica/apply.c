@@ -52,7 +52,8 @@ static struct machine_context context_of_command(const struct configuration *mem
     return context;
 }
 
-/* What the reads that are executed now may know. */
+/* What the reads that are executed now may know. Their `taker` is this server, so that two servers
+ * draw different random numbers. */
 static struct machine_context context_of_reads(struct server *server, u64 time_ns, u64 date_ms)
 {
     const struct raft *raft = &server->raft;
@@ -60,6 +61,7 @@ static struct machine_context context_of_reads(struct server *server, u64 time_n
                                     .commit_index = raft->commit_index,
                                     .time_ns = time_ns,
                                     .date_ms = date_ms,
+                                    .taker = raft->self,
                                     .progress = &server->long_work.progress,
                                     .level = lineage_at(raft, raft->last_applied)->feature};
 }

@@ -395,11 +395,6 @@ void kv_reply_scan(const struct execution *execution, enum kv_type type,
 
 /* ---- random picks ---- */
 
-u64 kv_pick_seed(struct kv *kv)
-{
-    return kv_hash_pair(kv->now.id.index ^ kv->now.time_ns, kv->picks++);
-}
-
 /* A cell of the sparse array that kv_pick_distinct shuffles. */
 struct moved {
     u64 position; /* plus 1; 0: the cell is unused */
@@ -470,7 +465,7 @@ static void reply_picks(const struct execution *execution, const struct kv_colle
     if (!kv_afford(execution, 0, count + due) || !kv_afford_picks(execution, count) ||
         (due > 0 && !kv_afford_memory(execution, due * sizeof(u64))))
         return;
-    u64 seed = kv_pick_seed(execution->kv);
+    u64 seed = kv_random(execution->kv);
     u64 *ranks = memory_alloc((count + 1) * sizeof(*ranks));
     if (wanted >= 0)
         kv_pick_distinct(seed, total, count, ranks);

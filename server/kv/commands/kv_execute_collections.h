@@ -4,7 +4,7 @@
  * so that a refused command changes nothing. Every function that returns bool returns false after
  * replying with an error.
  *
- * A handler must make the same calls to kv_pick_seed and to kv_budget.h whether or not
+ * A handler must make the same calls to kv_random and to kv_budget.h whether or not
  * execution->answer is NULL.
  *
  * Thread: the state machine's. */
@@ -13,6 +13,7 @@
 
 #include "server/kv/kv_execute.h"
 #include "server/kv/kv_field_schedule.h"
+#include "server/kv/kv_random.h"
 
 #define KV_SYNTAX_ERROR   "ERR syntax error"
 #define KV_NOT_AN_INTEGER "ERR value is not an integer or out of range"
@@ -125,8 +126,6 @@ void kv_reply_scan(const struct execution *execution, enum kv_type type,
 void kv_reply_random(const struct execution *execution, enum kv_type type, const char *option,
                      const struct kv_format *plain, const struct kv_format *paired);
 
-/* A random number that is the same on every server that applies this entry. */
-u64 kv_pick_seed(struct kv *kv);
 /* Reserves the memory to pick so many ranks, and to reply with them. */
 bool kv_afford_picks(const struct execution *execution, u64 count);
 /* Fills `ranks` with `count` distinct ranks below `total`, in random order. */

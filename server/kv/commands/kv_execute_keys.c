@@ -1,6 +1,7 @@
 /* kv_execute_keys.c - the commands on keys, whatever their values: other names for them, copies,
  * what type they are, any of them. */
 #include "server/kv/commands/kv_listing_cost.h"
+#include "server/kv/kv_random.h"
 
 /* Selects another database, and looks up a key there. */
 static struct kv_place place_in(struct execution *execution, u8 database, u32 argument)
@@ -125,10 +126,30 @@ static const struct kv_item *next_existing(struct kv *kv, u32 number, u32 place)
     return NULL;
 }
 
-/* All keys are equally likely, unless some are due. It is a read, and servers may answer it as they
- * like. */
+/* Returns the table of the key that has so many keys before it, and sets its place there. */
+static u32 find_rank(struct kv *kv, u64 skipped, u32 *place)
+{
+    const struct kv_tables *tables = kv_selected(kv)->tables;
+    u32 number = 0;
+    for (const struct kv_table_group *group = tables->groups; skipped >= group->keys; group++) {
+        skipped -= group->keys;
+        number += KV_GROUP_TABLES;
+    }
+    while (skipped >= tables->tables[number].items)
+        skipped -= tables->tables[number++].items;
+    const struct kv_table *table = &tables->tables[number];
+    *place = 0;
+    while (kv_table_at(table, *place) == NULL || skipped-- > 0)
+        ++*place;
+    kv_note_work(kv, KV_GROUP_TABLES * sizeof(*table) + *place * sizeof(u64));
+    return number;
+}
+
+/* All keys are equally likely, unless nearly all are due. It is a read, and servers may answer it
+ * as they like. */
 void kv_execute_randomkey(struct execution *execution)
 {
+    constexpr u32 attempts_max = 100;
     struct kv *kv = execution->kv;
     const struct kv_database *database = kv_selected(kv);
     if (database->count == 0) {
@@ -137,20 +158,14 @@ void kv_execute_randomkey(struct execution *execution)
     }
     if (!kv_afford_random_key(execution))
         return;
-    u64 skipped = kv_hash_pair(kv->now.time_ns, kv->draws++) % database->count;
-    u32 number = 0;
-    for (const struct kv_table_group *group = database->tables->groups; skipped >= group->keys;
-         group++) {
-        skipped -= group->keys;
-        number += KV_GROUP_TABLES;
-    }
-    while (skipped >= database->tables->tables[number].items)
-        skipped -= database->tables->tables[number++].items;
-    const struct kv_table *table = &database->tables->tables[number];
-    u32 place = 0;
-    while (kv_table_at(table, place) == NULL || skipped-- > 0)
-        place++;
-    kv_note_work(kv, KV_GROUP_TABLES * sizeof(*table) + place * sizeof(u64));
+    u64 attempts =
+        kv_level(kv)->draws_independently ? u64_min(attempts_max, database->count * 8) : 1;
+    u32 number;
+    u32 place;
+    const struct kv_table *tables = database->tables->tables;
+    do {
+        number = find_rank(kv, kv_random_local(kv) % database->count, &place);
+    } while (--attempts > 0 && kv_is_due(kv, kv_table_at(&tables[number], place)));
     const struct kv_item *item = next_existing(kv, number, place);
     if (item != NULL)
         value_bytes(execution->answer, item->data, item->key_size);

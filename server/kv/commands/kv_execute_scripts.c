@@ -163,6 +163,12 @@ static bool depend_on_lua(struct kv *kv, struct buffer *answer)
     return true;
 }
 
+static u64 draw(void *context)
+{
+    const struct kv_script_caller *caller = context;
+    return kv_random_of_script(caller->kv);
+}
+
 /* Runs or loads a script. A call without a SHA-1 is not from the cache, and is added to it. */
 static void run(const struct execution *execution, struct script_call call)
 {
@@ -192,7 +198,10 @@ static void run(const struct execution *execution, struct script_call call)
                                       .read_only = !writes,
                                       .keys = call.arguments,
                                       .key_count = call.key_count};
-    call.seed = (u32)kv_script_draw(kv);
+    if (kv_level(kv)->draws_independently)
+        call.draw = draw;
+    else
+        call.seed = (u32)kv_random_of_script(kv);
     call.level = kv->now.level;
     call.budget = &kv->scripting.budget;
     call.execute = kv_script_execute;

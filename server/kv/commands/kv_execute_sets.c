@@ -99,7 +99,7 @@ static void pop_some(const struct execution *execution, struct kv_handle *set, u
     if (!kv_afford(execution, 0, 2 * count) || !kv_afford_picks(execution, count))
         return;
     u64 *ranks = memory_alloc((count + 1) * sizeof(*ranks));
-    kv_pick_distinct(kv_pick_seed(execution->kv), kv_collection_count(&set->value), count, ranks);
+    kv_pick_distinct(kv_random(execution->kv), kv_collection_count(&set->value), count, ranks);
     if (kv_reply_ranks(execution, &set->value.entries, ranks, count, format)) {
         qsort(ranks, count, sizeof(*ranks), compare_descending);
         for (u64 i = 0; i < count && kv_afford_copies(execution->kv, 0); i++)

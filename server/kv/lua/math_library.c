@@ -116,7 +116,7 @@ static int split_exponent(lua_State *lua)
     return 2;
 }
 
-/* The generator is that of POSIX lrand48. */
+/* A seed selects the same sequence as in Redis, that of POSIX lrand48. */
 void library_seed_random(u32 seed)
 {
     sandbox.random = (u64)seed << 16U | 0x330EU;
@@ -125,14 +125,23 @@ void library_seed_random(u32 seed)
 static int seed_random(lua_State *lua)
 {
     library_seed_random((u32)luaL_checkint(lua, 1));
+    sandbox.is_seeded = true;
     return 0;
+}
+
+/* At least 0, and below 1. */
+static double draw_fraction(void)
+{
+    if (!sandbox.is_seeded)
+        return (double)(sandbox.call->draw(sandbox.call->context) >> 11U) * 0x1p-53;
+    sandbox.random = (sandbox.random * 0x5DEECE66DU + 11) % ((u64)1 << 48U);
+    return (double)((sandbox.random >> 17U) % INT32_MAX) / INT32_MAX;
 }
 
 static int draw_random(lua_State *lua)
 {
     int count = lua_gettop(lua);
-    sandbox.random = (sandbox.random * 0x5DEECE66DU + 11) % ((u64)1 << 48U);
-    double result = (double)((sandbox.random >> 17U) % INT32_MAX) / INT32_MAX;
+    double result = draw_fraction();
     if (count > 2)
         return luaL_error(lua, "wrong number of arguments");
     if (count > 0) {

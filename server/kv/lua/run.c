@@ -179,6 +179,7 @@ static void run(const struct script_call *call, struct buffer *reply)
     define_array(lua, "KEYS", call->arguments, call->key_count);
     define_array(lua, "ARGV", call->arguments + call->key_count, call->count - call->key_count);
     library_seed_random(call->seed);
+    sandbox.is_seeded = call->draw == NULL;
     sandbox.protocol = 2;
     sandbox.sealed = true;
     if (lua_pcall(lua, 0, 1, HANDLER_INDEX) == 0 || lua_istable(lua, -1))

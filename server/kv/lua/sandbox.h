@@ -86,6 +86,7 @@ struct sandbox {
     const void *inserting;    /* the table that is getting a key; NULL: none */
     u8 protocol;              /* redis.setresp */
     bool compiled;
+    bool is_seeded; /* math.random uses `random`, not script_call.draw */
     u64 random;
 };
 

@@ -61,7 +61,7 @@ struct script_call {
     const struct kv_argument *arguments; /* KEYS, then ARGV */
     u32 key_count;
     u32 count;
-    u32 seed;  /* of math.random */
+    u32 seed;  /* of math.random, unless there is `draw` */
     u32 level; /* the feature level in effect */
     bool compile_only;
     struct script_budget *budget;
@@ -69,6 +69,8 @@ struct script_call {
      * ignored if the budget is exceeded. */
     const struct buffer *(*execute)(void *context, const struct kv_argument *words, u32 count);
     void (*log)(void *context, u32 level, const struct kv_argument *message);
+    /* Gives math.random 64 random bits, until the script calls math.randomseed. May be NULL. */
+    u64 (*draw)(void *context);
     void *context;
 };
 
