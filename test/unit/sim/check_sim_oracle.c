@@ -275,6 +275,45 @@ START_TEST(healthy__long_wait)
 }
 END_TEST
 
+/* Returns whether 60 KiB of pipelined writes over 16 KiB segments let the period begin anew. */
+static bool burst_restarts_period(u64 latency_ms, bool is_stalled)
+{
+    struct cluster_config config;
+    struct error error = {0};
+    cluster_config_init(&config);
+    config.servers = 3;
+    config.latency = (struct cluster_range){latency_ms * NS_PER_MS, latency_ms * NS_PER_MS};
+    config.options[config.option_count++] = (struct cluster_option){"segment-bytes", "16KiB"};
+    config.options[config.option_count++] = (struct cluster_option){"background-sync", "1us"};
+    ck_assert_int_eq(cluster_create(&config, &cluster, &error), ERROR_NONE);
+    cluster->checks.healthy.enabled = true;
+    run_ms(30000);
+    ck_assert(healthy_is_complete(cluster));
+    u64 since_ns = cluster->checks.healthy.since_ns;
+    server_id leader = cluster_leader(cluster);
+    for (server_id id = 1; id <= 3 && is_stalled; id++)
+        cluster_link(cluster, leader, id)->held_kinds = 1U << MESSAGE_APPEND_ENTRIES;
+    char value[KIB + 1] = "";
+    memset(value, 'v', KIB);
+    struct client *client = cluster_client(cluster, "burst");
+    client_pipeline(client, 60);
+    for (u32 i = 0; i < 60; i++)
+        client_send(client, &(struct client_request){
+                                .op = CLIENT_SET, .via = leader, .key = "k", .value = value});
+    run_ms(3 * latency_ms + 100);
+    bool has_restarted = cluster->checks.healthy.since_ns != since_ns;
+    cluster_destroy(cluster);
+    return has_restarted;
+}
+
+START_TEST(healthy__allows_for_small_segments_on_a_slow_network)
+{
+    ck_assert(burst_restarts_period(100, false));
+    ck_assert(!burst_restarts_period(100, true));
+    ck_assert(!burst_restarts_period(5, false));
+}
+END_TEST
+
 START_TEST(healthy__needs_only_a_quorum)
 {
     begin_healthy();

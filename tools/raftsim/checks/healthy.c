@@ -238,6 +238,30 @@ static bool is_overloaded(const struct cluster *cluster)
     return false;
 }
 
+/* A follower may refuse what does not fit its segment, and the leader needs up to four round trips
+ * to resume. So on a slow network, tiny segments or messages let a deep pipeline outlast
+ * `forward-timeout`. If no follower's log grows, replication is stalled, not overloaded. */
+static bool overloads_links(const struct cluster *cluster)
+{
+    constexpr u64 round_trips_per_burst = 4;
+    server_id id = cluster_leader(cluster);
+    const struct server *leader = id != SERVER_NONE ? cluster->servers[id].server : NULL;
+    if (leader == NULL || leader->lead == NULL)
+        return false;
+    u64 round_trip_ns = 2 * cluster->config.latency.max_ns;
+    u64 burst_bytes = IN_FLIGHT_MAX * leader->options.message_bytes_max;
+    bool is_moving = false;
+    for (cluster_set rest = serving(cluster) & ~cluster_set_of(id); rest != 0; rest &= rest - 1) {
+        server_id follower = cluster_set_first(rest);
+        burst_bytes = u64_min(burst_bytes, cluster->servers[follower].options.segment_bytes);
+        is_moving |= cluster->world.now_ns <=
+                     cluster->checks.servers[follower].log_changed_ns + round_trip_ns;
+    }
+    u64 bursts = (leader->lead->leadership.uncommitted_bytes + burst_bytes / 2) / burst_bytes;
+    return is_moving &&
+           bursts * round_trips_per_burst * round_trip_ns > leader->options.forward_timeout_ns / 2;
+}
+
 /* A full send queue drops replies, and a simulated link, unlike TCP, drops frames without ending
  * the connection. The follower cannot notice either, so the command waits for `forward-timeout`. */
 static bool may_be_dropped(struct cluster *cluster, const struct ledger_operation *operation)
@@ -329,7 +353,7 @@ void healthy_tick(struct cluster *cluster)
         admit(cluster, healthy);
     if (healthy->since_ns == 0)
         return;
-    if (is_overloaded(cluster))
+    if (is_overloaded(cluster) || overloads_links(cluster))
         healthy->since_ns = now_ns;
     for (cluster_set rest = serving(cluster); rest != 0; rest &= rest - 1) {
         server_id id = cluster_set_first(rest);

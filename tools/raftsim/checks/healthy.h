@@ -7,7 +7,8 @@
  *
  * An error counts if the command arrived at a serving member within the period. A wait counts for
  * every command at such a member, also one that arrived during a fault. Both start afresh while a
- * server that is configured to sync inline cannot keep up with the load. */
+ * server that is configured to sync inline cannot keep up with the load, and while the drawn sizes
+ * of segments and messages keep a slow network from carrying it. */
 #ifndef MAILRAFT_SIM_HEALTHY_H
 #define MAILRAFT_SIM_HEALTHY_H
 
