@@ -20,6 +20,7 @@
 #include "tools/raftsim/live/live.h"
 #include "tools/raftsim/parse.h"
 #include "tools/raftsim/partitions/partitions.h"
+#include "tools/raftsim/play/cpu_limit.h"
 #include "tools/raftsim/play/scenario_play.h"
 #include "tools/raftsim/play/sweep.h"
 #include "tools/raftsim/port/port.h"
@@ -39,7 +40,8 @@ enum {
     OPTION_MACHINE,
     OPTION_ONCE,
     OPTION_AT,
-    OPTION_PORT
+    OPTION_PORT,
+    OPTION_CPU_TIME
 };
 
 struct arguments {
@@ -126,6 +128,16 @@ static error_t parse_port(struct argp_state *state, const char *word)
     return 0;
 }
 
+static error_t parse_cpu_time(struct argp_state *state, const char *text)
+{
+    struct arguments *arguments = state->input;
+    if (strcmp(arguments->command, "why") == 0)
+        argp_error(state, "why does not accept --cpu-time");
+    if (!quantity_parse_duration(text, &arguments->sweep.cpu_ns) || arguments->sweep.cpu_ns == 0)
+        argp_error(state, "--cpu-time %s: expected a time above zero, such as 300s", text);
+    return 0;
+}
+
 static const struct argp_option options[] = {
     {"design", 'd', "D", 0,
      "per-state (default for chaos and replay), dispatch, dispatch-mailbox, step, mixed, or all to "
@@ -145,6 +157,8 @@ static const struct argp_option options[] = {
     {"load", OPTION_LOAD, "N", 0, "commands per second (default: 100)", 1},
     {"port", OPTION_PORT, "WHEN", 0,
      "test the client port: always or never (default: in two of seven seeds)", 1},
+    {"cpu-time", OPTION_CPU_TIME, "TIME", 0,
+     "fail a seed that uses more CPU time (default: 60s, and more for a longer or busier run)", 1},
     {"jobs", 'j', "N", 0, "chaos: parallel processes (default: 1)", 1},
     {"keep-going", 'k', NULL, 0, "chaos: continue after a failure", 1},
     {"no-shrink", OPTION_SHRINK, NULL, 0, "chaos, differ: do not minimise a failure", 1},
@@ -200,6 +214,7 @@ static void check_use(struct argp_state *state, const struct arguments *argument
         if (strcmp(arguments->command, uses[i].command) != 0)
             continue;
         bool used = key == OPTION_LOAD || key == OPTION_PORT ? uses[i].load
+                    : key == OPTION_CPU_TIME                 ? uses[i].load
                     : key == OPTION_SHRINK                   ? uses[i].shrink
                     : key == OPTION_SCHEDULE                 ? uses[i].schedule
                     : key == OPTION_WITHOUT                  ? uses[i].without
@@ -294,6 +309,8 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     case OPTION_MACHINE:
         arguments->machine = value;
         return 0;
+    case OPTION_CPU_TIME:
+        return parse_cpu_time(state, value);
     case OPTION_ONCE:
         arguments->once = true;
         return 0;
@@ -407,7 +424,10 @@ static int replay_of_design(struct arguments *arguments, FILE *trace)
     if (trace != NULL)
         play_trace_begin(trace, "chaos", chaos_options->design, chaos_options->seed);
     struct chaos_result result;
+    (void)fflush(NULL);
+    cpu_limit_set_reporting(arguments->sweep.cpu_ns, line);
     chaos_run(chaos_options, &result);
+    cpu_limit_set(0);
     if (result.held && arguments->machine != NULL)
         again_note(line, result.digest);
     (void)printf("%s: %" PRIu64 " virtual s, %" PRIu64 " events\n", result.held ? "held" : "failed",
@@ -422,6 +442,8 @@ static int in_designs(struct arguments *arguments, bool replays, FILE *trace)
     u32 count = 0;
     int worst = 0;
     bool interrupted = false;
+    if (arguments->sweep.cpu_ns == 0)
+        arguments->sweep.cpu_ns = cpu_limit_default_ns(&arguments->sweep.chaos);
     for (u32 design = 0; design < CLUSTER_DESIGNS; design++)
         count += arguments->designs[design];
     for (u32 design = 0; design < CLUSTER_DESIGNS && !interrupted; design++) {

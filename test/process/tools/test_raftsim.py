@@ -33,11 +33,25 @@ class Raftsim(unittest.TestCase):
         self.assertEqual(code, 0, text)
         self.assertEqual(text.count("held: "), 3)
 
+    def test_a_seed_that_exceeds_its_cpu_time_prints_its_replay_line(self):
+        endless = ("--servers", "3", "--seconds", "100000", "--cpu-time", "50ms")
+        line = "replay: raftsim replay --design per-state --servers 3 --seconds 100000 --load 100 --seed %d\n"
+        code, text, _ = raftsim("chaos", "--seeds", "2..3", "--keep-going", *endless)
+        self.assertEqual(code, 1, text)
+        self.assertIn("2 x CPU time (first: seed 2)", text)
+        self.assertIn(line % 2, text)
+        self.assertIn(line % 3, text)
+        code, text, _ = raftsim("replay", "--seed", "3", *endless)
+        self.assertEqual(code, 1, text)
+        self.assertIn("FAILED  CPU time\n", text)
+        self.assertIn(line % 3, text)
+
     def test_options_without_a_use_are_refused(self):
         path = os.path.join("/nowhere", "trace")
         for arguments, says in ((("chaos", "--trace", path), "raftsim replay --seed N"),
                                 (("chaos", "--story"), "raftsim replay --seed N"),
                                 (("differ", "--design", "step"), "does not accept --design"),
+                                (("chaos", "--cpu-time", "0s"), "expected a time above zero"),
                                 (("replay", "--jobs", "2"), "does not accept --jobs"),
                                 (("replay", "--seeds", "1..2"), "raftsim chaos runs many"),
                                 (("play", "--without", "1", "x.scn"), "does not accept --without")):

@@ -2,12 +2,14 @@
 #include <inttypes.h>
 
 #include "tools/raftsim/clients/archiver.h"
+#include "tools/raftsim/commands/command_log.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 #include "tools/raftsim/faults/flip.h"
 
 enum { KEYS = 8, CLIENTS = 6, PIPING_CLIENTS = 3, PIPELINE = 8, SEARCHED_ONE_IN = 16 };
 /* Two of so many seeds have the client port. A prime keeps the other shares by seed as they are. */
 enum { PORT_CYCLE = 7 };
+constexpr u64 COMMAND_LOG_ONE_IN = 2;
 
 /* The hardware and the build that a seed runs on. */
 static void vary(struct cluster_config *config, struct rng *rng)
@@ -344,6 +346,22 @@ static u64 run_workloads(struct cluster *cluster, const struct chaos_options *op
     return options->guest != NULL ? told : cluster->checks.oracle.ledger.count;
 }
 
+/* Some seeds begin with this. It uses no virtual time, and changes nothing in the cluster. */
+static void check_command_log(struct cluster *cluster, const struct chaos_options *options)
+{
+    if (options->guest != NULL || tests_port(options) ||
+        world_stream(&cluster->world, "command log", 0) % COMMAND_LOG_ONE_IN != 0)
+        return;
+    const struct command_log_options log = {.seed = options->seed,
+                                            .story = options->story,
+                                            .story_context = options->story_context};
+    struct buffer why = {0};
+    const char *violated = command_log_check(&log, &why);
+    if (violated != NULL)
+        cluster_fail(cluster, violated, 0, "%.*s", (int)why.size, (const char *)why.data);
+    buffer_deinit(&why);
+}
+
 void chaos_run(const struct chaos_options *options, struct chaos_result *result)
 {
     struct cluster_config config;
@@ -359,7 +377,8 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
     struct looking looking = {&options->look, cluster};
     if (options->look.see != NULL && options->look.time_ns != 0)
         cluster_at(cluster, options->look.time_ns, see, &looking);
-    u64 operations = run_workloads(cluster, options, &plan);
+    check_command_log(cluster, options);
+    u64 operations = cluster->failed ? 0 : run_workloads(cluster, options, &plan);
     *result = (struct chaos_result){.held = !cluster->failed,
                                     .failure = cluster->failure,
                                     .faults = plan.count,

@@ -7,6 +7,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "tools/raftsim/play/cpu_limit.h"
 #include "tools/raftsim/play/sweep.h"
 #include "tools/raftsim/world/world.h"
 
@@ -14,6 +15,7 @@ enum { TRIALS_MAX = 400 };
 
 struct shrinking {
     struct chaos_options *chaos;
+    u64 cpu_ns;
     u32 trials;
 };
 
@@ -40,6 +42,7 @@ static struct verdict attempt(struct shrinking *shrinking, const struct chaos_op
         if (nowhere >= 0)
             (void)dup2(nowhere, STDERR_FILENO);
         quiet.complaints = NULL;
+        cpu_limit_set(shrinking->cpu_ns);
         chaos_run(&quiet, &result);
         verdict = (struct verdict){!result.held, result.failure.time_ns};
         _exit(write(ends[1], &verdict, sizeof(verdict)) == (ssize_t)sizeof(verdict) ? 0 : 71);
@@ -48,7 +51,12 @@ static struct verdict attempt(struct shrinking *shrinking, const struct chaos_op
     if (read(ends[0], &verdict, sizeof(verdict)) != (ssize_t)sizeof(verdict))
         verdict = (struct verdict){.fails = true};
     (void)close(ends[0]);
-    ASSERT(waitpid(pid, NULL, 0) == pid);
+    int status = 0;
+    ASSERT(waitpid(pid, &status, 0) == pid);
+    if (cpu_limit_has_killed(status)) { /* each further trial could take as long */
+        shrinking->trials = TRIALS_MAX;
+        verdict.fails = false;
+    }
     return verdict;
 }
 
@@ -103,9 +111,9 @@ static void fewer_servers(struct shrinking *shrinking)
     }
 }
 
-void sweep_shrink(struct chaos_options *chaos, bool *left_out, u32 count)
+void sweep_shrink(struct chaos_options *chaos, bool *left_out, u32 count, u64 cpu_ns)
 {
-    struct shrinking shrinking = {.chaos = chaos};
+    struct shrinking shrinking = {.chaos = chaos, .cpu_ns = cpu_ns};
     shorter(&shrinking);
     fewer_faults(&shrinking, left_out, count);
     fewer_servers(&shrinking);

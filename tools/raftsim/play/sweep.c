@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "tools/raftsim/play/cpu_limit.h"
 #include "tools/raftsim/play/scenario_play.h"
 #include "tools/raftsim/world/guest.h"
 #include "tools/raftsim/world/world.h"
@@ -99,6 +100,7 @@ static void tell(int pipe, const struct told *told)
         chaos.seed = seed;
         chaos.complaints = NULL;
         struct chaos_result result;
+        cpu_limit_set(options->cpu_ns);
         chaos_run(&chaos, &result);
         told.done = true;
         told.held = result.held;
@@ -170,7 +172,7 @@ void sweep_replay_line(const struct chaos_options *chaos, char *line, size_t siz
 }
 
 /* Runs it again for people, in a child, since it may abort. */
-static void show(const struct chaos_options *chaos)
+static void show(const struct chaos_options *chaos, u64 cpu_ns)
 {
     char line[4096];
     sweep_replay_line(chaos, line, sizeof(line));
@@ -182,13 +184,16 @@ static void show(const struct chaos_options *chaos)
         struct chaos_result result;
         told.complaints = stdout;
         told.replay = line;
+        cpu_limit_set(cpu_ns);
         chaos_run(&told, &result);
         (void)fflush(NULL);
         _exit(0);
     }
     int status = 0;
     ASSERT(waitpid(pid, &status, 0) == pid);
-    if (!WIFEXITED(status))
+    if (cpu_limit_has_killed(status))
+        cpu_limit_report(cpu_ns, line);
+    else if (!WIFEXITED(status))
         (void)printf("FAILED  broken invariant (see above; the process ended with signal %d)\n"
                      "replay: %s\n",
                      WTERMSIG(status), line);
@@ -225,9 +230,25 @@ static void failed(const struct sweep_options *options, struct sweep_result *res
     chaos.seed = seed;
     bool *left_out = sim_alloc_zero(faults, sizeof(*left_out));
     if (options->shrink)
-        sweep_shrink(&chaos, left_out, faults);
-    show(&chaos);
+        sweep_shrink(&chaos, left_out, faults, options->cpu_ns);
+    show(&chaos, options->cpu_ns);
     sim_free(left_out);
+}
+
+/* Such a run is neither minimised nor repeated, because each attempt would take as long. */
+static void overran(const struct sweep_options *options, struct sweep_result *result, u64 seed)
+{
+    char line[4096];
+    struct chaos_options chaos = options->chaos;
+    chaos.seed = seed;
+    sweep_replay_line(&chaos, line, sizeof(line));
+    count_failure(result, seed, CPU_LIMIT_CHECK);
+    if (result->failures == 1)
+        result->first_failed = seed;
+    if (options->terminal)
+        (void)fprintf(stderr, "\n");
+    (void)printf("seed %" PRIu64 " FAILED\n", seed);
+    cpu_limit_report(options->cpu_ns, line);
 }
 
 /* The plan's length, for a run that could not tell it. */
@@ -252,8 +273,11 @@ static void job_ended(const struct sweep_options *options, struct job *job, u32 
     /* It died in the middle of a seed: that one has failed, and the others are still to be run. */
     job->busy = false;
     result->seeds++;
-    failed(options, result, job->seed, plan_length(&options->chaos, job->seed), "broken invariant",
-           "");
+    if (cpu_limit_has_killed(status))
+        overran(options, result, job->seed);
+    else
+        failed(options, result, job->seed, plan_length(&options->chaos, job->seed),
+               "broken invariant", "");
     if (!options->keep_going || job->seed + options->jobs > options->seed_last)
         return;
     struct sweep_options rest = *options;

@@ -13,6 +13,7 @@ struct sweep_options {
     struct chaos_options chaos; /* seed, complaints and replay are set by the sweep */
     u64 seed_first;             /* both inclusive */
     u64 seed_last;
+    u64 cpu_ns; /* that each seed may use; 0: any amount */
     u32 jobs; /* processes, at least 1 */
     bool shrink;
     bool keep_going; /* after a failure, with the other seeds */
@@ -52,8 +53,8 @@ u64 sweep_now_ns(void);
 
 /* Looks for a smaller form of a failing run: fewer faults, fewer servers, a shorter time, as long
  * as it fails, and as long as nobody interrupts. `left_out` has room for `count` faults of the
- * plan. Runs children. */
-void sweep_shrink(struct chaos_options *chaos, bool *left_out, u32 count);
+ * plan. Runs children; one that exceeds `cpu_ns` ends the search. */
+void sweep_shrink(struct chaos_options *chaos, bool *left_out, u32 count, u64 cpu_ns);
 
 /* The command line that repeats this run. */
 void sweep_replay_line(const struct chaos_options *chaos, char *line, size_t size);
