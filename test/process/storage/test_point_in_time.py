@@ -100,7 +100,7 @@ class Undo(Archives):
         self.assertIn("recoverable: entries 1..", run(RAFTCTL, "backup", "--verify", data)[1])
         other = self.cluster(1, name="other").start()
         self.assert_fails(run(RAFTCTL, "-c", other.config, "undelete", data, "--through", moment.isoformat(),
-                              "--match", "*"), 0,
+                              "--match", "*", "--ignore-gap"), 0,
                           "restored 2 keys")
         self.assertEqual({path: path.stat().st_mtime_ns for path in data.rglob("*")}, files)
 
