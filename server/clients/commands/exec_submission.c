@@ -105,6 +105,7 @@ static void submit_step(struct completion *completion, const struct key_watcher 
     connection->modes.quiet_this = watcher->is_muted;
     submit(completion->clients, connection, &step);
     connection->modes.quiet_this = false;
+    replies_guard_newest(&connection->replies);
 }
 
 static void take_result(struct completion *completion)

@@ -209,15 +209,17 @@ bool replies_refusal_is_due(struct replies *replies)
     return is_due;
 }
 
-void replies_release_refusal(struct replies *replies)
+void replies_release_refusal(struct replies *replies, const char *error)
 {
     mutex_lock(&replies->lock);
     struct slot *slot = slot_at(replies, replies->first);
     slot->refused = false;
     replies->refusals.count--;
-    if (replies->refusals.executed_end > replies->first) {
+    if (replies->refusals.executed_end > replies->first)
+        error = overtaken_text;
+    if (error != NULL) {
         memory_free(take_bytes_locked(replies, slot));
-        replies_store_locked(replies, slot, overtaken_text, strlen(overtaken_text));
+        replies_store_locked(replies, slot, error, strlen(error));
     }
     advance_locked(replies);
     replies_unlock(replies);

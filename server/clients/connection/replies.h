@@ -93,6 +93,7 @@ struct slot {
     bool muted : 1;       /* by CLIENT REPLY */
     bool given_up : 1;    /* the server has stalled, and its reply will be dropped */
     bool patient : 1;     /* as in struct command, so it is not given up */
+    bool guarded : 1;     /* an EXEC that relies on state which a resend would lack */
     bool refused : 1;     /* holds a -CLUSTERDOWN that the port has not released */
 
     struct command_outcome outcome; /* while SLOT_COMPLETED */
@@ -273,8 +274,8 @@ static inline void replies_begin_refusing(struct replies *replies, enum command_
 
 /* Whether the next reply is a refusal, and no write is in flight. */
 bool replies_refusal_is_due(struct replies *replies);
-/* Lets that reply leave. */
-void replies_release_refusal(struct replies *replies);
+/* Lets that reply leave, or this error in its place unless it is NULL. */
+void replies_release_refusal(struct replies *replies, const char *error);
 
 /* ---- replies_server.c: what the server thread delivers. These return enum connection_notice. */
 
@@ -379,6 +380,10 @@ void replies_set_effect(struct replies *replies, enum pipeline_effect effect);
 void replies_set_link(struct replies *replies, enum client_link link);
 /* Only for the transitions in phase.h. */
 void replies_set_phase(struct replies *replies, enum connection_phase phase, enum end_reason why);
+/* Marks the newest slot as `guarded`, if there is one. */
+void replies_guard_newest(struct replies *replies);
+/* Whether keys are watched, or a slot is `guarded`. */
+bool replies_are_guarded(struct replies *replies);
 /* A WATCH was rejected, so the next EXEC aborts. */
 void replies_fail_watch(struct replies *replies);
 

@@ -73,6 +73,24 @@ void replies_set_phase(struct replies *replies, enum connection_phase phase, enu
     replies_unlock(replies);
 }
 
+void replies_guard_newest(struct replies *replies)
+{
+    mutex_lock(&replies->lock);
+    if (replies->first != replies->end)
+        slot_at(replies, replies->end - 1)->guarded = true;
+    mutex_unlock(&replies->lock);
+}
+
+bool replies_are_guarded(struct replies *replies)
+{
+    mutex_lock(&replies->lock);
+    bool are_guarded = replies->watched.keys.size > 0;
+    for (u64 n = replies->first; n != replies->end && !are_guarded; n++)
+        are_guarded = slot_at(replies, n)->guarded;
+    mutex_unlock(&replies->lock);
+    return are_guarded;
+}
+
 void replies_fail_watch(struct replies *replies)
 {
     mutex_lock(&replies->lock);

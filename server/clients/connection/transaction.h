@@ -24,6 +24,7 @@ struct transaction {
     bool needs_entry;       /* one of them may not be part of a read */
     bool has_budget;        /* one of them carries the limits for all */
     bool spoilt;            /* one was refused: EXEC executes nothing */
+    bool spans_pipelines;   /* its client has had the reply to MULTI, and will not resend that */
     u8 database;            /* selected for the next queued command */
 };
 

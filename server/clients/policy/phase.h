@@ -35,7 +35,8 @@ enum connection_phase : u8 {
 enum end_reason : u8 {
     END_NONE,
     /* PHASE_REFUSING */
-    END_UNBLOCKED, /* safe: a drain has ended a blocking command that follows an effect */
+    END_INTERRUPTED, /* safe: a transaction has got -LOADING, so its client starts again */
+    END_UNBLOCKED,   /* safe: a drain has ended a blocking command that follows an effect */
     /* PHASE_LINGERING */
     END_DRAINED, /* safe */
     END_STOP_TIMEOUT,
@@ -50,7 +51,7 @@ enum end_reason : u8 {
     END_REFUSED, /* safe: the close replaces a refusal and all later replies */
     /* The same, until the port next looks at it */
     END_RESET,
-    END_OVERDUE,
+    END_OVERDUE, /* after a minute: a lone blocking pop, or the write of a client that has left */
     END_STALLED,
     END_IDLE,
     END_MEMORY,

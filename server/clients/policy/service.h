@@ -22,7 +22,12 @@ enum service_state : u8 {
 };
 
 /* Whose data commands wait for a switch of the master (master_switch.h). */
-enum service_hold : u8 { HOLD_NOBODY, HOLD_SLOW_MOVERS, HOLD_ALL };
+enum service_hold : u8 {
+    HOLD_NOBODY,
+    HOLD_SLOW_MOVERS,
+    HOLD_PIPELINE_ENDS, /* everyone's, but a pipeline that has had an effect may finish first */
+    HOLD_ALL
+};
 
 /* Where a drain cuts a connection (drain.c). Input waits also inside a transaction. */
 enum drain_period : u8 {

@@ -143,7 +143,6 @@ static void begin(struct clients *clients, const struct drain_plan *plan)
     u64 reserve_ns = u64_max(PERIOD_LAST_MIN_NS, spare_ns / 8);
     drain->extension_ns =
         balancer_is_impatient(clients) ? 0 : spare_ns - u64_min(spare_ns, reserve_ns);
-    clients->account.port_sends = true;
     conditions_refresh(clients);
 }
 
@@ -152,7 +151,8 @@ static bool may_begin(struct clients *clients, const struct drain_plan *plan)
     struct drain_state *drain = &clients->port->drain;
     if (drain->asked_ns == 0)
         drain->asked_ns = clients->now_ns;
-    if (clients->service.hold >= HOLD_ALL && clients->now_ns < plan->began_ns + plan->grace_ns)
+    if (clients->service.hold >= HOLD_PIPELINE_ENDS &&
+        clients->now_ns < plan->began_ns + plan->grace_ns)
         return false;
     return !clients->sentinel.in_use ||
            clients->now_ns >= drain->asked_ns + u64_min(SENTINEL_DELAY_NS, plan->grace_ns);

@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "common/memory.h"
+#include "server/clients/connection/transaction.h"
 #include "server/clients/port/port.h"
 #include "server/clients/requests/budgets.h"
 #include "server/clients/requests/submit.h"
@@ -23,7 +24,7 @@ static const struct resp_limits stranger_limits = {STRANGER_ARGUMENTS_MAX, STRAN
 
 bool input_may_finish(const struct clients *clients, const struct connection *connection)
 {
-    return clients->now_ns - connection->input.complete_ns < clients->tunables.election_ns &&
+    return clients->now_ns - connection->input.complete_ns < thaw_freeze_ns(clients) &&
            !connection->login.is_unavailable && !connection->login.was_rejected;
 }
 
@@ -179,7 +180,7 @@ static bool has_ended_pipeline(struct connection *connection)
 {
     return connection_unparsed(connection) == 0 && connection->input.parser == NULL &&
            connection->blocked == NULL && connection->departure.held_at == 0 &&
-           connection_is_quiet(connection);
+           !replies_refuse_pipeline(&connection->replies, NULL) && connection_is_quiet(connection);
 }
 
 /* Bytes have come: notes whether they begin a new pipeline. */
@@ -194,11 +195,14 @@ static void note_pipeline(const struct clients *clients, struct connection *conn
         effect = effect != EFFECT_NONE ? EFFECT_EARLIER : EFFECT_NONE;
         replies_set_effect(&connection->replies, effect);
     }
-    if (effect == EFFECT_EARLIER && has_paused)
-        replies_set_effect(&connection->replies, EFFECT_NONE);
+    if (connection->transaction != NULL && has_ended_pipeline(connection))
+        connection->transaction->spans_pipelines = true;
     if (clients->service.hold != HOLD_NOBODY &&
         steering_verdict(clients, connection, AT_INPUT).action == ACTION_HOLD)
         connection_hold_input(connection, true);
+    /* After that verdict: the pause may be the port's own, while these bytes were waiting. */
+    if (effect == EFFECT_EARLIER && has_paused)
+        replies_set_effect(&connection->replies, EFFECT_NONE);
 }
 
 static enum got receive(struct clients *clients, struct connection *connection, u8 *to, size_t room,

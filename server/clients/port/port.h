@@ -200,11 +200,15 @@ int thaw_timeout_ms(struct clients *clients);
 
 /* ---- steering.c ---- */
 
+#define INTERRUPTED_ERROR                                                                          \
+    "LOADING this server cannot serve; nothing was executed, reconnect and start the transaction " \
+    "again"
+
 struct port_verdict steering_verdict(const struct clients *clients, struct connection *connection,
                                      enum occasion occasion);
 /* Lets the refusals leave that are due, or replaces them by a close. Call it before sending. */
 void steering_release_refusals(struct clients *clients, struct connection *connection);
-/* The server has replied: during a drain, holds the reply back if it may be the last. */
+/* The server has replied: during a drain or a hold, holds the reply back if it may be the last. */
 void steering_note_reply(struct clients *clients, struct connection *connection);
 /* Sweeps over all connections, as often as the service requires. */
 void steering_work(struct clients *clients);

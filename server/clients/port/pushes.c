@@ -17,7 +17,7 @@ static int sooner(int one, int other)
 
 void pushes_resume_blocked(struct clients *clients)
 {
-    if (clients->feeds.waiters.count == 0 || clients->service.hold >= HOLD_ALL)
+    if (clients->feeds.waiters.count == 0 || clients->service.hold >= HOLD_PIPELINE_ENDS)
         return;
     waiters_deliver(&clients->feeds.waiters);
     users_take(clients); /* a change of users may precede the push that wakes a client */
@@ -26,7 +26,7 @@ void pushes_resume_blocked(struct clients *clients)
 
 int pushes_blocked_timeout_ms(struct clients *clients)
 {
-    if (clients->service.hold >= HOLD_ALL)
+    if (clients->service.hold >= HOLD_PIPELINE_ENDS)
         return -1;
     return blocking_steps_timeout_ms(&clients->feeds.waiters, clients->now_ns,
                                      clients->service.stale_from_ns);

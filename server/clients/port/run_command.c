@@ -236,12 +236,12 @@ static enum dispatched dispatch_denied(struct clients *clients, struct connectio
 }
 
 /* Pub/sub gets no error, as in dispatch_shed. */
-static bool closes_unconfirmed(struct clients *clients, const struct connection *connection,
+static bool closes_unconfirmed(struct clients *clients, struct connection *connection,
                                const struct local_command *local)
 {
     return clients->tunables.sheds_clients && !clients->access.guarded && local != NULL &&
-           strcmp(local->group, "pubsub") == 0 && connection->transaction == NULL &&
-           login_has_caught_up(clients);
+           strcmp(local->group, "pubsub") == 0 && login_has_caught_up(clients) &&
+           steering_verdict(clients, connection, AT_PUBSUB).action == ACTION_CLOSE;
 }
 
 /* Returns true if the command may run now; otherwise `*result` is what has become of it. */
@@ -374,14 +374,16 @@ static enum dispatched dispatch_over_limit(struct clients *clients, struct conne
     return DISPATCH_DONE;
 }
 
-/* For a data or pub/sub command while the server sheds its clients. */
+/* For a data or pub/sub command, or EXEC, while the server sheds its clients. */
 static enum dispatched dispatch_shed(struct clients *clients, struct connection *connection,
-                                     const struct kv_command_info *info)
+                                     const struct kv_command_info *info,
+                                     const struct local_command *local)
 {
-    if (!checks_may_take(clients, connection, TAKE_LOCAL))
+    bool is_exec = local != NULL && local->run == command_run_exec;
+    if (!checks_may_take(clients, connection, is_exec ? TAKE_ALONE : TAKE_LOCAL))
         return DISPATCH_WAIT;
     struct port_verdict verdict =
-        steering_verdict(clients, connection, info != NULL ? AT_COMMAND : AT_PUBSUB);
+        steering_verdict(clients, connection, info != NULL || is_exec ? AT_COMMAND : AT_PUBSUB);
     if (verdict.action == ACTION_REFUSE) {
         fail_watch(connection, info);
         if (connection->transaction != NULL)
@@ -390,6 +392,8 @@ static enum dispatched dispatch_shed(struct clients *clients, struct connection 
             clients, connection,
             slot_reply_of_failure(&clients->reply, clients->service.failure.why).outcome);
     }
+    if (is_exec)
+        command_drop_transaction(&(struct call){.clients = clients, .connection = connection});
     return end(connection, verdict.why);
 }
 
@@ -407,10 +411,15 @@ static enum dispatched dispatch_held(struct clients *clients, struct connection 
     return DISPATCH_WAIT;
 }
 
-static bool is_shed(const struct clients *clients, const struct kv_command_info *info,
-                    const struct local_command *local)
+/* A transaction is refused at its EXEC, so that the close cannot fall between its commands. */
+static bool is_shed(const struct clients *clients, const struct connection *connection,
+                    const struct kv_command_info *info, const struct local_command *local)
 {
-    return clients->service.sheds &&
+    if (!clients->service.sheds)
+        return false;
+    if (connection->transaction != NULL && local != NULL && local->run == command_run_exec)
+        return true;
+    return (connection->transaction == NULL || !connection->login.is_confirmed) &&
            (info != NULL || (local != NULL && strcmp(local->group, "pubsub") == 0));
 }
 
@@ -455,8 +464,8 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
         if (connection->replies.phase == PHASE_HELD && !connection_is_in_transaction(connection))
             return dispatch_held(clients, connection);
     }
-    if (is_shed(clients, info, local))
-        return dispatch_shed(clients, connection, info);
+    if (is_shed(clients, connection, info, local))
+        return dispatch_shed(clients, connection, info, local);
     /* A malformed command gets its own error, with or without a quorum. */
     bool may_be_due =
         local != NULL ? command_arity_fits(local->arity, count)
@@ -517,7 +526,10 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
     if (connection_has_ended(connection))
         return DISPATCH_DONE;
     if (connection->replies.phase == PHASE_REFUSING)
-        error = BLOCKED_STOPPING_ERROR;
+        error = connection->replies.ending == END_UNBLOCKED ? BLOCKED_STOPPING_ERROR
+                                                            : INTERRUPTED_ERROR;
+    bool is_guarded = connection->transaction != NULL &&
+                      (connection->input.has_watch || connection->transaction->spans_pipelines);
     /* CLIENT REPLY SKIP itself sets it again for the next command. */
     bool is_quiet = modes->quiet_this = modes->quiet_next;
     modes->quiet_next = false;
@@ -527,6 +539,10 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
                                ? dispatch_one(clients, connection, arguments, count)
                                : dispatch_refused(clients, connection, &arguments[0], error);
     modes->quiet_this = false;
+    if (is_guarded && connection->transaction == NULL) {
+        dispatch_row_ends(clients);
+        replies_guard_newest(&connection->replies);
+    }
     if (clients->feeds.monitors.line.size > 0)
         monitors_finish(&clients->feeds.monitors, &clients->feeds.push, done != DISPATCH_WAIT);
     if (done != DISPATCH_WAIT) {

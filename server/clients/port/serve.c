@@ -57,6 +57,8 @@ static bool send_and_parse(struct clients *clients, struct connection *connectio
     struct replies *replies = &connection->replies;
     (void)publishing_release(clients, connection);
     steering_release_refusals(clients, connection);
+    if (clients->service.state == SERVICE_HOLDING) /* also for the port's own replies */
+        steering_note_reply(clients, connection);
     enum connection_sent sent =
         connection->tracked != NULL ? tracking_flush(connection) : connection_send(connection);
     /* The flush may have released a held reply. */

@@ -35,6 +35,16 @@ static bool uses_cluster(const struct connection *connection)
            connection->tracked != NULL;
 }
 
+/* A refusal can be that of the WATCH itself, which a library resends. */
+static enum client_context context_of(struct connection *connection, enum occasion occasion)
+{
+    if (connection->transaction != NULL)
+        return CONTEXT_MULTI;
+    bool watches = occasion == AT_REFUSAL ? replies_are_guarded(&connection->replies)
+                                          : connection_is_in_transaction(connection);
+    return watches ? CONTEXT_WATCH : CONTEXT_NONE;
+}
+
 /* An operator who has set longer timeouts wants clients to wait longer. */
 static u64 outcome_patience_ns(const struct clients *clients)
 {
@@ -54,8 +64,9 @@ static struct connection_facts facts_of(const struct clients *clients,
         .phase = connection->replies.phase,
         .effect = connection->replies.effect,
         .backlog = backlog_of(connection),
-        .in_transaction = connection_is_in_transaction(connection),
-        .is_streaming = connection_is_streaming(connection),
+        .context = context_of(connection, occasion),
+
+        .is_refused = replies_refuse_pipeline(&connection->replies, NULL),
         .uses_cluster =
             occasion == AT_SWEEP ? uses_cluster(connection) : connection->input.uses_data,
         .is_new = service->sheds && connection->created_ns >= service->sheds_since_ns,
@@ -69,6 +80,7 @@ static struct connection_facts facts_of(const struct clients *clients,
         replies_await_outcome(&connection->replies, now_ns, &waited_ns))
         facts.pending = PENDING_OUTCOME;
     facts.is_overdue = waited_ns != 0 && waited_ns >= outcome_patience_ns(clients);
+    facts.has_left = facts.is_overdue && connection_has_left(connection);
     if (suspension_checks_users(connection))
         facts.pending = PENDING_LOGIN;
     if (connection->blocked != NULL)
@@ -97,13 +109,21 @@ void steering_release_refusals(struct clients *clients, struct connection *conne
         struct port_verdict verdict = steering_verdict(clients, connection, AT_REFUSAL);
         connection_end(connection, verdict.why);
         if (verdict.action != ACTION_CLOSE)
-            replies_release_refusal(&connection->replies);
+            replies_release_refusal(&connection->replies, verdict.action == ACTION_REFUSE
+                                                              ? "-" INTERRUPTED_ERROR "\r\n"
+                                                              : NULL);
     }
+    /* Commands that come from now on are sent after the error, or cross it. */
+    if (connection->replies.ending == END_INTERRUPTED &&
+        steering_verdict(clients, connection, AT_SWEEP).why == END_SHED)
+        connection_end(connection, END_SHED);
 }
 
 void steering_note_reply(struct clients *clients, struct connection *connection)
 {
-    if (!clients->account.port_sends)
+    bool awaits_end =
+        connection->replies.phase == PHASE_OPEN && connection->replies.effect != EFFECT_NONE;
+    if (!clients->account.port_sends || (clients->service.period == PERIOD_NONE && !awaits_end))
         return;
     const struct replies_measures measures = replies_measure(&connection->replies);
     bool has_input = backlog_of(connection) != BACKLOG_NONE ||
@@ -115,14 +135,19 @@ void steering_note_reply(struct clients *clients, struct connection *connection)
         connection->departure.held_at = connection->input.received;
 }
 
-static void follow_replies(struct connection *connection)
+static void release_reply(struct connection *connection)
 {
-    struct departure *departure = &connection->departure;
-    if (connection->replies.phase != PHASE_LINGERING && departure->held_at != 0 &&
-        departure->held_at != connection->input.received) {
-        departure->held_at = 0; /* that was not the last reply */
+    if (connection->departure.held_at != 0 && connection->replies.phase != PHASE_LINGERING) {
+        connection->departure.held_at = 0;
         (void)sockets_cork(connection->replies.fd, false);
     }
+}
+
+static void follow_replies(const struct clients *clients, struct connection *connection)
+{
+    struct departure *departure = &connection->departure;
+    if (departure->held_at != connection->input.received || !clients->account.port_sends)
+        release_reply(connection); /* that was not the last reply */
     if (!connection_is_quiet(connection) ||
         (connection->replies.tls != NULL && tls_unsent(connection->replies.tls) > 0))
         departure->quiet_ns = 0;
@@ -134,8 +159,7 @@ static void follow_replies(struct connection *connection)
 
 static void steer(struct clients *clients, struct connection *connection)
 {
-    if (clients->account.port_sends)
-        follow_replies(connection);
+    follow_replies(clients, connection);
     struct port_verdict verdict = steering_verdict(clients, connection, AT_SWEEP);
     if (verdict.action == ACTION_RUN ||
         (verdict.why != END_NONE && drain_spares(clients, connection)))
@@ -144,8 +168,10 @@ static void steer(struct clients *clients, struct connection *connection)
     if (verdict.action == ACTION_DROP && connection_is_holding(connection) &&
         connection->input.takes_turns && connection_has_left(connection))
         verdict.why = END_CLIENT_LEFT;
-    if (verdict.action == ACTION_DROP)
-        connection_hold_input(connection, false);
+    if (verdict.action == ACTION_HOLD || verdict.action == ACTION_DROP)
+        connection_hold_input(connection, verdict.action == ACTION_HOLD);
+    if (verdict.action == ACTION_HOLD)
+        release_reply(connection);
     if (verdict.action == ACTION_REFUSE && verdict.why == END_UNBLOCKED)
         blocked_fail_stopping(clients, connection);
     else if (verdict.action == ACTION_REFUSE)
@@ -162,7 +188,10 @@ void steering_work(struct clients *clients)
     struct port *port = clients->port;
     const struct service *service = &clients->service;
     enum service_hold hold = master_switch_hold(clients);
-    bool is_due = hold != service->hold || service->period != PERIOD_NONE;
+    bool holds_replies = hold == HOLD_PIPELINE_ENDS || service->period != PERIOD_NONE;
+    bool is_due = hold != service->hold || holds_replies;
+    if (is_due)
+        clients->account.port_sends = holds_replies;
     clients->conditions.hold = hold;
     if (hold != service->hold)
         conditions_refresh(clients);

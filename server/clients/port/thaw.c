@@ -7,7 +7,7 @@
  * A client that closes without waiting for a reply looks the same, and loses its write. So nothing
  * is dropped on a connection without an earlier command, nor by the only member of a cluster.
  *
- * The port runs twice per election timeout. If it has not run for a whole one, it was frozen. A
+ * The port runs twice per election timeout. If it has not run for thaw_freeze_ns, it was frozen. A
  * stalled server thread or a long command does not count. */
 #include "server/clients/port/port.h"
 #include "server/clients/requests/submit.h"
@@ -28,7 +28,7 @@ static void drop_abandoned_input(struct clients *clients)
 void thaw_work(struct clients *clients)
 {
     struct thaw *thaw = &clients->thaw;
-    u64 limit_ns = clients->tunables.election_ns;
+    u64 limit_ns = thaw_freeze_ns(clients);
     if (limit_ns != 0 && clients->now_ns > thaw->round_ns + limit_ns) {
         thaw->thawed_ns = clients->now_ns;
         drop_abandoned_input(clients);

@@ -1,9 +1,11 @@
 /* master_switch.c - see master_switch.h. */
 #include "server/clients/requests/master_switch.h"
 
-/* The old master has this long to reply to what it has read. Its peers wait a little longer. */
-#define FINISH_NS (1200 * NS_PER_MS)
-#define AWAIT_NS  (1500 * NS_PER_MS)
+/* The old master lets pipelines finish for this long, and has a little more time to reply to what
+ * it has read. Its peers wait longer still. */
+#define PIPELINES_NS (1000 * NS_PER_MS)
+#define FINISH_NS    (1400 * NS_PER_MS)
+#define AWAIT_NS     (1500 * NS_PER_MS)
 /* For the last reply to be read before the announcement is. */
 #define MARGIN_NS (50 * NS_PER_MS)
 /* For clients to learn of the switch and close their connections. */
@@ -31,7 +33,8 @@ static bool is_served(struct connection *connection)
     const struct replies_measures measures = replies_measure(&connection->replies);
     bool has_commands = connection_unparsed(connection) > 0 && connection->blocked == NULL &&
                         connection->replies.wait != WAIT_BLOCKED;
-    return measures.slots == 0 && !has_commands && !connection_is_in_transaction(connection) &&
+    return measures.slots == 0 && !has_commands && connection->departure.held_at == 0 &&
+           !connection_is_in_transaction(connection) &&
            (measures.output_bytes == 0 || connection_is_streaming(connection));
 }
 
@@ -60,7 +63,10 @@ static enum master_switch_state finish(struct clients *clients)
 
 enum service_hold master_switch_hold(const struct clients *clients)
 {
+    u64 began_ns = clients->master_switch.began_ns;
     u64 held_ns = clients->master_switch.held_ns;
+    if (began_ns != 0 && held_ns >= began_ns && clients->now_ns < began_ns + PIPELINES_NS)
+        return HOLD_PIPELINE_ENDS;
     return held_ns == 0 || clients->now_ns >= held_ns + SLOW_HOLD_NS ? HOLD_NOBODY
            : clients->now_ns >= held_ns + HOLD_NS                    ? HOLD_SLOW_MOVERS
                                                                      : HOLD_ALL;

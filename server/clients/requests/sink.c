@@ -192,7 +192,7 @@ static void sink_tell_status(struct command_sink *sink, struct command *command,
 /* The port may not have run since the thaw. */
 static bool has_met_freeze(const struct clients *clients, const struct command *command)
 {
-    u64 limit_ns = clients->tunables.election_ns;
+    u64 limit_ns = thaw_freeze_ns(clients);
     u64 round_ns = clients->thaw.round_ns; /* first: the port stores it last */
     return limit_ns != 0 && clients->shared.newest.count > 1 &&
            (command->was_frozen || clock_monotonic_ns() > round_ns + limit_ns ||

@@ -232,6 +232,14 @@ struct clients {
     struct fan_out fan_out;
 };
 
+/* For how long the port must not have run to count as frozen; 0: it never does. No client gives up
+ * on its server within a second. Thread: any. */
+static inline u64 thaw_freeze_ns(const struct clients *clients)
+{
+    u64 election_ns = clients->tunables.election_ns;
+    return election_ns != 0 ? u64_max(election_ns, NS_PER_S) : 0;
+}
+
 static inline struct watch_clock port_watch_clock(const struct clients *clients)
 {
     return (struct watch_clock){clients->now_ns, clients->service.stale_from_ns};

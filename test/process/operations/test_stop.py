@@ -218,7 +218,7 @@ class Grace(Tls):
         self.assertIn("sent more after a write and the cut of their connection: 1;", server.log_text())
 
     def test_an_endless_transaction_is_cut_without_an_error_and_counted(self):
-        server = self.cluster(1, "stop-timeout 1m\n").start()[1]
+        server = self.cluster(1, "stop-timeout 8s\n").start()[1]
         wire = Wire(self, server)
         self.assertEqual(wire("WATCH key"), "+OK")
         server.signal(signal.SIGTERM)

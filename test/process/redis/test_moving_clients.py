@@ -1,6 +1,10 @@
 """Clients that move to another server and resend neither write twice nor overwrite their later writes."""
+import itertools
+import math
+import select
 import signal
 import socket
+import threading
 import time
 import urllib.error
 import urllib.request
@@ -133,6 +137,40 @@ class MasterSwitch(Case):
         self.assertGreater(time.monotonic() - began, 1.1)
         self.assertRegex(self.events.read()[2], f" {self.old.port} .* {self.new.port}$")
         self.assertEqual(wire.pipeline("MULTI", "INCR key", "EXEC")[2], [1])
+
+    def test_the_hold_splits_no_pipeline(self):
+        """go-redis would resend all of it to the new master. Each read ends between two commands."""
+        def attempt():
+            """Returns whether the switch waited, unless the host was too slow to tell."""
+            wire, times = Wire(self, self.old), [time.monotonic()]
+            wire.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            transfer = threading.Thread(target=self.transfer)
+            transfer.start()
+            end = math.inf
+            while times[-1] < end:
+                wire.send("INCR n")
+                times.append(time.monotonic())
+                time.sleep(0.005)
+                if not transfer.is_alive():
+                    end = min(end, times[-1] + 0.25)
+            has_waited = not select.select([self.events.socket], [], [], 0)[0]
+            was_prompt = time.monotonic() - times[0] < 0.9 and max(b - a for a, b in itertools.pairwise(times)) < 0.03
+            self.assertEqual(self.events.read()[1], "+switch-master")
+            self.assertEqual({type(wire.read()) for _ in times[1:]}, {int})
+            self.old, self.new = self.new, self.old
+            self.assertEqual({self.master(server) for server in self.group.servers}, {self.old.port})
+            return (has_waited or was_prompt) and [has_waited]
+        self.assertEqual(wait_until("a prompt attempt", attempt), [True])
+
+    def test_an_outage_answers_a_pipeline_that_has_written(self):
+        wire = Wire(self, self.old)
+        self.assertEqual(wire("CONFIG SET leader-wait 8s"), "+OK")  # longer than three election timeouts
+        wire.send("RPUSH requests job", "BLPOP replies 0", "DEL replies", "PUBLISH done 1")
+        self.assertEqual(wire.read(), 1)
+        wait_until("it is blocked", lambda: self.old.client().info("clients")["blocked_clients"] == 1)
+        for other in self.group.others(self.old):
+            other.kill()
+        self.assertEqual([wire.read()[:12] for _ in range(4)], ["-CLUSTERDOWN"] * 3 + [""])
 
     def test_node_redis_gets_more_time_to_move(self):
         wire = Wire(self, self.old)

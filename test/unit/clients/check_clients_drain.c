@@ -204,16 +204,16 @@ START_TEST(clients_drain__cuts_inside_waiting_input_as_a_last_resort)
     struct drain drain = {0};
     int open = dial_and_ping(rig);
     int waits = dial_and_ping(rig);
-    ask(open, "MULTI\r\n", "+OK\r\n");
+    ask(open, "SET a 1\r\nWATCH a\r\n", "+OK\r\n+OK\r\n"); /* an idle watcher, despite its effect */
     rig_set(rig, &rig->held, true);
-    say(waits, "GET a\r\nSET a 1\r\n"); /* the write waits for the read */
-    rig_wait_posted(rig, 1);
+    say(waits, "GET b\r\nSET b 1\r\n"); /* the write waits for the read */
+    rig_wait_posted(rig, 3);
     drain_start(&drain, rig, 0, 0);
     expect_clean_end(open);
     rig_set(rig, &rig->held, false);
     expect(waits, "$-1\r\n");
     expect_clean_end(waits);
-    drain_finish(&drain, 1);
+    drain_finish(&drain, 3);
 }
 END_TEST
 
@@ -231,6 +231,23 @@ START_TEST(clients_drain__waits_for_the_rest_of_a_pipeline_that_has_had_an_effec
     ask(writes, " a\r\n", ":2\r\n");
     expect_clean_end(writes);
     drain_finish(&drain, 3);
+}
+END_TEST
+
+/* After a close, ioredis would run the rest of the transaction alone. */
+START_TEST(clients_drain__waits_for_the_rest_of_an_open_multi)
+{
+    struct rig *rig = rig_create_usual();
+    struct drain drain = {0};
+    int reads = dial_and_ping(rig);
+    int open = dial_and_ping(rig);
+    ask(reads, "GET a\r\nGET", "$-1\r\n");
+    ask(open, "MULTI\r\nINCR a\r\n", "+OK\r\n+QUEUED\r\n");
+    drain_start(&drain, rig, 0, 0);
+    expect_clean_end(reads);
+    ask(open, "EXEC\r\n", "*1\r\n:1\r\n");
+    expect_clean_end(open);
+    drain_finish(&drain, 2);
 }
 END_TEST
 

@@ -79,7 +79,7 @@ START_TEST(reset__old_commands_are_dropped)
 {
     struct fixture fixture = begin(200 * NS_PER_MS, "GET k\r\nRPUSH jobs a\r\n");
     reset(&fixture);
-    usleep(200 * 1000);
+    usleep(1000 * 1000);
     expect_jobs(&fixture, ":2\r\n");
 }
 END_TEST

@@ -14,6 +14,10 @@ static const struct {
     {"CLUSTERDOWN", true,
      NOT_DONE ": the server knew no leader, or could not reach it, or had stalled",
      "§8: clients send their requests to the leader"},
+    {"LOADING", true,
+     NOT_DONE ": the server could not serve an open WATCH or MULTI; reconnect and start the "
+              "transaction again",
+     ""},
     {"BUSY", true,
      NOT_DONE ": a limit was reached (docs/specification.md); retry after a short wait", ""},
     {"OOM", false,
