@@ -3,7 +3,7 @@
 
 #include "tools/raftsim/port/workload.h"
 
-enum { BUFFER_BYTES = 16 * 1024, POP_TIMEOUT_S = 1 };
+enum { BUFFER_BYTES = 16 * 1024, POP_TIMEOUT_S = 1, ANSWER_TIMEOUT_S = 2 };
 
 #define REDIAL_NS (50 * NS_PER_MS)
 /* A stopping server may take a pipeline that pauses for this long for complete. */
@@ -20,12 +20,16 @@ static void begin_call(struct app *app)
 {
     struct app_call *call = &app->call;
     *call = (struct app_call){.first = call->first, .count = 1};
-    if (app->wants_upload) { /* a few pause, or outlast stop-timeout */
+    if (app->kind >= APP_WATCHER) {
+        call->count = transactions_call_size(app);
+    } else if (app->wants_upload) { /* a few pause, or outlast stop-timeout */
         u64 length_ms = draw(app, 1000, draw(app, 0, 7) == 0 ? 8000 : 4000);
         call->gap_ns = draw(app, 25, draw(app, 0, 7) == 0 ? 120 : 44) * NS_PER_MS;
         call->count = (u32)(length_ms * NS_PER_MS / call->gap_ns);
-    } else if (!app->is_worker && draw(app, 0, 3) == 0) {
+    } else if (app->kind == APP_WRITER && draw(app, 0, 3) == 0) {
         call->count = (u32)draw(app, 2, 5);
+        /* A Sentinel client drops a pipeline that is blocked, whatever its server does. */
+        call->awaits_answer = app->route != ROUTE_SENTINEL && draw(app, 0, 2) == 0;
     }
     app->wants_upload = false;
 }
@@ -33,11 +37,12 @@ static void begin_call(struct app *app)
 static void end_call(struct app *app)
 {
     u64 now_ns = apps_now_ns(app->apps);
-    u64 pause_ms_max = now_ns < app->apps->rush_until_ns ? 5 : app->is_worker ? 900 : 600;
+    u64 pause_ms_max = now_ns < app->apps->rush_until_ns ? 5 : app->kind == APP_WORKER ? 900 : 600;
     if (!app->call.has_failed)
         app->succeeded_ns = now_ns;
+    app->next_ns = now_ns + (app->kind >= APP_WATCHER ? transactions_end_call(app)
+                                                      : draw(app, 1, pause_ms_max * NS_PER_MS));
     app->call = (struct app_call){.first = app->call.first + app->call.count};
-    app->next_ns = now_ns + draw(app, 1, pause_ms_max * NS_PER_MS);
 }
 
 /* A pop's token is a second key, which never exists. */
@@ -55,7 +60,11 @@ static void send_copy(struct app *app)
     app->copies = sim_grow(app->copies, &app->copy_capacity, call->sent, sizeof(copy));
     apps->copies[copy->id] = app->copies[call->sent++] = copy;
     struct resp_client *client = &app->connection->client;
-    if (app->is_worker)
+    if (app->kind >= APP_WATCHER)
+        transactions_write(app, copy, &client->unsent);
+    else if (call->awaits_answer && call->sent == 2)
+        buffer_append_format(&client->unsent, "BLPOP answers %d\r\n", ANSWER_TIMEOUT_S);
+    else if (app->kind == APP_WORKER)
         buffer_append_format(&client->unsent, "BLPOP jobs ~@%08x@ %d\r\n", copy->id, POP_TIMEOUT_S);
     else
         buffer_append_format(&client->unsent, "%s ~@%08x@\r\n",
@@ -97,7 +106,7 @@ static void take_reply(struct resp_client *client, struct resp_cursor reply)
         return;
     }
     struct copy *copy = app->copies[call->answered++];
-    bool is_empty = app->is_worker && head.is_null;
+    bool is_empty = app->kind == APP_WORKER && head.is_null;
     copy->reply = is_empty                        ? COPY_REFUSED
                   : head.type != '-'              ? COPY_SUCCEEDED
                   : resp_begins(&head, "TIMEOUT") ? COPY_TIMED_OUT
@@ -123,7 +132,8 @@ void app_part(struct app *app, enum app_parting parting)
     for (u32 i = call->answered; i < call->sent; i++)
         resends_note_end(app->copies[i]);
     app->apps->tally.resent += call->sent > 0;
-    *call = (struct app_call){.first = call->first, .count = call->count};
+    *call = (struct app_call){
+        .first = call->first, .count = call->count, .awaits_answer = call->awaits_answer};
     app->connection = NULL;
     app->master = SERVER_NONE;
     app->dials_from_ns = now_ns + draw(app, 1, REDIAL_NS);
@@ -196,7 +206,8 @@ static u64 deadline_ns(const struct app *app)
         return app->progress_ns + APP_TIMEOUT_NS;
     if (app->timeout_ns == 0 || app->call.answered == app->call.sent)
         return TIME_NEVER;
-    return app->progress_ns + app->timeout_ns + (app->is_worker ? POP_TIMEOUT_S * NS_PER_S : 0);
+    return app->progress_ns + app->timeout_ns +
+           (app->kind == APP_WORKER ? POP_TIMEOUT_S * NS_PER_S : 0);
 }
 
 static void act(void *object, u64 unused)
@@ -240,10 +251,13 @@ struct apps *apps_start(struct ports *ports)
     balancer_start(apps);
     for (u32 i = 0; i < APP_COUNT; i++) {
         struct app *app = &apps->all[i];
+        bool is_plain = i < APP_COUNT - 4; /* go-redis, the Sentinel client, forgets no WATCH */
         *app = (struct app){.apps = apps,
                             .number = i + 1,
-                            .route = (enum app_route)(i % ROUTES),
-                            .is_worker = i % 2 == 0,
+                            .route = (enum app_route)(i % (is_plain ? ROUTES : ROUTE_SENTINEL)),
+                            .kind = is_plain    ? (i % 2 == 0 ? APP_WORKER : APP_WRITER)
+                                    : i % 4 < 2 ? APP_WATCHER
+                                                : APP_STEPPER,
                             .call.first = 1};
         app->timeout_ns = draw(app, 0, 2) == 0 ? 0 : APP_TIMEOUT_NS;
         app->latency_ns = draw(app, 50, draw(app, 0, 3) == 0 ? 10000 : 300) * NS_PER_US;

@@ -1,12 +1,13 @@
 /* app.h - applications that use a stock Redis library, and outlive their connections.
  *
- * An *application* makes one *call* at a time: a write, a pipeline of writes, or a blocking pop. If
- * its connection ends before the last reply, it connects again and resends the whole call. An error
- * reply ends the call. Each transmission of a command is a *copy* with a token of its own, so the
- * log shows which copies have taken effect.
+ * An *application* makes one *call* at a time: a write, a pipeline, a blocking pop, or a step of a
+ * transaction. If its connection ends before the last reply, it connects again and resends the
+ * whole call. It does not resend the earlier steps of a transaction, so it forgets their WATCH or
+ * MULTI. An error reply ends the call, and the transaction. Each transmission of a command is a
+ * *copy* with a token of its own, so the log shows which copies have taken effect.
  *
- * app.c is the library, sentinel_client.c and balancer.c find its server, resends.c has the checks,
- * and incidents.c the faults. */
+ * app.c is the library, transactions.c has the steps, sentinel_client.c and balancer.c find its
+ * server, resends.c has the checks, and incidents.c the faults. */
 #ifndef MAILRAFT_SIM_PORT_APP_H
 #define MAILRAFT_SIM_PORT_APP_H
 
@@ -15,13 +16,20 @@
 #define APP_MASTER_NAME "sim"
 #define APP_TIMEOUT_NS  (3 * NS_PER_S) /* go-redis waits this long for a reply */
 
-enum { APP_COUNT = 12, APP_TOKEN_SIZE = 11 /* "~@0000002a@" */ };
+enum { APP_COUNT = 16, APP_TOKEN_SIZE = 11 /* "~@0000002a@" */ };
 
 enum app_route {
     ROUTE_DIRECT, /* to any server that accepts a connection */
     ROUTE_BALANCER,
     ROUTE_SENTINEL,
     ROUTES
+};
+
+enum app_kind : u8 {
+    APP_WORKER, /* it only pops */
+    APP_WRITER,
+    APP_WATCHER, /* WATCH, then a read, then a transaction in one call */
+    APP_STEPPER  /* a transaction, one command at a time */
 };
 
 /* Why an application has left a connection. */
@@ -53,7 +61,8 @@ enum copy_reply { COPY_UNANSWERED, COPY_SUCCEEDED, COPY_TIMED_OUT, COPY_REFUSED 
 struct copy {
     struct app_connection *connection;
     u32 id;
-    u32 command; /* counts the application's commands; a resend has the same number */
+    struct copy *opening; /* the WATCH or MULTI that it relies on; NULL: none */
+    u32 command;          /* counts the application's commands; a resend has the same number */
     enum copy_reply reply;
     u64 sent_ns;
     u64 passed_ns;  /* when its server first forwarded or logged it; 0: it has not */
@@ -75,7 +84,7 @@ struct app {
     struct apps *apps;
     u32 number;
     enum app_route route;
-    bool is_worker; /* it only pops, and the others only write */
+    enum app_kind kind;
     u64 timeout_ns; /* 0: none */
     u64 latency_ns;
     u64 severed_until_ns; /* its network is down until then */
@@ -93,7 +102,8 @@ struct app {
         u32 count; /* 0: no call is in progress */
         u32 sent;  /* on this connection */
         u32 answered;
-        u64 gap_ns; /* between two commands; 0: they leave together */
+        u64 gap_ns;         /* between two commands; 0: they leave together */
+        bool awaits_answer; /* the second command of its pipeline is a blocking pop */
         bool has_failed;
     } call;
     struct copy **copies; /* of the call on this connection */
@@ -101,6 +111,10 @@ struct app {
     u64 next_ns;       /* of its next call, or of the call's next command */
     bool wants_upload; /* its next call is a pipeline over a slow link */
     u64 succeeded_ns;  /* when a call last had no error */
+
+    /* transactions.c */
+    u32 step;
+    struct copy *opening; /* of the current transaction */
 
     /* resends.c */
     struct copy **executed; /* by command: its latest copy that has taken effect */
@@ -162,6 +176,15 @@ bool app_connect(struct app *app, struct resp_client *client, const struct resp_
 void app_part(struct app *app, enum app_parting parting);
 /* Its network delivers nothing until then. */
 void app_sever(struct app *app, u64 until_ns);
+
+/* ---- transactions.c, for watchers and steppers ---- */
+
+/* The number of commands in the next call. */
+u32 transactions_call_size(const struct app *app);
+/* Appends the call's next command. */
+void transactions_write(struct app *app, struct copy *copy, struct buffer *to);
+/* Moves to the next step. Returns the pause before it. */
+u64 transactions_end_call(struct app *app);
 
 /* ---- sentinel_client.c ---- */
 

@@ -62,7 +62,7 @@ static bool has_exited(struct cluster *cluster, server_id id)
 static void stop(struct apps *apps, server_id id)
 {
     for (struct app *app = apps->all; app < apps->all + APP_COUNT; app++)
-        app->wants_upload = !app->is_worker && app->route != ROUTE_SENTINEL &&
+        app->wants_upload = app->kind == APP_WRITER && app->route != ROUTE_SENTINEL &&
                             app_server(app) == id && rng_chance(&apps->rng, 2, 3);
     rush(apps);
     cluster_stop(cluster_of(apps), id);
@@ -84,22 +84,27 @@ static void freeze(struct apps *apps, server_id id)
     resends_note_return(apps, id, true);
 }
 
+/* A few outlast the time for which a blocking pop waits for its outcome. */
+static u64 draw_outage_ns(struct apps *apps, u64 usual_ms_max)
+{
+    return rng_chance(&apps->rng, 1, 6) ? draw_ns(apps, 61000, 65000)
+                                        : draw_ns(apps, 100, usual_ms_max);
+}
+
 static void isolate(struct apps *apps, server_id id)
 {
     rush(apps);
     cluster_isolate(cluster_of(apps), cluster_set_of(id));
-    cluster_run(cluster_of(apps), draw_ns(apps, 100, 6000));
+    cluster_run(cluster_of(apps), draw_outage_ns(apps, 6000));
     resends_note_return(apps, id, false);
 }
 
-/* A few outlast the time for which a blocking pop waits for its outcome. */
 static void lose_quorum(struct apps *apps, server_id id)
 {
     rush(apps);
     strike(apps, cluster_of(apps)->members.all & ~cluster_set_of(id),
            rng_chance(&apps->rng, 1, 2) ? cluster_pause : cluster_kill);
-    bool is_long = rng_chance(&apps->rng, 1, 16);
-    cluster_run(cluster_of(apps), is_long ? draw_ns(apps, 61000, 65000) : draw_ns(apps, 100, 8000));
+    cluster_run(cluster_of(apps), draw_outage_ns(apps, 8000));
 }
 
 /* Behind a balancer, a server cannot tell that these have left. */
@@ -108,7 +113,7 @@ static void sever_workers(struct apps *apps, server_id id)
     (void)id;
     u64 length_ns = draw_ns(apps, 2000, 7000);
     for (struct app *app = apps->all; app < apps->all + APP_COUNT; app++) {
-        if (app->is_worker && app->route != ROUTE_BALANCER)
+        if (app->kind == APP_WORKER && app->route != ROUTE_BALANCER)
             app_sever(app, apps_now_ns(apps) + length_ns);
     }
     cluster_run(cluster_of(apps), length_ns);

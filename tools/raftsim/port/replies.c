@@ -68,7 +68,7 @@ static bool is_excused(const struct request *request, const struct resp_value *e
     return is_denial && actor->user != NULL && actor->user->revoking_ns != 0;
 }
 
-/* go-redis sends a whole pipeline again after -CLUSTERDOWN. */
+/* go-redis sends a whole pipeline again after -CLUSTERDOWN or -LOADING. */
 static void ban_pipeline(const struct request *refused)
 {
     for (struct request *later = refused->next; later != NULL && later->packet == refused->packet;
@@ -103,7 +103,7 @@ static void take_error(struct request *request, const struct resp_value *error)
         witness_abandon(request);
     jobs_check_loss(request);
     actor->has_had_error = true;
-    if (resp_begins(error, "CLUSTERDOWN"))
+    if (resp_begins(error, "CLUSTERDOWN") || resp_begins(error, "LOADING"))
         ban_pipeline(request);
     if (resp_begins(error, "ERR max number of clients"))
         actor->is_ending = true;

@@ -1,5 +1,5 @@
-/* resends.c - checks that no application writes twice, is overtaken by its own earlier write, or
- * loses a job.
+/* resends.c - checks that no application writes twice, is overtaken by its own earlier write,
+ * loses a job, or writes without its WATCH or MULTI.
  *
  * Each of these has one copy to blame, which took effect although the application had given up on
  * it. That copy needs one of the excuses in tally.h. They rest on what the simulator has injected
@@ -11,9 +11,9 @@
 /* The end of stop-timeout, which a server keeps for its last replies. */
 #define STOP_RESERVE_NS (800 * NS_PER_MS)
 /* After an election: for how long the old master tries to finish, and its peers wait for that. */
-#define FINISH_NS (1200 * NS_PER_MS)
+#define FINISH_NS (1400 * NS_PER_MS)
 #define AWAIT_NS  (1500 * NS_PER_MS)
-/* For the outcome of a pop, or of a write while a balancer polls; with a margin for fast clocks. */
+/* For the outcome of a pop; with a margin for fast clocks. */
 #define OUTCOME_WAIT_NS (59 * NS_PER_S)
 
 /* ---- tokens ---- */
@@ -112,13 +112,27 @@ static enum port_excuse excuse_for_close(const struct copy *copy)
         (connection->is_beyond_stop || copy->has_pause))
         return EXCUSE_SLOW_PIPELINE;
     bool has_waited = connection->parted_ns >= copy->sent_ns + OUTCOME_WAIT_NS;
-    return has_waited ? EXCUSE_WAIT_BOUND : EXCUSE_NONE;
+    return has_waited && connection->app->kind == APP_WORKER ? EXCUSE_WAIT_BOUND : EXCUSE_NONE;
+}
+
+/* For a WATCH or MULTI whose connection has ended before the transaction. */
+static enum port_excuse excuse_for_opening(const struct copy *copy)
+{
+    const struct app_connection *connection = copy->connection;
+    if (connection->parting == PARTING_TIMEOUT || connection->parting == PARTING_NO_ANSWER)
+        return EXCUSE_CLIENT_TIMEOUT;
+    if (connection->client.socket.closer == CLOSED_BY_EXIT &&
+        connection->failed_ns >= copy->sent_ns)
+        return EXCUSE_SERVER_FAILED;
+    return connection->parting == PARTING_CLOSED ? excuse_for_close(copy) : EXCUSE_NONE;
 }
 
 static enum port_excuse excuse_of(const struct copy *copy)
 {
     const struct app_connection *connection = copy->connection;
-    if (copy->reply == COPY_TIMED_OUT && !connection->app->is_worker)
+    if (copy->opening == copy)
+        return excuse_for_opening(copy);
+    if (copy->reply == COPY_TIMED_OUT && connection->app->kind == APP_WRITER)
         return EXCUSE_TIMEOUT_REPLY;
     if (connection->parting == PARTING_NONE || copy->passed_ns == 0 ||
         copy->reply == COPY_REFUSED || copy->reply == COPY_TIMED_OUT)
@@ -208,7 +222,11 @@ void resends_note_applied(struct apps *apps, const u8 *command, size_t size,
     struct copy *copy = first_copy(apps, command, size);
     if (copy == NULL || reply->data[0] == '-')
         return;
-    if (!copy->connection->app->is_worker) {
+    if (copy->opening != NULL) {
+        if (copy->opening->connection != copy->connection)
+            blame(copy->opening, "port: no application loses its WATCH or MULTI",
+                  "a write ran without the command that began its transaction");
+    } else if (copy->connection->app->kind == APP_WRITER) {
         note_write(copy->connection->app, copy);
     } else if (first_copy(apps, reply->data, reply->size) == NULL) {
         copy->passed_ns = 0; /* the queue was empty, so the port may try again */

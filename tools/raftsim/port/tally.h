@@ -13,8 +13,9 @@ enum port_excuse {
     EXCUSE_SERVER_FAILED,  /* its server crashed or froze */
     EXCUSE_CLIENT_TIMEOUT, /* the client or its balancer timed out */
     EXCUSE_SENTINEL_BOUND, /* the sentinels had stopped waiting for the old master */
-    EXCUSE_WAIT_BOUND,     /* a pop or write had waited a minute for its outcome */
-    EXCUSE_SLOW_PIPELINE,  /* during a stop, its pipeline paused or outlasted stop-timeout */
+    EXCUSE_WAIT_BOUND,     /* a pop had waited a minute for its outcome */
+    EXCUSE_SLOW_PIPELINE,  /* during a stop, its pipeline or WATCH paused, or it outlasted
+                              stop-timeout */
     /* The master was replaced while it was frozen or cut off, and its client hears of that only
        after both have resumed their work. */
     EXCUSE_MISSED_SWITCH,
