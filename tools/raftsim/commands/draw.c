@@ -12,6 +12,8 @@ static const char *const exact_forms[] = {
     "setbit key offset bit",
     "bitop NOT destination key",
     "bitfield key OVERFLOW WRAP|SAT|FAIL SET|INCRBY type offset increment [GET type offset]",
+    "sort key [BY pattern] ALPHA GET pattern GET pattern GET pattern [STORE destination]",
+    "sort_ro key [BY pattern] ALPHA GET pattern GET pattern GET pattern",
     "zrange key lex lex BYLEX [REV] [LIMIT offset count]",
     "zrangestore destination source lex lex BYLEX [REV] [LIMIT offset count]",
     "xgroup CREATE key group id|$ [MKSTREAM] [ENTRIESREAD count]",

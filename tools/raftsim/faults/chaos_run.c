@@ -349,12 +349,12 @@ static u64 run_workloads(struct cluster *cluster, const struct chaos_options *op
 /* Some seeds begin with this. It uses no virtual time, and changes nothing in the cluster. */
 static void check_command_log(struct cluster *cluster, const struct chaos_options *options)
 {
-    if (options->guest != NULL || tests_port(options) ||
-        world_stream(&cluster->world, "command log", 0) % COMMAND_LOG_ONE_IN != 0)
+    /* Sweeps that differ only in their number of servers get different logs. */
+    u64 seed = world_stream(&cluster->world, "command log", options->servers);
+    if (options->guest != NULL || tests_port(options) || seed % COMMAND_LOG_ONE_IN != 0)
         return;
-    const struct command_log_options log = {.seed = options->seed,
-                                            .story = options->story,
-                                            .story_context = options->story_context};
+    const struct command_log_options log = {
+        .seed = seed, .story = options->story, .story_context = options->story_context};
     struct buffer why = {0};
     const char *violated = command_log_check(&log, &why);
     if (violated != NULL)
