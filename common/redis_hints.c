@@ -27,7 +27,7 @@ static const struct {
     {"maxclients", "", "use max-clients"},
     {"cluster-enabled cluster-config-file", "", "use redis-mode cluster or redis-mode standalone"},
     {"cluster-node-timeout", "", "use election-timeout"},
-    {"sentinel", "", "every server can act as a Sentinel: set sentinel-port"},
+    {"sentinel", "sentinel", "set sentinel-port, and connect Sentinel clients to that port"},
     {"maxmemory-clients", "", "use clients-memory-bytes"},
     {"client-output-buffer-limit", "", "use client-output-bytes"},
     {"client-query-buffer-limit", "", "use client-input-bytes"},

@@ -25,7 +25,7 @@ struct budget_settings {
 };
 
 /* Which kind of Redis server the client port presents. */
-enum redis_mode { REDIS_MODE_ALL, REDIS_MODE_STANDALONE, REDIS_MODE_CLUSTER };
+enum redis_mode { REDIS_MODE_STANDALONE, REDIS_MODE_CLUSTER };
 
 /* How a PUBLISH outside transactions and scripts reaches the other servers. */
 enum publish_path { PUBLISH_DIRECT, PUBLISH_LOG };

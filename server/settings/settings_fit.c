@@ -76,8 +76,8 @@ enum error_code settings_check_fit(const struct settings_values *values, struct 
                          "together, or messages that the window allows would be dropped");
     if (values->clients.mode == REDIS_MODE_STANDALONE && values->clients.redirect)
         return error_set(error, ERROR_CONFIG,
-                         "redirect yes needs redis-mode cluster or all: standalone clients do not "
-                         "follow -MOVED");
+                         "redirect yes needs redis-mode cluster: standalone clients do not follow "
+                         "-MOVED");
     if (!text_is_plain_word(values->sentinel_name))
         return error_set(error, ERROR_CONFIG, "sentinel-name " TEXT_PLAIN_WORD_RULE);
     for (const char *c = values->cluster_id; *c != '\0'; c++) {

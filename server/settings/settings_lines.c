@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/address.h"
 #include "common/text.h"
@@ -323,6 +324,32 @@ static void format_slow(const void *field, struct buffer *text)
 }
 
 const struct config_syntax settings_slow_syntax = {take_slow, format_slow};
+
+static const char *const mode_words[] = {[REDIS_MODE_STANDALONE] = "standalone",
+                                         [REDIS_MODE_CLUSTER] = "cluster"};
+
+static enum error_code take_mode(void *field, const struct config_line *line, struct error *error)
+{
+    const char *word = line->count == 2 ? line->words[1] : "";
+    for (size_t i = 0; i < ARRAY_LENGTH(mode_words); i++) {
+        if (strcasecmp(word, mode_words[i]) == 0) {
+            *(enum redis_mode *)field = (enum redis_mode)i;
+            return ERROR_NONE;
+        }
+    }
+    if (strcasecmp(word, "all") == 0)
+        return error_set(error, ERROR_CONFIG,
+                         "\"all\" was removed in 0.8.0: write cluster if you have cluster clients, "
+                         "and otherwise standalone; Sentinel clients need a sentinel-port");
+    return error_set(error, ERROR_CONFIG, "expected standalone or cluster");
+}
+
+static void format_mode(const void *field, struct buffer *text)
+{
+    buffer_append_string(text, mode_words[*(const enum redis_mode *)field]);
+}
+
+const struct config_syntax settings_mode_syntax = {take_mode, format_mode};
 
 /* `sentinel-port 26379` or `sentinel-port +20000` */
 static enum error_code take_sentinel_port(void *field, const struct config_line *line,

@@ -13,6 +13,7 @@ extern const struct config_syntax settings_policy_syntax;
 extern const struct config_syntax settings_keyspace_syntax;
 extern const struct config_syntax settings_priority_syntax;
 extern const struct config_syntax settings_slow_syntax;
+extern const struct config_syntax settings_mode_syntax;
 extern const struct config_syntax settings_sentinel_port_syntax;
 extern const struct config_syntax settings_user_syntax;
 extern const struct config_syntax settings_secret_syntax;

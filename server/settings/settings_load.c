@@ -7,6 +7,9 @@
 #include "server/clients/access/written_users.h"
 #include "server/settings/settings.h"
 
+/* While the settings are read: none of them has named a mode. */
+static const enum redis_mode MODE_NOT_GIVEN = REDIS_MODE_CLUSTER + 1;
+
 static enum error_code parse_file(struct settings_values *values, const char *path,
                                   const char *given, struct error *error)
 {
@@ -106,6 +109,7 @@ enum error_code settings_load_all(struct settings *settings, const char *path, c
     values->clients.memory_bytes_max = 0;
     values->clients.input_bytes_max = 0;
     values->clients.limits.value_bytes_max = 0;
+    values->clients.mode = MODE_NOT_GIVEN;
     enum error_code code = path != NULL ? parse_file(values, path, given, error) : ERROR_NONE;
     if (code == ERROR_NONE && given != NULL)
         code = config_parse_more(settings_table(), values, "config", given, strlen(given), error);
@@ -114,6 +118,9 @@ enum error_code settings_load_all(struct settings *settings, const char *path, c
     defaults->for_input = values->clients.input_bytes_max == 0;
     defaults->for_value = values->clients.limits.value_bytes_max == 0;
     size_defaults_apply(values);
+    if (values->clients.mode == MODE_NOT_GIVEN) /* only cluster clients follow redirects */
+        values->clients.mode =
+            values->clients.redirect ? REDIS_MODE_CLUSTER : REDIS_MODE_STANDALONE;
     if (code != ERROR_NONE)
         return code;
     code = complete(settings, error);

@@ -12,11 +12,10 @@
 enum { RUNTIME = CONFIG_RUNTIME, BUDGET = CONFIG_RUNTIME | CONFIG_AUTO, PATH_LENGTH_MAX = 4095 };
 
 static const char *const level_words[] = {"error", "warn", "info", "debug", NULL};
-static const char *const tls_words[] = {"off", "offer", "require", NULL};       /* enum tls_mode */
-static const char *const version_words[] = {"7.0", "7.4", NULL};                /* redis_version */
-static const char *const path_words[] = {"direct", "log", NULL};                /* publish_path */
-static const char *const mode_words[] = {"all", "standalone", "cluster", NULL}; /* redis_mode */
-static const char *const read_words[] = {"linearizable", "local", NULL};        /* readonly_reads */
+static const char *const tls_words[] = {"off", "offer", "require", NULL}; /* enum tls_mode */
+static const char *const version_words[] = {"7.0", "7.4", NULL};          /* redis_version */
+static const char *const path_words[] = {"direct", "log", NULL};          /* publish_path */
+static const char *const read_words[] = {"linearizable", "local", NULL};  /* readonly_reads */
 static const char *const format_words[] = {"logfmt", "json", NULL};
 
 /* A row is TYPE(name, flags, field of struct settings_values, default, minimum, maximum). */
@@ -116,8 +115,8 @@ static const struct config_key keys[] = {
     CUSTOM("slowlog-log-slower-than", RUNTIME, clients.slow_log.us_min, "10000",
            settings_slow_syntax),
     NUMBER("slowlog-max-len", RUNTIME, clients.slow_log.length_max, "128", 0, SLOW_LENGTH_MAX),
-    WORD("redis-mode", 0, clients.mode, "all", mode_words),
-    WORD("redis-version", 0, clients.version, "7.0", version_words),
+    CUSTOM("redis-mode", 0, clients.mode, "standalone", settings_mode_syntax),
+    WORD("redis-version", 0, clients.version, "7.4", version_words),
     YES_NO("shed-clients", RUNTIME, clients.sheds_clients, "yes"),
     CUSTOM("sentinel-port", 0, clients.sentinel.port, "0", settings_sentinel_port_syntax),
     YES_NO("sentinel-open", 0, clients.sentinel.is_open, "no"),

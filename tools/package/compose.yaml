@@ -18,7 +18,7 @@ x-server: &server
     MAILRAFT_PEER_BIND: 0.0.0.0
     MAILRAFT_CLUSTER_SECRET_FILE: /run/secrets/cluster-secret
     MAILRAFT_REQUIREPASS_FILE: /run/secrets/password
-    # From .env. Without that file, an existing cluster keeps its mode.
+    # From .env. Sentinel clients need the port, and cluster clients the mode "cluster".
     MAILRAFT_REDIS_MODE: ${MAILRAFT_REDIS_MODE:-}
     MAILRAFT_REDIS_VERSION: ${MAILRAFT_REDIS_VERSION:-}
     MAILRAFT_SENTINEL_PORT: ${MAILRAFT_SENTINEL_PORT:-}

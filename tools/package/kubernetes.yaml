@@ -71,7 +71,7 @@ spec:
           image: mailraft
           imagePullPolicy: IfNotPresent
           args: [--auto-init]
-          # The mode and the Sentinel port. Without this ConfigMap, an existing cluster keeps its mode.
+          # The Sentinel port, and MAILRAFT_REDIS_MODE=cluster if you have cluster clients.
           envFrom:
             - configMapRef: {name: mailraft, optional: true}
           env:

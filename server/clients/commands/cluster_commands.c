@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "server/clients/commands/commands.h"
+#include "server/clients/requests/peer_health.h"
 
 /* ---- members ---- */
 
@@ -29,11 +30,8 @@ bool cluster_member_is_down(const struct clients *clients, const struct server_s
     const struct clients_options *options = &clients->options;
     if (id == options->self)
         return false;
-    for (u32 i = 0; status_leads(status) && i < status->peer_count; i++) {
-        const struct status_peer *peer = &status->peers[i];
-        if (peer->head.server == id && peer->contact_ms > 2 * status->raft_election_timeout_ms)
-            return true;
-    }
+    if (peer_health_is_silent(clients, status, id))
+        return true;
     /* Once the port is stopping, the peers may have been destroyed. */
     return options->peers.is_connected != NULL && !service_is_stopped(&clients->service) &&
            !options->peers.is_connected(options->peers.judge_context, id);
@@ -182,42 +180,83 @@ static void put_cluster_info(struct completion *completion)
 
 /* ---- the command ---- */
 
+/* Libraries recognise an ordinary Redis by the start of this error. */
+static bool is_refused(struct call *call)
+{
+    struct clients *clients = call->clients;
+    char who[WHO_SIZE];
+    if (clients->options.mode == REDIS_MODE_CLUSTER)
+        return false;
+    reply_error(&call->reply, "ERR This instance has cluster support disabled. Hint: cluster "
+                              "clients need redis-mode cluster");
+    if (!clients->lines.has_refused_cluster)
+        REPORT(clients->report, REPORT_WARN, "clients",
+               "%s sent CLUSTER, which redis-mode standalone refuses: if it is a cluster client, "
+               "set redis-mode cluster (logged once)",
+               call_who(call, who));
+    clients->lines.has_refused_cluster = true;
+    return true;
+}
+
+/* A transaction cannot wait for the server thread, so it gets the latest copy of the status. */
+static void describe(struct call *call, const struct continuation *then)
+{
+    struct clients *clients = call->clients;
+    if (is_refused(call))
+        return;
+    if (call->connection->transaction == nullptr) {
+        call_request_status(call, then, 0);
+        return;
+    }
+    struct server_status status = {};
+    if (clients->options.liveness != nullptr && !service_is_stopped(&clients->service))
+        status_take_stalled(clients->options.liveness, clients->now_ns, &status);
+    status.raft_leader_id = atomic_load(&clients->sentinel.leader);
+    status.raft_current_term = atomic_load(&clients->sentinel.term);
+    dispatch_take_members(clients);
+    then->resume(&(struct completion){.clients = clients,
+                                      .connection = call->connection,
+                                      .status = &status,
+                                      .reply = call->reply});
+}
+
 static void slots(struct call *call)
 {
     static const struct continuation then = {.resume = put_slots};
-    census_note_cluster_client(&call->clients->feeds.census);
-    call_request_status(call, &then, 0);
+    describe(call, &then);
 }
 
 static void shards(struct call *call)
 {
     static const struct continuation then = {.resume = put_shards};
-    census_note_cluster_client(&call->clients->feeds.census);
-    call_request_status(call, &then, 0);
+    describe(call, &then);
 }
 
 static void nodes(struct call *call)
 {
     static const struct continuation then = {.resume = put_nodes};
-    call_request_status(call, &then, 0);
+    describe(call, &then);
 }
 
 static void info(struct call *call)
 {
     static const struct continuation then = {.resume = put_cluster_info};
-    call_request_status(call, &then, 0);
+    describe(call, &then);
 }
 
 static void my_id(struct call *call)
 {
     char name[NODE_NAME_SIZE];
     write_node_name(call->clients->options.self, name);
-    reply_string(&call->reply, name);
+    if (!is_refused(call))
+        reply_string(&call->reply, name);
 }
 
 static void key_slot(struct call *call)
 {
-    reply_integer(&call->reply, cluster_slot(call->arguments[2].data, call->arguments[2].size));
+    const struct kv_argument *key = &call->arguments[2];
+    if (!is_refused(call))
+        reply_integer(&call->reply, cluster_slot(key->data, key->size));
 }
 
 void command_run_cluster(struct call *call)
@@ -231,8 +270,5 @@ void command_run_cluster(struct call *call)
         {"slots", 2, slots, "SLOTS", "Lists the servers by slot range."},
     };
     static const struct container container = {"CLUSTER", subcommands, ARRAY_LENGTH(subcommands)};
-    if (call->clients->options.mode == REDIS_MODE_STANDALONE)
-        reply_error(&call->reply, "ERR This instance has cluster support disabled");
-    else
-        call_subcommand(call, &container);
+    call_subcommand(call, &container);
 }

@@ -231,7 +231,7 @@ void command_run_sentinel(struct call *call);
 void command_run_role(struct call *call);
 
 /* ---- CLUSTER ---- */
-/* Whether this server has no connection to that member or, as the leader, gets no replies. */
+/* Whether this server has no connection to that member, or the leader gets no replies from it. */
 bool cluster_member_is_down(const struct clients *clients, const struct server_status *status,
                             server_id id);
 void command_run_cluster(struct call *call);

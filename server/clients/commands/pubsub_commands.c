@@ -9,7 +9,6 @@
 #include "server/clients/commands/commands.h"
 #include "server/clients/push/audience.h"
 #include "server/clients/requests/publishing.h"
-#include "server/clients/requests/sentinel.h"
 #include "server/clients/requests/suspension.h"
 
 static struct subscribers *own_subscribers(const struct call *call)
@@ -40,8 +39,7 @@ static void confirm(struct call *call, enum topic_kind kind, const char *what,
 
 static void subscribe(struct call *call, enum topic_kind kind, const char *what)
 {
-    if (call->clients->options.publish_path == PUBLISH_LOG &&
-        !sentinel_owns_topics(call->connection, call->arguments + 1, call->count - 1)) {
+    if (call->clients->options.publish_path == PUBLISH_LOG && !call->connection->is_sentinel) {
         if (!prerequisite_barrier(call))
             return;
         publishing_receive(call->clients, true); /* these messages precede the subscription */

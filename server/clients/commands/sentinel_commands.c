@@ -140,7 +140,7 @@ static void write_members(struct completion *completion)
         reply_map(reply, INSTANCE_FIELDS + (replicas ? 4U : 0U));
         char address[ADDRESS_SIZE];
         memcpy(address, member->client_address, ADDRESS_SIZE);
-        if (!replicas && completion->connection->is_sentinel)
+        if (!replicas)
             sentinel_address(clients, member, address);
         put_instance(reply, address, member->id, address, replicas ? "slave" : "sentinel", down);
         if (!replicas)
@@ -252,6 +252,21 @@ static void check_quorum(struct call *call)
         call_request_status(call, &then, 0);
 }
 
+/* Libraries recognise an ordinary Redis by the start of this error. */
+static void refuse_on_client_port(struct call *call)
+{
+    struct clients *clients = call->clients;
+    char who[WHO_SIZE];
+    call->rejected = true;
+    command_write_unknown(call->arguments, call->count, &call->reply);
+    if (!clients->lines.has_refused_sentinel)
+        REPORT(clients->report, REPORT_WARN, "clients",
+               "%s sent SENTINEL to the client port, which refuses it: Sentinel clients must "
+               "connect to a sentinel-port (logged once)",
+               call_who(call, who));
+    clients->lines.has_refused_sentinel = true;
+}
+
 void command_run_sentinel(struct call *call)
 {
     static const struct subcommand subcommands[] = {
@@ -266,7 +281,10 @@ void command_run_sentinel(struct call *call)
         {"slaves", 3, query_replicas, "SLAVES <name>", "Alias of REPLICAS."},
     };
     static const struct container container = {"SENTINEL", subcommands, ARRAY_LENGTH(subcommands)};
-    call_subcommand(call, &container);
+    if (call->connection->is_sentinel)
+        call_subcommand(call, &container);
+    else
+        refuse_on_client_port(call);
 }
 
 void sentinel_write_info(struct clients *clients, struct buffer *to)

@@ -4,9 +4,9 @@
  * What a client sends in one piece, and what it sends one by one, is the same. Texts, and what ends
  * or spoils a transaction, are Redis'.
  *
- * Of the port's own commands INFO and those that look at nothing but their words may be queued:
- * they are answered when they come, and the answer waits with the others. TIME, PUBLISH and
- * SPUBLISH become store commands. The rest is refused.
+ * Of the port's own commands INFO, CLUSTER, COMMAND and those that look at nothing but their words
+ * may be queued: they are answered when they come, and the answer waits with the others. TIME,
+ * PUBLISH and SPUBLISH become store commands. The rest is refused.
  *
  * All queued commands together may be as large, and have as many words, as a single one. */
 #include "common/value.h"
@@ -149,9 +149,13 @@ static bool queue_local(struct call *call, struct transaction *transaction,
         command_run_ok(call);
     else
         command->run(call);
-    kv_transaction_add_answered(&transaction->commands, answer.data, answer.size);
+    bool is_malformed = call->rejected && command_has(command, LOCAL_IN_MULTI); /* a subcommand */
+    if (is_malformed)
+        buffer_append(reply->to, answer.data, answer.size);
+    else
+        kv_transaction_add_answered(&transaction->commands, answer.data, answer.size);
     buffer_deinit(&answer);
-    return true;
+    return !is_malformed;
 }
 
 void command_queue(struct clients *clients, struct connection *connection,

@@ -22,6 +22,9 @@ void control_take(struct clients *clients, const struct kv_argument *message)
     case CONTROL_HEALTH:
         peer_health_take(clients, message);
         break;
+    case CONTROL_SILENT:
+        peer_health_take_silent(clients, message);
+        break;
     case CONTROL_RELEASE:
         master_switch_take(clients, message);
         break;

@@ -112,8 +112,7 @@ static void close_lingering(struct clients *clients, bool all)
 static bool leaves_last(const struct clients *clients, const struct connection *connection)
 {
     return clients->sentinel.in_use && clients->service.period != PERIOD_IDLE &&
-           connection->listens.count[TOPIC_PATTERN] > 0 &&
-           (connection->is_sentinel || clients->options.mode == REDIS_MODE_ALL);
+           connection->listens.count[TOPIC_PATTERN] > 0 && connection->is_sentinel;
 }
 
 bool drain_spares(const struct clients *clients, const struct connection *connection)

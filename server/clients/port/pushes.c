@@ -78,9 +78,6 @@ void pushes_count_subscribers(struct clients *clients)
 {
     const struct clients_options *options = &clients->options;
     struct census *census = &clients->feeds.census;
-    if (options->mode == REDIS_MODE_ALL &&
-        (clients->sentinel.in_use || clients->configuration.feature >= FEATURE_DUE_KEYS))
-        census_want(census);
     u32 level = census->is_wanted ? FEATURE_QUOTAS : FEATURE_DUE_KEYS;
     if (clients->configuration.feature < level)
         dispatch_take_members(clients);

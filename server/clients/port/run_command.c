@@ -338,17 +338,11 @@ static bool is_http_request(const struct kv_argument *arguments, u32 count)
 }
 
 /* The port's command of that name, if this connection has it. */
-static const struct local_command *find_local(const struct clients *clients,
-                                              const struct connection *connection,
+static const struct local_command *find_local(const struct connection *connection,
                                               const struct kv_argument *name)
 {
     const struct local_command *local = command_table_find(name);
-    if (local == NULL)
-        return NULL;
-    if (connection->is_sentinel)
-        return command_has(local, LOCAL_SENTINEL) ? local : NULL;
-    return local->run != command_run_sentinel || clients->options.mode == REDIS_MODE_ALL ? local
-                                                                                         : NULL;
+    return !connection->is_sentinel || command_has(local, LOCAL_SENTINEL) ? local : NULL;
 }
 
 /* Excludes HELLO, PING, SELECT and CLIENT SETNAME, with which libraries open a connection. */
@@ -442,8 +436,7 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
     }
     const struct kv_command_info *info =
         connection->is_sentinel ? NULL : kv_command_find(arguments[0].data, arguments[0].size);
-    const struct local_command *local =
-        info != NULL ? NULL : find_local(clients, connection, &arguments[0]);
+    const struct local_command *local = info != NULL ? NULL : find_local(connection, &arguments[0]);
     if (connection->is_reserved && !admission_promote(clients, connection) &&
         !is_for_operators(local, arguments, count))
         return dispatch_over_limit(clients, connection);

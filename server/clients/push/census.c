@@ -14,7 +14,7 @@
 enum { SILENT_TICKS_MAX = 3 };
 enum { HEADER_SIZE = 14, TOPIC_HEADER_SIZE = 9 };
 enum census_flag {
-    CENSUS_CLUSTER_CLIENTS = 1,
+    /* 1 is reserved: servers before 0.8.0 set it in redis-mode all. */
     CENSUS_UNWANTED = 2 /* the counts serve only receipts; never set below FEATURE_DUE_KEYS */
 };
 
@@ -39,8 +39,7 @@ static void send_message(struct census *census, enum control_type type, server_i
                          struct buffer *message)
 {
     message->data[0] = (u8)type;
-    message->data[1] = (u8)((census->has_cluster_clients ? CENSUS_CLUSTER_CLIENTS : 0) |
-                            (census->is_wanted ? 0 : CENSUS_UNWANTED));
+    message->data[1] = census->is_wanted ? 0 : CENSUS_UNWANTED;
     store_u32(message->data + 2, server);
     store_u64(message->data + 6, census->digest);
     pubsub_send_control(census->pubsub, &(struct kv_argument){message->data, (u32)message->size});
@@ -118,20 +117,6 @@ static void request_all(struct census *census, struct census_peer *peer)
     buffer_init(&request);
     begin_message(&request);
     send_message(census, CONTROL_CENSUS_REQUEST, peer->id, &request);
-}
-
-void census_note_cluster_client(struct census *census)
-{
-    if (census->is_sending && !census->has_cluster_clients)
-        begin_message(&census->message);
-    census->has_cluster_clients = true;
-}
-
-void census_want(struct census *census)
-{
-    if (census->is_sending && !census->is_wanted)
-        begin_message(&census->message);
-    census->is_wanted = true;
 }
 
 /* ---- the copy of the other servers' counts ---- */
@@ -239,7 +224,6 @@ void census_take(struct census *census, const struct kv_argument *message)
         return;
     server_id id = load_u32(header + 2);
     census->is_wanted |= (header[1] & CENSUS_UNWANTED) == 0;
-    census->has_cluster_clients |= (header[1] & CENSUS_CLUSTER_CLIENTS) != 0;
     census->all_are_due |= header[0] == CONTROL_CENSUS_REQUEST && id == census->self;
     if (header[0] == CONTROL_CENSUS_REQUEST || id == SERVER_NONE)
         return;
@@ -332,8 +316,7 @@ int census_timeout_ms(const struct census *census, u64 now_ns)
 
 static bool counts_all_servers(const struct census *census)
 {
-    return census->mode == REDIS_MODE_STANDALONE ||
-           (census->mode == REDIS_MODE_ALL && census->is_wanted && !census->has_cluster_clients);
+    return census->mode == REDIS_MODE_STANDALONE;
 }
 
 u32 census_count(const struct census *census, enum topic_kind kind, const struct kv_argument *name)

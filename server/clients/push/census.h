@@ -3,9 +3,8 @@
  *
  * A client of one Redis expects counts of all subscribers: socket.io waits for as many replies as
  * NUMSUB reports. A cluster client adds up the counts of all servers itself. So the other servers
- * are counted in redis-mode standalone, and in redis-mode all until a cluster client is seen. From
- * FEATURE_DUE_KEYS on, the counts are exchanged in every mode; before, redis-mode all waits for a
- * Sentinel client.
+ * are counted only in redis-mode standalone. From FEATURE_DUE_KEYS on, the counts are exchanged in
+ * both modes.
  *
  * Each server broadcasts the changes of its counts as publications, which can be lost. Every
  * message, including a periodic empty one, carries a digest of all the sender's counts. A receiver
@@ -37,14 +36,13 @@ struct census {
     struct pubsub *pubsub;
     server_id self;
     enum redis_mode mode;
-    bool is_wanted;           /* this server or another needs the counts for its replies */
-    bool is_sending;          /* census_work has started the exchange */
-    bool has_cluster_clients; /* seen here or elsewhere */
-    bool all_are_due;         /* the next message has all counts */
-    u64 digest;               /* of this server's counts, while it is sending */
-    struct buffer message;    /* the changes not yet sent; empty or with a header */
-    u64 next_tick_ns;         /* 0: there is nothing to announce or to expire */
-    u32 slot_end;             /* no slot from this on has been used */
+    bool is_wanted;        /* this server or another needs the counts for its replies */
+    bool is_sending;       /* census_work has started the exchange */
+    bool all_are_due;      /* the next message has all counts */
+    u64 digest;            /* of this server's counts, while it is sending */
+    struct buffer message; /* the changes not yet sent; empty or with a header */
+    u64 next_tick_ns;      /* 0: there is nothing to announce or to expire */
+    u32 slot_end;          /* no slot from this on has been used */
     struct census_peer peers[SERVERS_MAX];
     struct topic_table topics[TOPIC_KINDS]; /* of other servers */
 };
@@ -61,9 +59,6 @@ void census_init(struct census *census, struct pubsub *pubsub, server_id self,
 void census_deinit(struct census *census);
 
 void census_take(struct census *census, const struct kv_argument *message);
-void census_note_cluster_client(struct census *census);
-/* Replies are to count the subscribers of all servers, unless there are cluster clients. */
-void census_want(struct census *census);
 void census_send_changes(struct census *census);
 /* Call in each round once the counts are exchanged. `is_connected` may be NULL. */
 void census_work(struct census *census, u64 now_ns,

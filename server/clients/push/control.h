@@ -12,6 +12,7 @@ enum control_type {
     CONTROL_FAN_OUT_REQUEST = 128, /* commands/fan_out.h */
     CONTROL_FAN_OUT_RESULT = 129,
     CONTROL_HEALTH = 140, /* requests/peer_health.h */
+    CONTROL_SILENT = 141,
     CONTROL_RELEASE = 192 /* requests/master_switch.h */
 };
 

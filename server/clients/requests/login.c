@@ -3,7 +3,6 @@
 
 #include "common/memory.h"
 #include "server/clients/requests/revocation.h"
-#include "server/clients/requests/sentinel.h"
 
 /* By name, because the table of users can change in the meantime. */
 struct saved_login {
@@ -103,11 +102,9 @@ static bool is_broadcast_tracking(const struct kv_argument *arguments, u32 count
 
 /* A check would last until the election ends, and so the subscriber would miss its result. */
 static bool subscribes_to_sentinel(const struct connection *connection,
-                                   const struct local_command *local,
-                                   const struct kv_argument *arguments, u32 count)
+                                   const struct local_command *local)
 {
-    return command_has(local, LOCAL_SENTINEL) && strcmp(local->group, "pubsub") == 0 &&
-           sentinel_owns_topics(connection, arguments + 1, count - 1);
+    return connection->is_sentinel && strcmp(local->group, "pubsub") == 0;
 }
 
 /* These cover the cluster only once this server has caught up (fan_out.h). They must also work
@@ -198,8 +195,7 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
                 (revocation_doubts_users(clients) && !clients->service.failure.failed));
     if (reroutes(arguments, count))
         return true;
-    if (command_has(local, LOCAL_NO_DATA) ||
-        subscribes_to_sentinel(connection, local, arguments, count) ||
+    if (command_has(local, LOCAL_NO_DATA) || subscribes_to_sentinel(connection, local) ||
         access_right_of(&local->access, arguments + 1, count - 1) == 0)
         return false;
     if (clients->access.guarded)

@@ -9,6 +9,8 @@
 #define MEMORY_NS   (4 * INTERVAL_NS)
 
 enum { MESSAGE_SIZE = 6 };
+constexpr u32 SILENT_HEAD_SIZE = 5;
+constexpr u32 SILENT_ELECTION_TIMEOUTS = 2;
 
 static void note_health(struct clients *clients, server_id id, bool is_ready)
 {
@@ -35,12 +37,64 @@ bool peer_health_is_bad(const struct clients *clients, server_id id)
     return false;
 }
 
+void peer_health_take_silent(struct clients *clients, const struct kv_argument *message)
+{
+    struct peer_health *health = &clients->peer_health;
+    if (message->size < SILENT_HEAD_SIZE ||
+        load_u32(message->data + 1) != atomic_load(&clients->sentinel.leader))
+        return;
+    health->silent_count =
+        (u32)u64_min((message->size - SILENT_HEAD_SIZE) / sizeof(u32), SERVERS_MAX);
+    for (u32 i = 0; i < health->silent_count; i++)
+        health->silent[i] = load_u32(message->data + SILENT_HEAD_SIZE + i * sizeof(u32));
+    health->silent_until_ns = clients->now_ns + MEMORY_NS;
+}
+
+static bool is_silent(const struct server_status *status, const struct status_peer *peer)
+{
+    return peer->contact_ms > SILENT_ELECTION_TIMEOUTS * status->raft_election_timeout_ms;
+}
+
+bool peer_health_is_silent(const struct clients *clients, const struct server_status *status,
+                           server_id id)
+{
+    const struct peer_health *health = &clients->peer_health;
+    if (status_leads(status)) {
+        for (u32 i = 0; i < status->peer_count; i++)
+            if (status->peers[i].head.server == id)
+                return is_silent(status, &status->peers[i]);
+        return false;
+    }
+    for (u32 i = 0; i < health->silent_count; i++)
+        if (health->silent[i] == id)
+            return clients->now_ns < health->silent_until_ns;
+    return false;
+}
+
+/* Reports while any follower is silent, and once more when none is. */
+static void report_silent(struct clients *clients, const struct server_status *status)
+{
+    u8 bytes[SILENT_HEAD_SIZE + SERVERS_MAX * sizeof(u32)] = {CONTROL_SILENT};
+    struct kv_argument message = {bytes, SILENT_HEAD_SIZE};
+    store_u32(bytes + 1, clients->options.self);
+    for (u32 i = 0; i < status->peer_count && message.size < sizeof(bytes); i++) {
+        if (is_silent(status, &status->peers[i])) {
+            store_u32(bytes + message.size, status->peers[i].head.server);
+            message.size += (u32)sizeof(u32);
+        }
+    }
+    if (message.size == SILENT_HEAD_SIZE && clients->peer_health.silent_count == 0)
+        return;
+    peer_health_take_silent(clients, &message);
+    pubsub_send_control(&clients->feeds.pubsub, &message);
+}
+
 /* A stopping port has no `judge`. */
 int peer_health_timeout_ms(struct clients *clients)
 {
     const struct clients_options *options = &clients->options;
     if (options->peers.judge == NULL || options->liveness == NULL || options->admin_only ||
-        (options->mode != REDIS_MODE_ALL && clients->sentinel_port == 0))
+        (options->mode != REDIS_MODE_CLUSTER && clients->sentinel_port == 0))
         return -1;
     u64 interval_ns = peer_health_is_bad(clients, options->self) ? RECHECK_NS : INTERVAL_NS;
     return poller_timeout_ms(clients->peer_health.checked_ns + interval_ns, clients->now_ns);
@@ -60,6 +114,8 @@ void peer_health_work(struct clients *clients)
     if (status.raft_members < 2)
         return;
     status.raft_leader_id = atomic_load(&clients->sentinel.leader); /* an election ends at once */
+    if (status_leads(&status) && status.raft_leader_id == options->self)
+        report_silent(clients, &status);
     if (!service_is_stalled(&clients->service))
         status.head.parts &= ~(u32)STATUS_STALL;
     options->peers.judge(options->peers.judge_context, &status, &health);

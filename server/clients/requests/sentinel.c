@@ -4,7 +4,6 @@
 #include "server/clients/requests/locations.h"
 #include "server/clients/requests/master_switch.h"
 #include "server/clients/requests/submit.h"
-#include "server/kv/acl/kv_access.h"
 
 enum { CHECK_INTERVAL_MS = 100 };
 /* Longer than a drain with the default stop-grace. */
@@ -40,16 +39,12 @@ static void append_address(struct buffer *text, const char *address)
     buffer_append_format(text, " %s %u", host, port);
 }
 
-/* Consumes `text`. An application with PSUBSCRIBE * that does not use Sentinel receives nothing. */
+/* Consumes `text`. */
 static void publish(struct clients *clients, const char *name, struct buffer *text)
 {
     const struct kv_argument channel = {(const u8 *)name, (u32)strlen(name)};
     const struct kv_argument message = {text->data, (u32)text->size};
     (void)pubsub_deliver(&clients->feeds.sentinel_pubsub, &channel, &message, false);
-    if (clients->options.mode == REDIS_MODE_ALL &&
-        (clients->sentinel.in_use ||
-         subscribers_count(&clients->feeds.pubsub.subscribers, TOPIC_CHANNEL, &channel) > 0))
-        (void)pubsub_deliver(&clients->feeds.pubsub, &channel, &message, false);
     buffer_deinit(text);
 }
 
@@ -180,15 +175,6 @@ bool sentinel_defers_reply(struct clients *clients, const struct connection *con
     bool defers = master_switch_defers_queries(clients);
     clients->master_switch.has_deferred |= defers;
     return defers;
-}
-
-bool sentinel_owns_topics(const struct connection *connection, const struct kv_argument *topics,
-                          u32 count)
-{
-    for (u32 i = 0; i < count && !connection->is_sentinel; i++)
-        if (!kv_is_sentinel_topic(&topics[i]))
-            return false;
-    return true;
 }
 
 void sentinel_work(struct clients *clients)

@@ -26,10 +26,6 @@ void sentinel_refresh(struct clients *clients);
 void sentinel_greet_peers(struct clients *clients);
 /* Whether the reply to the connection's query must wait for a switch of the master. */
 bool sentinel_defers_reply(struct clients *clients, const struct connection *connection);
-/* Whether a subscription to these channels or patterns covers only Sentinel's events. Those are
- * local, any user may hear them, and they matter most without a leader. */
-bool sentinel_owns_topics(const struct connection *connection, const struct kv_argument *topics,
-                          u32 count);
 /* Called in each round. Also answers the queries that have waited for a switch. */
 void sentinel_work(struct clients *clients);
 /* Time until sentinel_work is due without an event; -1: never. */

@@ -105,6 +105,8 @@ struct clients_lines {
     struct report_limit unsafe;    /* TLS failures */
     struct report_limit denials;   /* refused clients and wrong passwords */
     struct report_limit script;    /* redis.log; used only by the server thread */
+    bool has_refused_cluster;      /* these two are logged once */
+    bool has_refused_sentinel;
 };
 
 #define SENTINEL_HELLO "__sentinel__:hello"
@@ -113,9 +115,12 @@ struct clients_lines {
 struct peer_health {
     struct unready_server {
         server_id id;
-        u64 until_ns;       /* when its report is forgotten */
-    } unready[SERVERS_MAX]; /* the used ones come first */
-    u64 checked_ns;         /* of this server's health */
+        u64 until_ns;              /* when its report is forgotten */
+    } unready[SERVERS_MAX];        /* the used ones come first */
+    u64 checked_ns;                /* of this server's health */
+    server_id silent[SERVERS_MAX]; /* by the leader's latest report, which may be this server's */
+    u32 silent_count;
+    u64 silent_until_ns; /* when that report is forgotten */
 };
 
 struct sentinel {

@@ -71,7 +71,7 @@ class Members(Case):
             self.assertTrue(client.set("after", "it"))
 
     def test_added_and_removed(self):
-        cluster = self.cluster(settings=CALM).start()
+        cluster = self.cluster(settings=CALM + "redis-mode cluster\n").start()
         for _ in range(2):
             new = cluster.add_server()
             new.init()

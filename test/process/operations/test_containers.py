@@ -76,14 +76,14 @@ class Containers(Sandboxes):
             self.stop(container)
 
     def test_published_ports_are_announced(self):
-        containers = compose_containers({})  # an existing cluster keeps SENTINEL on its client port
+        containers = compose_containers(new_cluster_variables())
         for container in containers:
             container.environment.update(MAILRAFT_ANNOUNCES="1 127.0.0.1:6001,2 127.0.0.1:6002,3 127.0.0.1:6003")
         self.start(*containers)
         self.wait_until_ready(*containers)
         wait_until("server 2 leads", lambda: run(*self.inside(containers[0], "raftctl", "transfer", "2"))[0] == 0)
         for container in containers:
-            self.expect(container, "127.0.0.1\n6002", "sentinel", "get-master-addr-by-name", "mailraft")
+            self.expect(container, "127.0.0.1\n6002", "sentinel", "get-master-addr-by-name", "mailraft", port=26001)
         code, text = run(*self.inside(containers[0], "raftctl", "status", "--wait=60s", "--with=2", "--with=3"))
         self.assertEqual(code, 0, text)
 

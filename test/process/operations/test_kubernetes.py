@@ -132,7 +132,7 @@ class Rollouts(Manual):
         self.wait_for_pods(False, True, True)
         self.answers("mailraft-0", "first", "GET", "key")
         self.assertEqual(self.cluster_name("mailraft-0"), "mailraft")
-        self.answers("mailraft-0", {"redis-mode": "all"}, "CONFIG GET", "redis-mode")
+        self.answers("mailraft-0", {"redis-mode": "standalone"}, "CONFIG GET", "redis-mode")
         self.shell("kubectl rollout restart statefulset/mailraft")
         self.expect_roll_to_stop("mailraft-0 is not ready")
         self.assertEqual(self.stopped, ["mailraft-0"])

@@ -105,9 +105,9 @@ class StartLine(Case):
 
     def test_clients_get_announced_addresses_and_tools_the_real_ones(self):
         cluster = self.cluster(2, CALM + "redirect yes\nannounce 1 a.invalid:16001\nannounce 2 a.invalid:16002\n")
-        port = 16000 + cluster.start().wait_for_leader().number
-        client = cluster.followers()[0].client()
-        self.assertEqual(client.sentinel_get_master_addr_by_name("test"), ("a.invalid", port))
+        port = 16000 + cluster.with_sentinels().start().wait_for_leader().number
+        client, sentinel = cluster.followers()[0].client(), cluster.followers()[0].sentinel.client()
+        self.assertEqual(sentinel.sentinel_get_master_addr_by_name("test"), ("a.invalid", port))
         self.assertEqual(client.role()[1:3], ["a.invalid", port])
         self.assertEqual(client.info("replication")["master_port"], port)
         self.assertEqual(set(client.execute_command("CLUSTER NODES")), {"a.invalid:16001", "a.invalid:16002"})

@@ -74,8 +74,8 @@ class Stop(Case):
 
     def test_a_subscription_to_sentinel_events_ends_last(self):
         """node-redis would leave the server with commands in flight, and resend them."""
-        server = self.cluster(1, LONG_GRACE).start()[1]
-        events, writer = Wire(self, server), Wire(self, server)
+        server = self.cluster(1, LONG_GRACE).with_sentinels().start()[1]
+        events, writer = Wire(self, server.sentinel), Wire(self, server)
         events("SENTINEL MASTERS")
         events("PSUBSCRIBE +slave")
         self.assertEqual(writer("WATCH key"), "+OK")

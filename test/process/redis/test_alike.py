@@ -208,7 +208,7 @@ class Alike(BesideRedis):
 
 class Words(Case):
     def test_hello_says_who_leads(self):
-        cluster = self.cluster(settings=CALM).start()
+        cluster = self.cluster(settings=CALM + "redis-mode cluster\n").start()
         leader = cluster.wait_for_leader()
         for server in cluster.servers:
             for version in ("2", "3"):

@@ -12,19 +12,17 @@ from wire import Wire
 
 pytestmark = pytest.mark.nightly
 
-STANDALONE = "redis-mode standalone\n"
-
 
 class Library:
     """Subclasses give the command, and `resends`: for each mode, whether a write whose reply is lost runs twice."""
-    single_settings = ""
 
     def start(self, mode, settings):
-        cluster = self.cluster(3, settings + (self.single_settings if mode == "single" else "")).start()
+        cluster = self.cluster(3, settings + "redis-mode cluster\n" * (mode == "cluster")).with_sentinels().start()
         return cluster, cluster.wait_for_leader()
 
     def connect(self, mode, variant, servers):
-        client = Program(self, *self.command, mode, variant, *(server.port for server in servers))
+        ports = (server.sentinel.port if mode == "sentinel" else server.port for server in servers)
+        client = Program(self, *self.command, mode, variant, *ports)
         wait_until("the first write", lambda: client("before").isdigit())
         return client
 
@@ -125,12 +123,11 @@ class GoRedis(SentinelLibrary, Case):
 class Glide(Library, Case):
     command = "node", SOURCES + "/client.js", "glide"
     resends = {"single": False, "cluster": False}
-    single_settings = STANDALONE
 
 
 class SocketIo(Case):
     def test_all_users_are_found_after_a_transfer_and_a_restart(self):
-        cluster = self.cluster(3, CALM + STANDALONE).start()
+        cluster = self.cluster(3, CALM).start()
         count = Program(self, "node", SOURCES + "/socket_io.js", *(server.port for server in cluster.servers))
         wait_until("all users are found", lambda: count("") == "3")
         self.assertEqual(run(RAFTCTL, "transfer", "-c", cluster.config)[0], 0)

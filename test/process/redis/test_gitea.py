@@ -101,8 +101,8 @@ class Gitea(Case):
         return titles
 
     def test_transfers_lose_no_webhook(self):
-        group = self.cluster(3, CALM + "shed-clients yes\n").start()
-        sentinels = ",".join(server.address for server in group.servers)
+        group = self.cluster(3, CALM + "shed-clients yes\n").with_sentinels().start()
+        sentinels = ",".join(server.sentinel.address for server in group.servers)
         self.start_gitea(f"redis+sentinel://{sentinels}/0?mastername=test")
         self.call("user/repos", name="r")
         delivered, opened = self.receive_webhooks(), []

@@ -1,4 +1,5 @@
 """redis-mode, the Sentinel port, and pub/sub counts that cover all servers."""
+import re
 import signal
 from types import SimpleNamespace
 
@@ -6,12 +7,12 @@ import pytest
 from redis.sentinel import Sentinel
 
 from beside_redis import BesideRedis
-from cluster import PATIENCE, RAFTCTL, RAFTD, Case, claim_free, free_ports, run, wait_until
+from cluster import CALM, PATIENCE, RAFTCTL, RAFTD, Case, claim_free, free_ports, run, wait_until
 from wire import Wire
 
 pytestmark = pytest.mark.extended
 
-STANDALONE = "redis-mode standalone\n"
+CLUSTER_MODE = "redis-mode cluster\n"
 
 
 def identity(wire):
@@ -21,7 +22,8 @@ def identity(wire):
     role = wire("ROLE")
     return [[info.get(name) for name in ("redis_mode", "cluster_enabled", "role", "connected_slaves")],
             [hello[hello.index(name) + 1] for name in ("mode", "role")], role[0], role[2],
-            *wire.pipeline("CLUSTER INFO", "CLUSTER NODES", "CLUSTER SLOTS", "SENTINEL MASTERS")]
+            *(re.sub(r"[.-] Hint: .*", "", reply)
+              for reply in wire.pipeline("CLUSTER INFO", "CLUSTER NODES", "CLUSTER SLOTS", "SENTINEL MASTERS"))]
 
 
 def counts(wire):
@@ -43,7 +45,7 @@ class Standalone(BesideRedis):
     settings = ""
 
     def test_every_server_replies_like_one_redis(self):
-        cluster = self.cluster(3, STANDALONE, name="three").start()
+        cluster = self.cluster(3, name="three").start()
         reference = SimpleNamespace(port=self.redis_port)
         expected = identity(Wire(self, reference))
         for server in cluster.servers:
@@ -65,7 +67,7 @@ class Modes(Case):
         wait_until(f"server {server.number} counts {count}", lambda: wire("PUBSUB NUMSUB a") == ["a", count])
 
     def test_counts_recover_from_a_restart_and_a_freeze(self):
-        cluster = self.cluster(3, STANDALONE).start()
+        cluster = self.cluster(3).start()
         subscribe(self, cluster.servers)
         self.wait_for_count(cluster[1], 3)
         cluster[3].kill()
@@ -78,27 +80,51 @@ class Modes(Case):
         cluster[2].signal(signal.SIGCONT)
         self.wait_for_count(cluster[3], 2)
 
-    def test_the_default_mode_counts_as_its_clients_expect(self):
+    def test_the_default_is_an_ordinary_redis_that_names_the_settings(self):
         cluster = self.cluster(3).start()
         subscribe(self, cluster.servers)
-        for command, count in ("PING", 3), ("CLUSTER SLOTS", 1), ("SENTINEL MASTERS", 1):
-            Wire(self, cluster[1])(command)
-            for server in cluster.servers:
-                self.wait_for_count(server, count)
+        wire = Wire(self, cluster[1])
+        self.assertRegex(wire("INFO server"), r"(?s)redis_version:7\.4\..*redis_mode:standalone")
+        for _ in range(2):
+            self.assertRegex(wire("CLUSTER SLOTS"), "^-ERR This instance has cluster support disabled.*mode cluster")
+            self.assertRegex(wire("SENTINEL MASTERS"), "^-ERR unknown command 'SENTINEL'.*sentinel-port")
+        for advice in "set redis-mode cluster", "connect to a sentinel-port":
+            self.assertEqual(cluster[1].log().count(advice), 1)
+        for server in cluster.servers:
+            self.wait_for_count(server, 3)
 
     def test_cluster_mode_is_no_sentinel(self):
-        wire = Wire(self, self.cluster(1, "redis-mode cluster\n").start()[1])
-        self.assertRegex(wire("SENTINEL MASTERS"), "^-ERR unknown command")
-        self.assertIn("cluster_state:ok", wire("CLUSTER INFO"))
+        for name, settings in ("chosen", CLUSTER_MODE), ("implied", "redirect yes\n"):
+            wire = Wire(self, self.cluster(1, settings, name).start()[1])
+            self.assertRegex(wire("SENTINEL MASTERS"), "^-ERR unknown command")
+            self.assertIn("cluster_state:ok", wire("CLUSTER INFO"))
+            self.assertEqual(wire("CONFIG GET redis-mode"), ["redis-mode", "cluster"])
 
-    def test_standalone_refuses_redirects(self):
-        cluster = self.cluster(1, STANDALONE + "redirect yes\n")
-        code, text = run(RAFTD, *cluster[1].words("--bootstrap")[1:])
-        self.assertNotEqual(code, 0)
-        self.assertIn("redirect yes needs redis-mode cluster or all", text)
+    def test_cluster_and_command_work_inside_multi(self):
+        """Nchan asks this way."""
+        cluster = self.cluster(3, CALM + CLUSTER_MODE).start()
+        queries = ("CLUSTER INFO", "CLUSTER NODES", "CLUSTER SLOTS", "CLUSTER MYID", "CLUSTER KEYSLOT a", "COMMAND",
+                   "COMMAND COUNT", "COMMAND INFO get", "COMMAND DOCS get", "COMMAND GETKEYS mset a 1 b 2")
+        for server, protocol, write in zip(cluster.servers, (2, 3, 2), ("PING", "PING", "SET a 1")):
+            wire = Wire(self, server)
+            wire(f"HELLO {protocol}")
+            wait_until("all are connected", lambda: "disconnected" not in wire("CLUSTER NODES"))
+            self.assertEqual(wire.pipeline("MULTI", *queries, write, "EXEC")[-1], wire.pipeline(*queries, write))
+        for malformed in "CLUSTER FROB", "COMMAND COUNT 1":
+            _, error, _, result = wire.pipeline("MULTI", malformed, "SET a 2", "EXEC")
+            self.assertEqual([error, result[:10], wire("GET a")], [wire(malformed), "-EXECABORT", "1"])
+
+    def test_bad_modes(self):
+        for number, (settings, advice) in enumerate((
+                ("redis-mode standalone\nredirect yes\n", "redirect yes needs redis-mode cluster"),
+                ("redis-mode all\n", r"cluster.conf:\d+: redis-mode: .*removed.* cluster .*sentinel-port"),
+                ("redis-mode sentinel\n", "expected standalone or cluster"))):
+            code, text = run(RAFTD, *self.cluster(1, settings, str(number))[1].words("--bootstrap")[1:])
+            self.assertEqual(code, 78)
+            self.assertRegex(text, advice)
 
     def test_the_sentinel_port(self):
-        cluster = self.cluster(3, STANDALONE)
+        cluster = self.cluster(3)
         while True:
             distance = free_ports(1)[0] - cluster[1].port
             ports = [server.port + distance for server in cluster.servers]

@@ -113,16 +113,16 @@ class Thaw(Case):
 class MasterSwitch(Case):
     def setUp(self):
         super().setUp()
-        self.group = self.cluster(3, CALM + "leader-wait 30s\n").start()
+        self.group = self.cluster(3, CALM + "leader-wait 30s\n").with_sentinels().start()
         self.old = self.group.wait_for_leader()
         self.new, self.peer = self.group.others(self.old)
-        self.events = Wire(self, self.peer)
+        self.events = Wire(self, self.peer.sentinel)
         self.events("SUBSCRIBE +switch-master")
         for server in self.group.servers:
             self.assertEqual(self.master(server), self.old.port)
 
     def master(self, server):
-        return int(Wire(self, server)("SENTINEL get-master-addr-by-name test")[1])
+        return int(Wire(self, server.sentinel)("SENTINEL get-master-addr-by-name test")[1])
 
     def transfer(self):
         words = RAFTCTL, "-c", self.group.config, "transfer", str(self.new.number)

@@ -184,8 +184,8 @@ class ClientCommands(Case):
         admin.send("CLIENT LIST")
         self.assertEqual(self.members[1].end(signal.SIGTERM), 0)
 
-    def test_other_modes_are_local_and_ids_never_repeat(self):
-        admin = self.start("")
+    def test_cluster_mode_is_local_and_ids_never_repeat(self):
+        admin = self.start("redis-mode cluster\n")
         self.assertEqual([number // 10 ** 12 for number in self.ids], [1, 2, 3])
         self.assertEqual([admin("CLIENT", "KILL", "ID", self.ids[1]), names(admin)], [0, ["a"]])
         self.members[2].kill()
@@ -223,23 +223,21 @@ class SentinelPort(Case):
 
     def test_a_subscriber_to_its_events_needs_no_quorum(self):
         """So one that arrives during an election hears the result."""
-        port, = free_ports(1)
-        cluster = self.cluster(3, CALM + "requirepass word\nleader-wait 60s\n")
+        cluster = self.cluster(3, CALM + "requirepass word\nleader-wait 60s\n").with_sentinels()
         cluster.password = "word"
         cluster.start()
         old = cluster.wait_for_leader()
         server, frozen = cluster.others(old)
         server.kill()
-        server.start(f"--sentinel-port={port}")
+        server.start()
         server.wait_for_port()
         self.assertIsNone(server.client().get("key"))
-        self.assertEqual(server.client().sentinel_masters()["test"]["port"], old.port)
+        self.assertEqual(server.sentinel.client().sentinel_masters()["test"]["port"], old.port)
         cluster.wait_until_equal()
         frozen.signal(signal.SIGSTOP)
         old.kill()
-        channel, data = Wire(self, server, "word"), Wire(self, server, "word")
-        pattern = Wire(self, SimpleNamespace(port=port), "word")
-        data.send("SUBSCRIBE +switch-master news")
+        channel, pattern, data = (Wire(self, port, "word") for port in (server.sentinel, server.sentinel, server))
+        data.send("SUBSCRIBE news")
         self.assertEqual(channel("SUBSCRIBE +switch-master"), ["subscribe", "+switch-master", 1])
         self.assertEqual(pattern("PSUBSCRIBE +switch-*"), ["psubscribe", "+switch-*", 1])
         self.assertEqual(Wire(self, server, "word")("PING"), "+PONG")
@@ -250,8 +248,8 @@ class SentinelPort(Case):
             self.assertRegex(wire.read()[-1], f" {old.port} .* {new.port}$")
 
     def test_ckquorum(self):
-        cluster = self.cluster(3).start()
-        wire = Wire(self, cluster[1])
+        cluster = self.cluster(3).with_sentinels().start()
+        wire = Wire(self, cluster[1].sentinel)
         self.assertRegex(wire("SENTINEL CKQUORUM other"), "^-ERR No such master")
         for count, word in (3, "+OK"), (2, "+OK"), (1, "-NOQUORUM"):
             wait_until(word, lambda: wire("SENTINEL CKQUORUM test").startswith(f"{word} {count} usable Sentinels."))
@@ -267,6 +265,6 @@ class SentinelPort(Case):
     def test_the_installed_example_has_the_settings_of_containers(self):
         example = run("sed", "-f", "tools/package/new-cluster.sed", "cluster.conf", cwd=TOP)[1]
         variables = re.findall(r"(?m)^MAILRAFT_(\w+)=(.*)", Path(TOP, "tools/package/new-cluster.env").read_text())
-        self.assertIn(("REDIS_MODE", "standalone"), variables)
+        self.assertIn(("SENTINEL_PORT", "+20000"), variables)
         self.assertEqual(set(example.splitlines()) - set(Path(TOP, "cluster.conf").read_text().splitlines()),
                          {f"{name.lower().replace('_', '-')} {value}" for name, value in variables})

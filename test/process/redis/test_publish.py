@@ -73,7 +73,7 @@ class Direct(Publishing):
         self.assertEqual(self.publish_through_a_pool("standalone", "SUBSCRIBE", "PUBLISH"), [1, 1, 1])
 
     def test_a_pool_keeps_its_order_for_a_pattern(self):
-        self.assertEqual(self.publish_through_a_pool("all", "PSUBSCRIBE", "PUBLISH"), [1, 1, 1])
+        self.assertEqual(self.publish_through_a_pool("standalone", "PSUBSCRIBE", "PUBLISH"), [1, 1, 1])
 
     def test_a_pool_keeps_its_order_on_a_shard_channel(self):
         self.assertEqual(self.publish_through_a_pool("cluster", "SSUBSCRIBE", "SPUBLISH"), [0, 1, 0])

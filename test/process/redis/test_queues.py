@@ -101,7 +101,7 @@ class Queues:
         return acknowledged
 
     def check(self, jobs, kills):
-        cluster = self.cluster(self.server_count, "leader-wait 30s\nforward-timeout 30s\n").start()
+        cluster = self.cluster(self.server_count, "leader-wait 30s\nforward-timeout 30s\n").with_sentinels().start()
         self.done, self.processes = os.path.join(self.directory, "done"), []
         open(self.done, "w").close()
         self.log = self.enterContext(open(os.path.join(self.directory, "log"), "a"))
@@ -181,7 +181,8 @@ class BullMq(Queues, Case):
     server_count = 3
 
     def start_workers(self, cluster):
-        script, ports = os.path.join(HERE, "node", "queue_jobs.js"), [str(server.port) for server in cluster.servers]
+        script = os.path.join(HERE, "node", "queue_jobs.js")
+        ports = [str(server.sentinel.port) for server in cluster.servers]
         self.spawn("node", script, "work", *ports)
         return "node", script, "produce", *ports
 

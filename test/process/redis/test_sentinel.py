@@ -16,6 +16,7 @@ from mailraft.harness.authority import Authority
 pytestmark = pytest.mark.extended
 
 HOST = "127.0.0.1"
+CLUSTER_MODE = "redis-mode cluster\n"
 SHORT_WAITS = f"leader-wait {500 * SLOW}ms\nforward-timeout {SLOW}s\n"
 
 
@@ -26,7 +27,7 @@ def isolate(cluster, victim):
 
 
 def start(cluster):
-    cluster.init()
+    cluster.with_sentinels().init()
     for server in cluster.servers:
         server.start("--allow-faults")
     wait_until("all servers vote", lambda: all(server.info().get("raft_voting") for server in cluster.servers))
@@ -45,7 +46,7 @@ class Protocol(Case):
         leader = start(cluster)
         ports = {server.port for server in cluster.servers}
         for server in cluster.servers:
-            client = server.client()
+            client = server.sentinel.client()
             wait_until("all peers are connected", lambda: not failed_ports(server))
             master = client.sentinel_master("mymaster")
             self.assertEqual([master[key] for key in ("port", "flags", "quorum", "num-slaves", "num-other-sentinels")],
@@ -56,8 +57,9 @@ class Protocol(Case):
                 row["port"]: row["flags"] for row in client.sentinel_slaves("mymaster")})
             self.assertEqual(client.execute_command("SENTINEL", "REPLICAS", "mymaster"),
                              client.execute_command("SENTINEL", "SLAVES", "mymaster"))
-            self.assertEqual({row["port"] for row in client.sentinel_sentinels("mymaster")}, ports - {server.port})
-            role = client.role()
+            self.assertEqual({row["port"] for row in client.sentinel_sentinels("mymaster")},
+                             {other.sentinel.port for other in cluster.others(server)})
+            role = server.client().role()
             if server is leader:
                 self.assertEqual((role[0], {int(row[1]) for row in role[2]}), ("master", ports - {leader.port}))
             else:
@@ -67,9 +69,9 @@ class Protocol(Case):
             client.sentinel_master("other")
 
     def test_a_kill_is_published_and_marked(self):
-        cluster = self.cluster(3, CALM)
+        cluster = self.cluster(3, CALM + CLUSTER_MODE)
         old = start(cluster)
-        subscriptions = [server.client().pubsub() for server in cluster.followers()]
+        subscriptions = [server.sentinel.client().pubsub() for server in cluster.followers()]
         for subscription in subscriptions:
             subscription.subscribe("+switch-master")
             self.assertEqual(subscription.get_message(timeout=PATIENCE)["type"], "subscribe")
@@ -81,7 +83,7 @@ class Protocol(Case):
         for server in cluster.running():
             wait_until("the dead server is marked", lambda: failed_ports(server) == [old.port])
             wait_until("only the old leader is down", lambda: [old.port] == [
-                row["port"] for row in server.client().sentinel_slaves("test") if row["is_sdown"]])
+                row["port"] for row in server.sentinel.client().sentinel_slaves("test") if row["is_sdown"]])
         old.start()
         wait_until("the mark is cleared", lambda: not failed_ports(new))
 
@@ -89,8 +91,8 @@ class Protocol(Case):
         cluster = self.cluster(3, CALM)
         old = start(cluster)
         peer = cluster.followers()[0]
-        peer.client().sentinel_masters()
-        subscription = peer.client().pubsub()
+        peer.sentinel.client().sentinel_masters()
+        subscription = peer.sentinel.client().pubsub()
         subscription.subscribe("+sdown", "+slave")
         for _ in range(2):
             self.assertEqual(subscription.get_message(timeout=PATIENCE)["type"], "subscribe")
@@ -102,13 +104,24 @@ class Protocol(Case):
             event = subscription.get_message(timeout=PATIENCE)
         self.assertRegex(event["data"], rf"^slave {HOST}:\d+ {HOST} \d+ @ test {HOST} \d+$")
 
-    def test_the_leader_marks_a_frozen_follower(self):
-        cluster = self.cluster()
+    def test_every_server_marks_a_frozen_follower(self):
+        """Its links stay open, so only the leader can notice."""
+        cluster = self.cluster(3, "election-timeout 1s..1200ms\n" + CLUSTER_MODE)
         start(cluster)
         frozen = cluster.followers()[0]
-        others = [server for server in cluster.servers if server is not frozen]
+        others = cluster.others(frozen)
+
+        def marked(server):
+            sentinel = server.sentinel.client()
+            return ([row["port"] for row in sentinel.sentinel_slaves("test") if row["is_sdown"]],
+                    [row["port"] for row in sentinel.sentinel_sentinels("test") if row["is_sdown"]],
+                    failed_ports(server))
         frozen.signal(signal.SIGSTOP)
-        wait_until("it is marked", lambda: failed_ports(cluster.wait_for_leader(others)) == [frozen.port])
+        for server in others:
+            wait_until("it is marked", lambda: marked(server) == ([frozen.port], [frozen.sentinel.port], [frozen.port]))
+        frozen.signal(signal.SIGCONT)
+        for server in others:
+            wait_until("the mark is cleared", lambda: marked(server) == ([], [], []))
 
     def test_no_server_offers_an_unhealthy_follower(self):
         cluster = self.cluster(3, CALM)
@@ -116,7 +129,7 @@ class Protocol(Case):
         victim, other = cluster.followers()
 
         def offered():
-            return {row["port"] for row in other.client().sentinel_slaves("test") if row["flags"] == "slave"}
+            return {row["port"] for row in other.sentinel.client().sentinel_slaves("test") if row["flags"] == "slave"}
         cut = f"cut {leader.number} to {victim.number}"
         for words, ports in (cut, {other.port}), ("heal", {victim.port, other.port}):
             code, text = run(RAFTCTL, "fault", "-c", cluster.config, *words.split())
@@ -125,12 +138,12 @@ class Protocol(Case):
 
     def test_a_stalled_leader_does_not_name_itself(self):
         """A sole voter stays the leader, so only the stall can mark it."""
-        cluster = self.cluster(1, CALM)
+        cluster = self.cluster(1, CALM).with_sentinels()
         cluster.init()
         server = cluster[1]
         server.start_on_faulty_disk()
         self.addCleanup(server.disk.order)
-        client = cluster.wait_for_leader().client(patient=False)
+        client = cluster.wait_for_leader().sentinel.client(patient=False)
         self.assertTrue(server.client().set("key", "old"))
         self.assertEqual(client.sentinel_get_master_addr_by_name("test"), (HOST, server.port))
         server.disk.order(stalled=1)
@@ -141,7 +154,7 @@ class Protocol(Case):
             self.assertTrue(client.sentinel_masters()["test"]["is_sdown"])
             server.disk.order()
             wait_until("it names itself again", lambda: (
-                server.client().sentinel_get_master_addr_by_name("test") == (HOST, server.port)))
+                server.sentinel.client().sentinel_get_master_addr_by_name("test") == (HOST, server.port)))
 
     def test_clients_are_unaffected_until_sentinel_is_used(self):
         cluster = self.cluster(3, SHORT_WAITS)
@@ -155,7 +168,7 @@ class Protocol(Case):
                 connection.sendall(b"GET key\r\n")
                 self.assertRegex(replies.readline(), b"^-CLUSTERDOWN")
             self.assertIsNone(subscription.get_message())
-            client = old.client(patient=False)
+            client = old.sentinel.client(patient=False)
             self.assertTrue(client.sentinel_masters()["test"]["is_sdown"])
             self.assertIsNone(client.sentinel_get_master_addr_by_name("test"))
             self.assertEqual(replies.readline(), b"")
@@ -180,7 +193,7 @@ class Failover:
             leader.client().execute_command("ACL SETUSER app on >app-password ~app:* +@read +@write")
             cluster.wait_until_equal()
         servers = sorted(cluster.servers, key=lambda server: (server is leader) != ask_leader_first)
-        write = self.connect([server.port for server in servers], **options)
+        write = self.connect([server.sentinel.port for server in servers], **options)
         wait_until("the first write", lambda: write("app:before"))
         fault(cluster, leader)
         wait_until("a write after the fault", lambda: write("app:after"))

@@ -42,7 +42,8 @@ class Transactions(Case):
         self.leader = self.cluster_.wait_for_leader()
 
     def test_info_inside_multi(self):
-        for server, role in ((self.leader, "master"), (self.cluster_.followers()[0], "slave")):
+        cluster = self.cluster(settings=CALM + "redis-mode cluster\n", name="roles").start()
+        for server, role in ((cluster.wait_for_leader(), "master"), (cluster.followers()[0], "slave")):
             client = server.client()
             client.set("k", 1)
             client.execute_command("RAFT.BARRIER")

@@ -4,6 +4,7 @@ Everything goes the way a user's hands would go: raftd's command line, signals, 
 Deadlines are only there so that a broken server ends a test; nothing passes or fails by speed,
 except where a test names its bound. Builds with sanitizers get more time and calmer timers."""
 import contextlib
+import copy
 import os
 import re
 import resource
@@ -202,6 +203,13 @@ class Server(launcher.Server):
         made = PatientClient if patient else redis.Redis
         return made(self.host, self.port, **options)
 
+    @property
+    def sentinel(self):
+        """Its Sentinel port, for Wire, client() and raw(). Needs Cluster.with_sentinels."""
+        view = copy.copy(self)
+        view.port += self.cluster.sentinel_offset
+        return view
+
     def raw(self):
         return socket.create_connection((self.host, self.port), timeout=PATIENCE)
 
@@ -228,6 +236,10 @@ class Cluster(launcher.Cluster):
 
     def __getitem__(self, number):
         return self.servers[number - 1]
+
+    def with_sentinels(self):
+        self.sentinel_offset = self.add_sentinel_ports()
+        return self
 
     def start(self, *options):
         self.init()

@@ -86,7 +86,7 @@ def server_names(server, http_port):
 
 def cluster_names(directory):
     base = free_http_base(3)
-    cluster = Cluster(directory, 3, CALM + "http-base 127.0.0.1:%d\n" % base)
+    cluster = Cluster(directory, 3, CALM + "redis-mode cluster\nhttp-base 127.0.0.1:%d\n" % base)
     try:
         cluster.start().wait_for_leader().client().set("key", "value", ex=1000)
         cluster.wait_until_equal()

@@ -9,7 +9,7 @@ from mailraft.harness.patience import Stuck
 
 class Sweep(Case):
     def start(self):
-        self.port = self.cluster(1, settings=CALM + "sentinel-name bench\n").start().wait_for_leader().port
+        self.port = self.cluster(1, settings=CALM).start().wait_for_leader().port
         return sweep.read_table(self.port)
 
     def test_every_command_has_a_case(self):

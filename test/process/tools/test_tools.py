@@ -167,10 +167,11 @@ class Raftcluster(Case):
         with open(os.path.join(self.data, "%d.pid" % number)) as file:
             return int(file.read())
 
-    def test_standalone_is_offered_and_then_stays(self):
+    def test_standalone_edits_the_file(self):
         first = self.servers[1]
-        self.assertIn("start --standalone", self.do("start", code=0))
-        self.assertEqual(first.client().config_get("redis-mode"), {"redis-mode": "all"})
+        self.assertEqual(run(RAFTCTL, "conf", "-c", self.servers.config, "set", "redis-mode", "cluster")[0], 0)
+        self.do("start", code=0)
+        self.assertEqual(first.client().config_get("redis-mode"), {"redis-mode": "cluster"})
         self.assertIn("stop all servers first", self.do("start", "--standalone", code=64))
         self.do("stop", code=0)
         offset = next(offset for offset in range(1, 1000)

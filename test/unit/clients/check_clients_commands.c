@@ -93,9 +93,16 @@ START_TEST(local__client_reply)
 }
 END_TEST
 
+static struct rig *create_in_cluster_mode(void)
+{
+    struct clients_options options = rig_usual_options();
+    options.mode = REDIS_MODE_CLUSTER;
+    return rig_create_from(options);
+}
+
 START_TEST(local__hello)
 {
-    struct rig *rig = rig_create_usual();
+    struct rig *rig = create_in_cluster_mode();
     int fd = dial(rig);
     ask(fd, "GET none\r\n", "$-1\r\n");
     ask(fd, "HELLO 4\r\n", "-NOPROTO unsupported protocol version\r\n");
@@ -198,7 +205,7 @@ END_TEST
 
 START_TEST(cluster__one_shard_whose_master_is_the_leader)
 {
-    struct rig *rig = rig_create_usual();
+    struct rig *rig = create_in_cluster_mode();
     int fd = dial(rig);
     ask(fd, "CLUSTER SLOTS\r\n",
         "*1\r\n*5\r\n:0\r\n:16383\r\n*4\r\n$9\r\n127.0.0.1\r\n:6002\r\n" NODE(
@@ -227,7 +234,7 @@ END_TEST
 
 START_TEST(status__info_and_raft_status)
 {
-    struct rig *rig = rig_create_usual();
+    struct rig *rig = create_in_cluster_mode();
     int fd = dial(rig);
     say(fd, "RAFT.STATUS\r\n");
     char *text = hear_bulk(fd);

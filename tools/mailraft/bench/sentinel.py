@@ -37,10 +37,11 @@ def outage_ms(ports: list[int], master: subprocess.Popen[bytes]) -> float:
 def measure_mailraft(bench: Any) -> float:
     cluster = clusters.Mailraft(bench.new_directory(), bench.options.build, raftd=bench.options.raftd,
                                 settings=[f"sentinel-name {MASTER_NAME}"])
+    offset = cluster.cluster.add_sentinel_ports()
     with bench.started(cluster):
         leader = cluster.servers[cluster.leader(cluster.servers)]
         time.sleep(pauses.REST_SECONDS)
-        return outage_ms([server.port for server in cluster.servers.values()], leader.popen)
+        return outage_ms([server.port + offset for server in cluster.servers.values()], leader.popen)
 
 
 def measure_redis(bench: Any) -> float:

@@ -201,14 +201,8 @@ CONNECTIONS = [
     Case("SET $m x SESSION $session", "SET $m x EX 9999"),
     Case("RAFT.DO $session $serial INCR a; RAFT.SESSION KEEPALIVE $session ACKED $serial", "INCR a; EXPIRE a 9999")]
 
-# These change how the servers treat all later clients, so they come last. One Redis refuses them.
-DISCOVERY = [
-    *(Case(line, "SELECT 0") for line in ("READONLY", "READWRITE", "ASKING", "CLUSTER KEYSLOT a", "CLUSTER MYID")),
-    Case("SENTINEL GET-MASTER-ADDR-BY-NAME bench", "ROLE"), Case("SENTINEL HELP", "CLIENT HELP"),
-    Case("CLUSTER HELP", "CLIENT HELP"),
-    *(Case(f"SENTINEL {words}", "INFO replication")
-      for words in ("MASTERS", "MASTER bench", "REPLICAS bench", "SLAVES bench", "SENTINELS bench", "CKQUORUM bench")),
-    *(Case(f"CLUSTER {word}", "INFO replication") for word in ("INFO", "NODES", "SHARDS", "SLOTS"))]
+# One Redis refuses these.
+DISCOVERY = [Case(line, "SELECT 0") for line in ("READONLY", "READWRITE", "ASKING")]
 
 CASES = KEYS + STRINGS + LISTS + HASHES + SETS + SORTED_SETS + STREAMS + SCRIPTS + CONNECTIONS + DISCOVERY
 
@@ -219,6 +213,10 @@ UNTIMED = {
     **dict.fromkeys(("acl|load", "acl|save", "config|rewrite"), "needs a file"),
     **dict.fromkeys(("raft.maxmemory", "raft.notify", "raft.publish", "raft.save", "raft.spublish", "raft.time",
                      "raft.usage", "raft.user", "raft.xready"), "the internal form of another command"),
+    **{f"cluster|{word}": "needs redis-mode cluster"
+       for word in ("help", "info", "keyslot", "myid", "nodes", "shards", "slots")},
+    **{f"sentinel|{word}": "needs the Sentinel port" for word in (
+        "ckquorum", "get-master-addr-by-name", "help", "master", "masters", "replicas", "sentinels", "slaves")},
     "script|kill": "needs a running script"}
 
 

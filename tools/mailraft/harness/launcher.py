@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 from typing import Any, Callable, Optional, Sequence, TypeVar
 
-from mailraft.harness.patience import Patience, Stuck, free_ports
+from mailraft.harness.patience import Patience, Stuck, claim_free, free_ports
 
 DESIGNS = ("per-state", "dispatch", "step")
 PR_SET_PDEATHSIG = 1
@@ -168,6 +168,14 @@ class Cluster:
         self.servers = [self.server_class(self, number, *free_ports(2)) for number in range(1, count + 1)]
         lines = "".join(server.config_line() for server in self.servers)
         Path(self.config).write_text(f"cluster-id {cluster_id}\n{lines}{settings}")
+
+    def add_sentinel_ports(self) -> int:
+        """Gives every server a Sentinel port from its next start. Returns the distance from its client port."""
+        offset = next(offset for offset in range(1, 1000)
+                      if all(claim_free(server.port + offset) for server in self.servers))
+        with open(self.config, "a") as config:
+            config.write(f"\nsentinel-port +{offset}\n")
+        return offset
 
     def init(self) -> None:
         """Creates the data directories. The first server bootstraps the cluster."""

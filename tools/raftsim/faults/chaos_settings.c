@@ -42,7 +42,7 @@ static const struct {
     {"tracking-table-max-keys", {"4", "4", "1000", "1000"}},
     {"max-clients", {"8", "1000", "1000", "1000"}},
     {"publish-path", {"direct", "direct", "direct", "log"}},
-    {"redis-mode", {"all", "all", "all", "standalone"}},
+    {"redis-mode", {"standalone", "standalone", "standalone", "cluster"}},
     {"shed-clients", {"yes", "yes", "no", "no"}},
     {"requirepass", {NULL, NULL, NULL, PORT_PASSWORD}},
     {"readonly-reads", {NULL, NULL, "local", "local"}},

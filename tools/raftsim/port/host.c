@@ -183,6 +183,7 @@ static bool open_port(struct sim_server *server)
         with_addresses(port, live->raft.configuration.count > 0 ? &live->raft.configuration
                                                                 : &server->initial_members);
     (void)snprintf(options.sentinel.name, sizeof(options.sentinel.name), APP_MASTER_NAME);
+    options.sentinel.port = (struct sentinel_port){.number = SIM_SENTINEL_PORT};
     options.listen_address = "127.0.0.1:6379";
     options.history = port->history;
     options.logins.users = port->users;

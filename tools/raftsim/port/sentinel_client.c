@@ -76,6 +76,7 @@ static void connect_to_any(struct app *app)
         sim_free(link);
         return;
     }
+    link->client.socket.is_for_sentinel = true;
     buffer_append_string(&link->client.unsent, "SUBSCRIBE +switch-master\r\n");
     link->app = app;
     link->setup_replies = 2;

@@ -404,28 +404,37 @@ void sim_sockets_drop(struct sim_port *port, bool closed)
 
 /* ---- listening ---- */
 
-enum error_code sockets_listen(struct listeners *listeners, const char *address,
-                               struct error *error)
+/* The port opens its client port first, and closes both together. */
+enum error_code sockets_listen(struct listeners *listeners, [[maybe_unused]] const char *address,
+                               [[maybe_unused]] struct error *error)
 {
     struct sim_port *port = sim_port_running();
-    if (port->is_listening)
-        return error_set(error, ERROR_UNAVAILABLE,
-                         "listen on %s: a simulated server has only one port for clients", address);
+    int base = port->is_listening ? FD_SENTINEL_LISTENER : FD_LISTENER;
     port->is_listening = true;
-    *listeners = (struct listeners){
-        .set = FD_LISTENER + (int)port->server->id, .count = 1, .names = "127.0.0.1"};
+    *listeners =
+        (struct listeners){.set = base + (int)port->server->id, .count = 1, .names = "127.0.0.1"};
     return ERROR_NONE;
 }
 
+/* The sockets that wait at either listener are the last ones of the port. */
 int sockets_accept(const struct listeners *listeners)
 {
     struct sim_port *port = sim_port_running();
     errno = EAGAIN;
     if (listeners->count == 0 || port->unaccepted == 0)
         return -1;
-    struct sim_socket *socket = port->sockets[port->socket_count - port->unaccepted--];
-    socket->is_accepted = true;
-    return FD_SOCKET + (int)socket->number;
+    struct sim_socket **waiting = port->sockets + port->socket_count - port->unaccepted;
+    for (u32 i = 0; i < port->unaccepted; i++) {
+        struct sim_socket *socket = waiting[i];
+        if (socket->is_for_sentinel != (listeners->set >= FD_SENTINEL_LISTENER))
+            continue;
+        memmove(waiting + 1, waiting, i * sizeof(struct sim_socket *));
+        waiting[0] = socket;
+        port->unaccepted--;
+        socket->is_accepted = true;
+        return FD_SOCKET + (int)socket->number;
+    }
+    return -1;
 }
 
 u16 sockets_listening_port(const struct listeners *listeners)

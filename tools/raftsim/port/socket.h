@@ -24,6 +24,8 @@ struct sim_stream {
     bool is_reset; /* the receiver has got a reset */
 };
 
+constexpr u16 SIM_SENTINEL_PORT = 26379;
+
 enum socket_closer { CLOSED_BY_NOBODY, CLOSED_BY_PORT, CLOSED_BY_EXIT };
 
 struct sim_socket {
@@ -37,6 +39,7 @@ struct sim_socket {
     /* Called before the port shuts the socket's output, or closes it. May be NULL. */
     void (*note_end)(struct sim_socket *socket);
     u64 severed_until_ns; /* what is sent before then, in either direction, arrives only then */
+    bool is_for_sentinel; /* set it right after connecting, to reach the Sentinel port */
     bool is_notified;
     bool client_has_closed;
 
@@ -69,11 +72,12 @@ void sim_sockets_drop(struct sim_port *port, bool closed);
 /* ---- between socket.c and poller.c ---- */
 
 /* Descriptors are far above the kernel's, so that a stray system call fails. A port's poller,
- * listener and spare descriptor are their base plus its server ID. */
+ * listeners and spare descriptor are their base plus its server ID. */
 enum {
     FD_POLLER = 1 << 28,
     FD_LISTENER = FD_POLLER + 256,
-    FD_SPARE = FD_LISTENER + 256,
+    FD_SENTINEL_LISTENER = FD_LISTENER + 256,
+    FD_SPARE = FD_SENTINEL_LISTENER + 256,
     FD_SOCKET = FD_SPARE + 256
 };
 
