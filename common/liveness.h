@@ -31,6 +31,7 @@ struct liveness {
     _Atomic u64 recovered_ns; /* when `stale_ns` last moved after it had passed; 0: never */
     _Atomic u64 confirmed_ns; /* the applied state has all writes that completed before then */
     _Atomic u64 paused_ns;    /* total time that did not count against clients' timeouts */
+    _Atomic u64 acknowledged; /* the highest log index that a reply to a client may reflect */
     _Atomic bool logs_reads;  /* clients may send reads through the log */
     _Atomic bool has_waiters; /* the port's: clients wait for what others write */
     _Atomic bool is_stopping; /* a planned stop has begun: the server should not become leader */

@@ -205,7 +205,7 @@ struct kv_view {
     _Atomic u64 expired; /* keys, in entries after replayed_index */
     /* Called at apply, for entries after replayed_index. Only `publish` may block. May be NULL. */
     void (*publish)(void *context, const struct kv_argument *channel,
-                    const struct kv_argument *message, bool sharded);
+                    const struct kv_argument *message, bool sharded, u64 index);
     void (*log)(void *context, u32 level, const struct kv_argument *message); /* redis.log */
     /* The ACL has denied a script a "command", "key" or "channel". Also called for reads. */
     void (*denied)(void *context, const struct kv_argument *user, const char *reason,
@@ -218,6 +218,8 @@ struct kv_view {
                   bool filled);
     /* A snapshot has replaced entries that this server never applied. */
     void (*skipped)(void *context);
+    /* `publish` and the history have been given everything through this entry. */
+    void (*applied)(void *context, u64 index);
     void (*notify_changed)(void *context, u64 index); /* for the entries after that one */
     _Atomic u32 notify;                               /* as in struct kv */
     void *context;

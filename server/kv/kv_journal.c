@@ -181,7 +181,7 @@ static void deliver(struct kv *kv, const struct kv_change *change, struct block 
         kv_history_note(kv->history, change, block);
     else if (view != NULL && view->publish != NULL && change->revision > view->replayed_index)
         view->publish(view->context, &change->key, &change->value,
-                      change->command == KV_RAFT_SPUBLISH);
+                      change->command == KV_RAFT_SPUBLISH, change->revision);
 }
 
 void kv_emit(struct kv *kv, const struct kv_change *change, struct block *block)

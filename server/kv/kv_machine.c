@@ -178,6 +178,8 @@ static void kv_applied(struct machine *machine, u64 index)
         kv->history = kv->history_next;
         kv_history_begin(kv->history, index);
     }
+    if (kv->view != NULL && kv->view->applied != NULL)
+        kv->view->applied(kv->view->context, index);
 }
 
 static struct machine *kv_create_empty(const struct machine *machine)

@@ -79,7 +79,7 @@ void publications_serve(struct publications *publications, void (*wake)(void *co
     }
 }
 
-static u64 weight(const struct publication *publication)
+u64 publication_weight(const struct publication *publication)
 {
     return sizeof(*publication) + publication->bytes.size;
 }
@@ -112,7 +112,7 @@ static void append_locked(struct publications *publications, struct publication 
     publication->next = NULL;
     *(last != NULL ? &last->next : &queue->first) = publication;
     queue->last = publication;
-    queue->bytes += weight(publication);
+    queue->bytes += publication_weight(publication);
     if (last == NULL)
         publications->wake(publications->context);
 }
@@ -149,7 +149,7 @@ static struct publication *take(struct publications *publications, struct public
     struct publication **end = &first;
     u64 bytes = 0;
     for (; *end != NULL && bytes < bytes_max; end = &(*end)->next)
-        bytes += weight(*end);
+        bytes += publication_weight(*end);
     queue->first = *end;
     if (*end == NULL)
         queue->last = NULL;

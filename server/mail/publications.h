@@ -38,6 +38,8 @@ struct publication {
     u64 age_ns;
     u64 lost_ns;    /* of a gap: no lost message is newer, by the monotonic clock */
     u64 receipt;    /* the number that a batch asks for, or that a receipt confirms; 0: none */
+    u64 index;      /* of the entry that has published it, or that a batch must follow; 0: none */
+    u64 held_ns;    /* since when the port has held it back */
     server_id from; /* of one that was received */
     /* Of one that is to be sent: the servers to which `receipt` applies. A batch also goes to all
      * others, and a receipt does not. Borrowed. */
@@ -50,6 +52,8 @@ struct publication *publication_create(struct span bytes, u32 channel_size);
 struct publication *publication_create_gap(u64 lost_ns);
 /* NULL is a no-op. */
 void publication_destroy(struct publication *publication);
+/* The bytes that it counts for in a queue. */
+u64 publication_weight(const struct publication *publication);
 /* Copies what `to` is to be sent of an outgoing publication. Returns false if that is nothing. */
 bool publication_address(const struct publication *publication, server_id to,
                          struct publication *copy);

@@ -172,6 +172,7 @@ static mailraft_ForwardReply forward_reply_to_wire(const struct forward_reply *r
         .leads = reply->leads,
         .chunked_size = reply->chunked_size,
         .chunk_offset = reply->chunk_offset,
+        .commit_index = reply->commit_index,
     };
 }
 
@@ -458,7 +459,8 @@ static enum error_code forward_reply_from_wire(const mailraft_ForwardReply *wire
                                                        .refused_from = wire->refused_from,
                                                        .leads = wire->leads,
                                                        .chunked_size = wire->chunked_size,
-                                                       .chunk_offset = wire->chunk_offset};
+                                                       .chunk_offset = wire->chunk_offset,
+                                                       .commit_index = wire->commit_index};
     u32 size = wire->chunked_size != 0 ? wire->chunked_size : parts->payload_size;
     if ((u64)wire->chunk_offset + parts->payload_size > size ||
         (size != 0 && parts->payload_size == 0))

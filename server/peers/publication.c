@@ -21,7 +21,8 @@ void publication_encode(const struct publication *publication, struct frame_head
                                  .stream = publication->stream,
                                  .sequence = publication->sequence,
                                  .age_ns = publication->age_ns,
-                                 .receipt = publication->receipt};
+                                 .receipt = publication->receipt,
+                                 .index = publication->index};
     u8 *to = head->bytes + FRAME_PREFIX_SIZE;
     size_t fields_size = publication_fields_encode(&wire, to);
     u32 mark_size = frame_payload_mark(publication->bytes.size, to + fields_size);
@@ -63,6 +64,7 @@ enum error_code publication_decode(struct block *block, const u8 *frame, u32 siz
     (*publication)->sequence = wire.sequence;
     (*publication)->age_ns = wire.age_ns;
     (*publication)->receipt = wire.receipt;
+    (*publication)->index = wire.kind == PUBLICATION_BATCH ? wire.index : 0;
     return ERROR_NONE;
 }
 

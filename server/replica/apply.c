@@ -209,6 +209,7 @@ bool server_skip_stored(struct server *server, const struct entry *entry)
 static void reply_to_write(struct server *server, struct command *writer, u64 index,
                            const u8 *reply, size_t size)
 {
+    server_acknowledge(server, index);
     if (divergence_is_quarantined(&server->raft.divergence) ||
         logged_read_is_left_to_origin(server, writer, size))
         server_fail(server, writer, COMMAND_UNKNOWN_OUTCOME);

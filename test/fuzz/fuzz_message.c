@@ -58,6 +58,7 @@ static bool bodies_equal(const struct message *a, const struct message *b)
         return a->as.forward_reply.result == b->as.forward_reply.result &&
                a->as.forward_reply.count == b->as.forward_reply.count &&
                a->as.forward_reply.refused_from == b->as.forward_reply.refused_from &&
+               a->as.forward_reply.commit_index == b->as.forward_reply.commit_index &&
                a->as.forward_reply.leads == b->as.forward_reply.leads &&
                a->as.forward_reply.first == b->as.forward_reply.first;
     case MESSAGE_INSTALL_SNAPSHOT:

@@ -163,6 +163,7 @@ static void init_push(struct clients *clients)
     const struct clients_options *options = &clients->options;
     clients->feeds.push = (struct push){.account = &clients->account, .report = clients->report};
     clients->feeds.pubsub = (struct pubsub){.push = &clients->feeds.push,
+                                            .self = options->self,
                                             .may_deliver = login_has_caught_up,
                                             .may_receive = login_may_receive,
                                             .take_control = control_take,
@@ -296,10 +297,17 @@ static void note_key_ready(void *context, u8 database, const struct kv_argument 
 }
 
 static void publish_applied(void *context, const struct kv_argument *channel,
-                            const struct kv_argument *message, bool sharded)
+                            const struct kv_argument *message, bool sharded, u64 index)
 {
     struct clients *clients = context;
-    pubsub_queue(&clients->feeds.pubsub, channel, message, sharded);
+    pubsub_queue(&clients->feeds.pubsub, channel, message, sharded, index);
+}
+
+static void note_applied(void *context, u64 index)
+{
+    struct clients *clients = context;
+    if (pubsub_note_applied(&clients->feeds.pubsub, index))
+        clients_wake(clients);
 }
 
 static void note_skipped_entries(void *context)
@@ -376,6 +384,7 @@ enum error_code clients_create(const struct clients_options *options, struct mai
         kv_users_board_serve(options->logins.users, clients_wake, clients);
     if (options->store != NULL) { /* the server thread has not started yet */
         options->store->publish = publish_applied;
+        options->store->applied = note_applied;
         options->store->skipped = note_skipped_entries;
         options->store->notify_changed = follow_notify;
         options->store->ready = note_key_ready;

@@ -12,13 +12,18 @@ void feeds_forget(struct feeds *feeds, struct connection *connection)
     raft_events_select(&feeds->events, connection, 0);
 }
 
+u64 feeds_notified_through(const struct feeds *feeds)
+{
+    const struct tracking_table *table = &feeds->tracking.table;
+    return u64_min(keyspace_read_through(&feeds->keyspace),
+                   table->count > 0 ? table->through : UINT64_MAX);
+}
+
 /* An outdated position only keeps more, so it is renewed when the history has grown for it. */
 void feeds_hold_history(struct feeds *feeds, u64 now_ns)
 {
     struct kv_history *history = feeds->watches.history;
-    const struct tracking_table *table = &feeds->tracking.table;
-    u64 through = u64_min(keyspace_read_through(&feeds->keyspace),
-                          table->count > 0 ? table->through : UINT64_MAX);
+    u64 through = feeds_notified_through(feeds);
     if (feeds->watched_keys.watchers.count > 0)
         through = u64_min(through, feeds->watched_keys.through);
     bool has_readers = through != UINT64_MAX || feeds->watches.count > 0;
@@ -36,6 +41,7 @@ void feeds_deinit(struct feeds *feeds)
     subscribers_deinit(&feeds->pubsub.subscribers);
     subscribers_deinit(&feeds->sentinel_pubsub.subscribers);
     buffer_deinit(&feeds->pubsub.batch);
+    message_order_deinit(&feeds->pubsub.order);
     census_deinit(&feeds->census);
     waiters_deinit(&feeds->waiters);
     tracking_deinit(&feeds->tracking);

@@ -35,6 +35,9 @@ static inline struct pubsub *feeds_pubsub(struct feeds *feeds, const struct conn
 
 /* Cancels the connection's subscriptions, watch, events, tracking and MONITOR. */
 void feeds_forget(struct feeds *feeds, struct connection *connection);
+/* The index through which keyspace notifications and invalidations have been delivered; UINT64_MAX:
+ * no client wants any. */
+u64 feeds_notified_through(const struct feeds *feeds);
 /* Tells the history how far its readers have come. Call it after their turn in each round. */
 void feeds_hold_history(struct feeds *feeds, u64 now_ns);
 void feeds_deinit(struct feeds *feeds);

@@ -185,9 +185,26 @@ void pubsub_send_to_peers(struct pubsub *pubsub, const struct kv_argument *chann
 bool pubsub_may_publish(struct pubsub *pubsub)
 {
     if (!pubsub->has_credit)
-        pubsub->has_credit = pubsub->send == NULL || pubsub->is_congested == NULL ||
-                             !pubsub->is_congested(pubsub->send_context);
+        pubsub->has_credit = message_order_bytes(&pubsub->order) <= PAUSE_BYTES &&
+                             (pubsub->send == NULL || pubsub->is_congested == NULL ||
+                              !pubsub->is_congested(pubsub->send_context));
     return pubsub->has_credit;
+}
+
+/* From here on, the end of this server's batch is treated like a batch from a peer. */
+static void hold_own(struct pubsub *pubsub, const struct publication *batch)
+{
+    u32 size = (u32)pubsub->held_bytes;
+    const struct span *all = &batch->bytes;
+    struct publication *own =
+        publication_create(span_of(all->block, all->data + all->size - size, size), 0);
+    own->kind = PUBLICATION_BATCH;
+    own->from = pubsub->self;
+    own->receipt = batch->receipt;
+    own->index = batch->index;
+    message_order_put(&pubsub->order, own, clock_monotonic_ns());
+    pubsub->held_bytes = 0;
+    atomic_store_explicit(&pubsub->has_incoming, true, memory_order_release);
 }
 
 void pubsub_flush(struct pubsub *pubsub)
@@ -199,9 +216,12 @@ void pubsub_flush(struct pubsub *pubsub)
     struct publication batch = {.kind = PUBLICATION_BATCH,
                                 .bytes = {block, block->data, block->size},
                                 .receipt = pubsub->receipts.batch,
+                                .index = pubsub->batch_index,
                                 .addressees = asked};
     batch.addressee_count = receipts_end_batch(&pubsub->receipts, asked);
     pubsub->lost += (u64)pubsub->send(pubsub->send_context, &batch) * pubsub->batch_count;
+    if (pubsub->held_bytes > 0)
+        hold_own(pubsub, &batch);
     block_release(block);
     if (pubsub->batch.capacity > PUSH_CAPACITY_KEPT)
         buffer_deinit(&pubsub->batch);
@@ -210,10 +230,23 @@ void pubsub_flush(struct pubsub *pubsub)
     pubsub->has_credit = false;
 }
 
-u32 pubsub_publish(struct pubsub *pubsub, const struct pubsub_message *message)
+u32 pubsub_count_waiting(const struct pubsub *pubsub, const struct pubsub_message *message)
+{
+    const struct publication batch = {.kind = PUBLICATION_BATCH, .index = pubsub->batch_index};
+    if (!pubsub->has_subscribers || !pubsub->sends_batches || pubsub->send == NULL ||
+        (pubsub->held_bytes == 0 && message_order_passes(&pubsub->order, &batch)) ||
+        !pubsub->may_deliver(pubsub->clients))
+        return 0;
+    return pubsub_count(pubsub, &message->channel, message->sharded);
+}
+
+u32 pubsub_publish(struct pubsub *pubsub, const struct pubsub_message *message, bool is_held)
 {
     if (pubsub->sends_batches && pubsub->send != NULL) {
+        size_t before = pubsub->batch.size;
         pubsub_encode(message, &pubsub->batch);
+        if (is_held || pubsub->held_bytes > 0)
+            pubsub->held_bytes += pubsub->batch.size - before;
         pubsub->batch_count++;
         if (pubsub->batch.size >= BATCH_BYTES)
             pubsub_flush(pubsub);
@@ -221,7 +254,8 @@ u32 pubsub_publish(struct pubsub *pubsub, const struct pubsub_message *message)
         pubsub_send_to_peers(pubsub, &message->channel, &message->text, message->sharded);
         pubsub->has_credit = false;
     }
-    return pubsub_deliver(pubsub, &message->channel, &message->text, message->sharded);
+    return is_held ? 0
+                   : pubsub_deliver(pubsub, &message->channel, &message->text, message->sharded);
 }
 
 /* An older server ignores the mark, and finds no subscriber: no pattern matches a shard channel. */
@@ -240,10 +274,23 @@ void pubsub_send_control(struct pubsub *pubsub, const struct kv_argument *messag
 /* ---- from the peers and the log ---- */
 
 void pubsub_queue(struct pubsub *pubsub, const struct kv_argument *channel,
-                  const struct kv_argument *message, bool sharded)
+                  const struct kv_argument *message, bool sharded, u64 index)
 {
-    if (pubsub->has_subscribers)
-        publications_put(pubsub->incoming, copy_message(channel, message, sharded));
+    if (!pubsub->has_subscribers)
+        return;
+    struct publication *publication = copy_message(channel, message, sharded);
+    publication->index = index;
+    publications_put(pubsub->incoming, publication);
+}
+
+bool pubsub_note_applied(struct pubsub *pubsub, u64 index)
+{
+    pubsub->applied_index = index;
+    u64 awaited = pubsub->awaited_index;
+    if (awaited == 0 || index < awaited)
+        return false;
+    atomic_store_explicit(&pubsub->has_incoming, true, memory_order_release);
+    return true;
 }
 
 static void deliver_received(struct pubsub *pubsub, const struct pubsub_message *message)
@@ -254,71 +301,127 @@ static void deliver_received(struct pubsub *pubsub, const struct pubsub_message 
         pubsub_note_gap(pubsub, &message->channel, UINT64_MAX);
 }
 
-/* The next batch's receipt will cover this one, if it is from the same server. */
-static void send_receipt(struct pubsub *pubsub, const struct publication *batch)
+static void take_receipt(struct pubsub *pubsub, server_id from, u64 batch)
 {
-    const struct publication *next = batch->next;
-    if (batch->receipt == 0 || pubsub->send == NULL ||
-        (next != NULL && next->from == batch->from && next->receipt != 0))
-        return;
-    (void)pubsub->send(pubsub->send_context, &(struct publication){.kind = PUBLICATION_RECEIPT,
-                                                                   .receipt = batch->receipt,
-                                                                   .addressees = &batch->from,
-                                                                   .addressee_count = 1});
+    receipts_take(&pubsub->receipts, from, batch, clock_monotonic_ns());
+    pubsub->has_new_receipts = true;
+}
+
+static void send_due_receipt(struct pubsub *pubsub)
+{
+    const struct publication receipt = {.kind = PUBLICATION_RECEIPT,
+                                        .receipt = pubsub->receipt_due,
+                                        .addressees = &pubsub->receipt_for,
+                                        .addressee_count = 1};
+    if (pubsub->receipt_due != 0 && pubsub->receipt_for == pubsub->self)
+        take_receipt(pubsub, pubsub->self, pubsub->receipt_due);
+    else if (pubsub->receipt_due != 0 && pubsub->send != NULL)
+        (void)pubsub->send(pubsub->send_context, &receipt);
+    pubsub->receipt_due = 0;
 }
 
 static void deliver_batch(struct pubsub *pubsub, const struct publication *publication)
 {
     const struct span *batch = &publication->bytes;
     struct pubsub_message message;
+    if (publication->from != pubsub->receipt_for)
+        send_due_receipt(pubsub);
     for (size_t at = 0, size = 0; pubsub->has_subscribers && at < batch->size; at += size) {
         size = pubsub_decode(batch->data + at, batch->size - at, &message);
         if (size == 0) {
             pubsub_note_gap(pubsub, &(struct kv_argument){0}, UINT64_MAX);
             break;
         }
-        deliver_received(pubsub, &message);
+        if (publication->from == pubsub->self)
+            (void)pubsub_deliver(pubsub, &message.channel, &message.text, message.sharded);
+        else
+            deliver_received(pubsub, &message);
     }
-    send_receipt(pubsub, publication);
+    pubsub->receipt_for = publication->from;
+    if (publication->receipt != 0)
+        pubsub->receipt_due = publication->receipt;
 }
 
-static void take_receipt(struct pubsub *pubsub, const struct publication *receipt)
+static struct pubsub_message message_of(const struct publication *single)
 {
-    receipts_take(&pubsub->receipts, receipt->from, receipt->receipt, clock_monotonic_ns());
-    pubsub->has_new_receipts = true;
+    const struct span *bytes = &single->bytes;
+    return (struct pubsub_message){
+        {bytes->data, single->channel_size},
+        {bytes->data + single->channel_size, bytes->size - single->channel_size},
+        single->sharded};
+}
+
+/* Consumes a single message or a batch. */
+static void deliver(struct pubsub *pubsub, struct publication *publication)
+{
+    const struct pubsub_message message = message_of(publication);
+    if (publication->kind == PUBLICATION_BATCH)
+        deliver_batch(pubsub, publication);
+    else
+        deliver_received(pubsub, &message);
+    publication_destroy(publication);
+}
+
+/* Consumes the publication. Returns whether it is the signal. */
+static bool receive_one(struct pubsub *pubsub, struct publication *publication,
+                        const char *signal_channel, u64 now_ns)
+{
+    if (publication->kind == PUBLICATION_GAP) {
+        pubsub_note_gap(pubsub, &(struct kv_argument){0}, publication->lost_ns);
+        publication_destroy(publication);
+        return false;
+    }
+    const struct pubsub_message message = message_of(publication);
+    bool is_signal = publication->kind == PUBLICATION_SINGLE && !publication->counts &&
+                     message.text.size == 0 && kv_word_is(&message.channel, signal_channel);
+    if (publication->kind == PUBLICATION_RECEIPT) {
+        take_receipt(pubsub, publication->from, publication->receipt);
+    } else if (publication->counts) {
+        pubsub->take_control(pubsub->clients, &message.text);
+    } else if (!is_signal) {
+        if (!pubsub->has_subscribers) /* no client can see the order */
+            publication->index = 0;
+        if (message_order_passes(&pubsub->order, publication))
+            deliver(pubsub, publication);
+        else
+            message_order_put(&pubsub->order, publication, now_ns);
+        return false;
+    }
+    publication_destroy(publication);
+    return is_signal;
 }
 
 /* Consumes the list. */
 static bool receive_list(struct pubsub *pubsub, struct publication *first,
-                         const char *signal_channel)
+                         const char *signal_channel, u64 now_ns)
 {
     bool signalled = false;
     while (first != NULL) {
         struct publication *publication = first;
         first = publication->next;
-        if (publication->kind == PUBLICATION_GAP) {
-            pubsub_note_gap(pubsub, &(struct kv_argument){0}, publication->lost_ns);
-            publication_destroy(publication);
-            continue;
-        }
-        const u8 *bytes = publication->bytes.data;
-        const struct kv_argument channel = {bytes, publication->channel_size};
-        const struct kv_argument message = {bytes + channel.size,
-                                            publication->bytes.size - channel.size};
-        if (publication->kind == PUBLICATION_BATCH)
-            deliver_batch(pubsub, publication);
-        else if (publication->kind == PUBLICATION_RECEIPT)
-            take_receipt(pubsub, publication);
-        else if (publication->counts)
-            pubsub->take_control(pubsub->clients, &message);
-        else if (message.size == 0 && kv_word_is(&channel, signal_channel))
-            signalled = true;
-        else
-            deliver_received(pubsub,
-                             &(struct pubsub_message){channel, message, publication->sharded});
-        publication_destroy(publication);
+        signalled |= receive_one(pubsub, publication, signal_channel, now_ns);
     }
+    send_due_receipt(pubsub);
     return signalled;
+}
+
+/* Delivers the held messages that are due, until `end_ns`. Returns whether more may be. */
+static bool release_held(struct pubsub *pubsub, u64 timeout_ns, u64 end_ns)
+{
+    struct message_order *order = &pubsub->order;
+    bool has_time = true;
+    for (u64 now_ns = clock_monotonic_ns(); has_time; has_time = now_ns < end_ns) {
+        struct publication *next = message_order_take(order, now_ns, timeout_ns);
+        if (next == NULL)
+            break;
+        deliver(pubsub, next);
+        now_ns = clock_monotonic_ns();
+    }
+    send_due_receipt(pubsub);
+    const struct publication *first = message_order_first(order);
+    /* Stored before the load, so that either this thread or the server's sees the other's index. */
+    pubsub->awaited_index = first != NULL ? first->index : 0;
+    return !has_time || (first != NULL && first->index <= pubsub->applied_index);
 }
 
 /* Without a pause, the peers' readers would block on the full queue, and delay Raft's messages. */
@@ -335,24 +438,35 @@ static void pace_peers(struct pubsub *pubsub, u64 left_bytes, u64 now_ns)
         &(struct publication){.kind = pauses ? PUBLICATION_PAUSE : PUBLICATION_RESUME});
 }
 
-bool pubsub_receive(struct pubsub *pubsub, const char *signal_channel, bool takes_all)
+bool pubsub_receive(struct pubsub *pubsub, const char *signal_channel, bool takes_all,
+                    struct pubsub_progress progress)
 {
     atomic_store_explicit(&pubsub->has_incoming, false, memory_order_release);
+    struct message_order *order = &pubsub->order;
+    u64 applied_index = pubsub->applied_index; /* its messages are in the queue by now */
     bool signalled = false;
     u64 now_ns = clock_monotonic_ns();
-    u64 end_ns = now_ns + SLICE_NS;
+    u64 end_ns = takes_all ? UINT64_MAX : now_ns + SLICE_NS;
     u64 left_bytes = 0;
     do {
         struct publication *first = publications_take_some(
             pubsub->incoming, takes_all ? UINT64_MAX : BATCH_BYTES, &left_bytes);
-        pace_peers(pubsub, left_bytes, now_ns);
+        pace_peers(pubsub, left_bytes + message_order_bytes(order), now_ns);
         /* Taken second, so that no message overtakes the counts that were sent before it. */
         if (!takes_all)
-            (void)receive_list(pubsub, publications_take_control(pubsub->incoming), signal_channel);
-        signalled |= receive_list(pubsub, first, signal_channel);
+            (void)receive_list(pubsub, publications_take_control(pubsub->incoming), signal_channel,
+                               now_ns);
+        signalled |= receive_list(pubsub, first, signal_channel, now_ns);
         now_ns = clock_monotonic_ns();
     } while (left_bytes > 0 && now_ns < end_ns);
-    if (left_bytes > 0 || takes_all)
+    if (left_bytes == 0)
+        order->settled_index = u64_min(applied_index, progress.notified_index);
+    bool has_more = left_bytes > 0 || takes_all;
+    if (message_order_bytes(order) > 0) {
+        has_more |= release_held(pubsub, progress.timeout_ns, end_ns);
+        pace_peers(pubsub, left_bytes + message_order_bytes(order), now_ns);
+    }
+    if (has_more)
         atomic_store_explicit(&pubsub->has_incoming, true, memory_order_release);
     return signalled;
 }

@@ -77,8 +77,10 @@ void push_schedule(struct push *push, struct connection *connection)
     if (connection->delivery.is_scheduled)
         return;
     connection->delivery.is_scheduled = true;
-    connection->delivery.next = push->scheduled;
-    push->scheduled = connection;
+    connection->delivery.next = NULL;
+    *(push->scheduled != NULL ? &push->scheduled_last->delivery.next : &push->scheduled) =
+        connection;
+    push->scheduled_last = connection;
     connection_hold(connection, 1);
 }
 

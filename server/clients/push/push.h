@@ -22,6 +22,9 @@ enum {
 /* All zeros but `account` and `report` is the initial state. */
 struct push {
     struct connection *scheduled; /* the list holds a reference to each */
+    /* Connections are flushed in the order of their first message, so that an invalidation leaves
+     * before a later message on another connection. */
+    struct connection *scheduled_last;
     struct buffer message;
     /* Shared messages that others may be sent too: the latest below PUSH_LARGE_MIN, and a ring of
      * the larger ones. NULL: none. */

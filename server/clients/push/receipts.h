@@ -8,6 +8,8 @@
  * A peer is not awaited while it is disconnected. Nor is it after it has owed a receipt, and sent
  * none, for the timeout. It is still asked then, and is awaited again once it has caught up.
  *
+ * This server counts as a peer while it holds its own messages back (message_order.h).
+ *
  * A set of peers is a mask of their positions in `peers`.
  *
  * Thread: the port's. */

@@ -38,23 +38,26 @@ static void follow_peers(struct clients *clients)
                         !service_is_stopped(&clients->service);
     for (u32 i = 0; has_receipts && i < members->count; i++) {
         server_id id = members->members[i].id;
-        if (id != clients->options.self &&
-            (hooks->is_connected == NULL || hooks->is_connected(hooks->judge_context, id)))
+        if (id == clients->options.self || hooks->is_connected == NULL ||
+            hooks->is_connected(hooks->judge_context, id))
             connected[count++] = id;
     }
     receipts_follow(&clients->feeds.pubsub.receipts, connected, count);
     clients->publishing.peers_ns = clients->now_ns;
 }
 
-/* Returns the peers to wait for. */
-static u32 ask_for_receipts(struct clients *clients, struct census_match match)
+/* Returns the servers to wait for. This one is among them if it holds the message back. */
+static u32 ask_for_receipts(struct clients *clients, struct census_match match, bool is_held)
 {
     struct receipts *receipts = &clients->feeds.pubsub.receipts;
     u32 listeners = 0;
-    for (u32 left = receipts->connected, i = 0; left != 0; left >>= 1, i++)
+    for (u32 left = receipts->connected, i = 0; left != 0; left >>= 1, i++) {
+        server_id id = receipts->peers[i].id;
         if ((left & 1) != 0 &&
-            census_may_listen(&clients->feeds.census, match, receipts->peers[i].id))
+            (id == clients->options.self ? is_held
+                                         : census_may_listen(&clients->feeds.census, match, id)))
             listeners |= 1U << i;
+    }
     return receipts_ask(receipts, listeners, clients->now_ns);
 }
 
@@ -114,6 +117,15 @@ static void take_receipts(struct clients *clients)
 
 /* ---- publishing ---- */
 
+/* The log index that a message published now must follow (push/message_order.h). */
+static u64 index_to_follow(const struct clients *clients)
+{
+    const struct liveness *liveness = clients->options.liveness;
+    if (clients->configuration.feature < FEATURE_EVICTION || liveness == NULL)
+        return 0;
+    return u64_max(liveness->acknowledged, clients->feeds.pubsub.applied_index);
+}
+
 /* Returns true if the reply must wait for `published`. Otherwise writes it to clients->reply. */
 static bool publish(struct clients *clients, const struct connection *connection,
                     const struct pubsub_message *message, struct published *published,
@@ -132,9 +144,11 @@ static bool publish(struct clients *clients, const struct connection *connection
     pubsub->sends_batches |= clients->configuration.feature >= FEATURE_VOLUME;
     const struct census_match match =
         census_match(&clients->feeds.census, &message->channel, message->sharded);
+    pubsub->batch_index = u64_max(pubsub->batch_index, index_to_follow(clients));
+    u32 waiting = pubsub_count_waiting(pubsub, message);
     published->batch = pubsub->receipts.batch;
-    published->peers = ask_for_receipts(clients, match);
-    published->receivers = pubsub_publish(pubsub, message) + match.count;
+    published->peers = ask_for_receipts(clients, match, waiting > 0);
+    published->receivers = pubsub_publish(pubsub, message, waiting > 0) + waiting + match.count;
     buffer_clear(&clients->reply);
     if (published->peers == 0)
         reply_integer(&(struct reply){&clients->reply, connection->replies.protocol},
@@ -248,15 +262,29 @@ static void disconnect_deaf_subscribers(struct clients *clients)
     pubsub_note_gap(&clients->feeds.pubsub, &(struct kv_argument){0}, UINT64_MAX);
 }
 
+/* Time until a held message is delivered without its entry; -1: none is held. */
+static int held_timeout_ms(const struct clients *clients)
+{
+    const struct publication *first = message_order_first(&clients->feeds.pubsub.order);
+    if (first == NULL)
+        return -1;
+    return clients->stopping
+               ? 0
+               : poller_timeout_ms(first->held_ns + clients->tunables.election_ns, clients->now_ns);
+}
+
 static void receive(struct clients *clients, bool takes_all)
 {
     struct pubsub *pubsub = &clients->feeds.pubsub;
-    if (!pubsub_has_incoming(pubsub))
+    if (!pubsub_has_incoming(pubsub) && held_timeout_ms(clients) != 0)
         return;
     if (!pubsub->sends_batches)
         dispatch_take_members(clients);
     pubsub->sends_batches |= clients->configuration.feature >= FEATURE_VOLUME;
-    if (pubsub_receive(pubsub, SENTINEL_HELLO, takes_all))
+    const struct pubsub_progress progress = {
+        .notified_index = feeds_notified_through(&clients->feeds),
+        .timeout_ns = takes_all || clients->stopping ? 0 : clients->tunables.election_ns};
+    if (pubsub_receive(pubsub, SENTINEL_HELLO, takes_all, progress))
         clients->sentinel.in_use = true;
 }
 
@@ -300,6 +328,8 @@ int publishing_timeout_ms(struct clients *clients)
         return CONGESTION_CHECK_MS;
     if (clients->publishing.unconfirmed.size > 0)
         return poller_timeout_ms(clients->publishing.check_ns, clients->now_ns);
+    if (held_timeout_ms(clients) >= 0)
+        return held_timeout_ms(clients);
     u64 deaf_ns = deaf_from_ns(clients);
     if (deaf_ns != UINT64_MAX)
         return (int)u64_min(WAITERS_LINGER_MS, (u64)poller_timeout_ms(deaf_ns, clients->now_ns));

@@ -6,6 +6,15 @@
 
 #include "server/replica/replica.h"
 
+/* Call it before a reply that reflects this entry can leave. Direct messages then follow the entry
+ * (clients/push/message_order.h). */
+static inline void server_acknowledge(struct server *server, u64 index)
+{
+    _Atomic u64 *acknowledged = &server->liveness.acknowledged;
+    if (index > atomic_load_explicit(acknowledged, memory_order_relaxed))
+        atomic_store_explicit(acknowledged, index, memory_order_release);
+}
+
 /* Answers through the command's sink, which is flushed at the end of the pile. */
 void server_answer(struct server *server, struct command *command, const u8 *answer, size_t size);
 /* For a barrier or a write `by_own_log`. The sink gets the reply and its log index at once, so it

@@ -66,6 +66,7 @@ static void take_whole_reply(struct server *server, const struct message *reply)
 {
     struct forwarding_outcome outcome = outcome_of(server);
     server->relayed_ns = clock_monotonic_ns();
+    server_acknowledge(server, reply->as.forward_reply.commit_index);
     if (forwarding_replied(&server->forwarding, reply, &outcome))
         serve_take_refusal(&server->raft, reply);
 }

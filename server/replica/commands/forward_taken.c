@@ -37,6 +37,8 @@ static void send_ready(struct unpacked_batch *batch)
     raft_message(batch->raft, MESSAGE_FORWARD_REPLY, batch->from, &request, &reply);
     reply.as.forward_reply = (struct forward_reply){
         .result = FORWARD_DONE, .count = batch->ready - batch->sent, .first = batch->sent};
+    if (batch->raft->configuration.feature >= FEATURE_EVICTION)
+        reply.as.forward_reply.commit_index = batch->raft->commit_index;
     reply.spans[0] = (struct span){block, block->data, size};
     reply.span_count = 1;
     reply_chunks_stage(&reply, batch->chunk_bytes != 0 ? batch->chunk_bytes : size, batch->outbox);

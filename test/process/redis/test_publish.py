@@ -1,11 +1,12 @@
 """Both paths of PUBLISH: order, backpressure, gaps and counts; and the cluster's notify-keyspace-events."""
 import select
 import signal
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from cluster import CALM, Case, wait_until
+from cluster import CALM, PATIENCE, Case, wait_until
 from small_disks import MIB, SETTINGS, SmallDisks
 from wire import Wire
 
@@ -77,6 +78,35 @@ class Direct(Publishing):
 
     def test_a_pool_keeps_its_order_on_a_shard_channel(self):
         self.assertEqual(self.publish_through_a_pool("cluster", "SSUBSCRIBE", "SPUBLISH"), [0, 1, 0])
+
+    def test_a_message_follows_its_publishers_writes(self):
+        """It must not overtake a write's messages, keyspace notifications or invalidations, at any server."""
+        leader, follower, slow = self.start("notify-keyspace-events K$\n")
+        subscribers = [self.subscribe(server, "news", "__keyspace@0__:key") for server in self.three.servers]
+        for wire in subscribers:
+            wire.pipeline("HELLO 3", "CLIENT TRACKING on BCAST PREFIX cached")
+        self.set_fault(leader, f"{slow.number} delay=10ms")
+        writes = (["MULTI", "PUBLISH news first", "EXEC"], "first"), ([("EVAL", SCRIPT, 0, "news", "first")], "first"), \
+            (["SET key 1"], "set"), (["SET cached 1"], ["cached"])
+        for server in leader, follower, slow:
+            writer, other = Wire(self, server), Wire(self, server)
+            for commands, effect in writes * 3:
+                writer.pipeline(*commands)
+                other("PUBLISH news second")
+                writer.pipeline(*commands, "PUBLISH news second", *writes[0][0])
+                for wire in subscribers:
+                    self.assertEqual([wire.read()[-1] for _ in range(5)], [effect, "second", effect, "second", "first"])
+
+    def test_a_server_that_cannot_apply_delays_messages_only_once(self):
+        leader, sender, cut_off = self.start("leader-wait 60s\n")
+        subscriber, wire = self.subscribe(cut_off), Wire(self, sender)
+        self.set_fault(leader, f"{cut_off.number} cut")
+        for number in range(200):  # an election timeout for each would take ten minutes
+            wire.pipeline("INCR count", f"PUBLISH news {number}")
+            self.expect(subscriber, [number])
+            if number == 0:
+                deadline = time.monotonic() + PATIENCE
+            self.assertLess(time.monotonic(), deadline)
 
     def test_only_servers_with_a_subscriber_are_awaited(self):
         leader, stopped, other = self.start()

@@ -17,9 +17,9 @@ static u32 memory_bytes;
 static struct machine *servers[2];
 
 static void count_message(void *unused, const struct kv_argument *channel,
-                          const struct kv_argument *message, bool sharded)
+                          const struct kv_argument *message, bool sharded, u64 index)
 {
-    (void)unused, (void)channel, (void)message, (void)sharded;
+    (void)unused, (void)channel, (void)message, (void)sharded, (void)index;
     messages++;
 }
 

@@ -104,6 +104,7 @@ UNIT_HELPER struct message sample(enum message_kind kind)
                                                           .count = 1,
                                                           .first = 3,
                                                           .refused_from = 12345678900,
+                                                          .commit_index = 12345678901,
                                                           .leads = true};
         message.spans[0] = span_of_bytes("+OK\r\n", 5);
         message.span_count = 1;
@@ -210,6 +211,7 @@ UNIT_HELPER void check_same_body(const struct message *a, const struct message *
         ck_assert_uint_eq(a->as.forward_reply.count, b->as.forward_reply.count);
         ck_assert_uint_eq(a->as.forward_reply.first, b->as.forward_reply.first);
         ck_assert_uint_eq(a->as.forward_reply.refused_from, b->as.forward_reply.refused_from);
+        ck_assert_uint_eq(a->as.forward_reply.commit_index, b->as.forward_reply.commit_index);
         ck_assert(a->as.forward_reply.leads == b->as.forward_reply.leads);
         break;
     case MESSAGE_INSTALL_SNAPSHOT:

@@ -43,6 +43,7 @@ static void hand_over(struct sim_port *to, struct port_link *link, const struct 
     publication->sharded = parcel->head.sharded;
     publication->counts = parcel->head.counts;
     publication->receipt = parcel->head.receipt;
+    publication->index = parcel->head.index;
     publication->from = parcel->head.from;
     publications_put(&to->publications, publication);
     (void)process_enter(world, before);
@@ -94,6 +95,9 @@ static void send_to(struct sim_port *port, server_id id, const struct publicatio
 u32 port_links_publish(void *context, const struct publication *publication)
 {
     struct sim_port *port = context;
+    /* The sender may hold it back too. Like those from peers, it then belongs to no client. */
+    if (publication->kind == PUBLICATION_BATCH)
+        memory_unmeter(publication->bytes.block);
     cluster_set peers = port->ports->cluster->members.all & ~cluster_set_of(port->server->id);
     for (; peers != 0; peers &= peers - 1) {
         server_id id = cluster_set_first(peers);

@@ -1,5 +1,5 @@
 /* pushes.c - checks messages, keyspace events and invalidations. */
-#include "tools/raftsim/port/workload.h"
+#include "tools/raftsim/port/write_order.h"
 
 enum { MESSAGE_OVERHEAD = 96 /* bytes around a message's text, at most */ };
 
@@ -42,6 +42,7 @@ static void check_message_order(struct actor *actor, struct request *request)
         if (request->index < actor->last_event_index)
             actor_fail(actor, request, in_order, "a message arrived after one of a later entry");
         actor->last_event_index = request->index;
+        write_order_take_logged(actor, request);
         return;
     }
     u32 publisher = request->actor->client.socket.number;
@@ -51,6 +52,7 @@ static void check_message_order(struct actor *actor, struct request *request)
         actor_fail(actor, request, in_order, "a message arrived after its publisher's next one");
     actor->last_message[publisher] = request->id;
     check_order_across_publishers(actor, request);
+    write_order_take_direct(actor, request);
     if (request->guard != NULL && request->guard->index == 0)
         request->guard->is_overtaken = true;
 }

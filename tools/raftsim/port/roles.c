@@ -347,6 +347,8 @@ static void fill_cache(struct actor *actor)
     if (actor->turn == 0) {
         begin_tracking(actor);
         actor->leaves_ns += draw(actor, 0, 1) * 2 * NS_PER_S; /* long enough to outlast a fault */
+        if (actor->role == &roles[ROLE_CACHE] && draw(actor, 0, 2) == 0)
+            send_subscribe(actor, TOPIC_SMALL); /* messages must not overtake its invalidations */
     }
     u8 key = (u8)draw(actor, 0, SMALL_REGISTERS - 1);
     u64 kind = draw(actor, 0, 7);
