@@ -216,6 +216,8 @@ struct kv_view {
      * Otherwise as above. */
     void (*ready)(void *context, u8 database, const struct kv_argument *key, enum kv_type type,
                   bool filled);
+    /* A script that may write is loaded or run. */
+    void (*script)(void *context, const struct kv_argument *sha, const struct kv_argument *source);
     /* A snapshot has replaced entries that this server never applied. */
     void (*skipped)(void *context);
     /* `publish` and the history have been given everything through this entry. */

@@ -265,8 +265,9 @@ static size_t header_size(const u8 *data)
 
 static bool header_is_valid(const u8 *data, size_t size)
 {
-    if (size == 0 || (data[0] == KV_EXTENDED &&
-                      (size < KV_EXTENDED_HEADER_SIZE || audience_of(data) == data + size)))
+    if (size == 0 || (data[0] == KV_EXTENDED && size < KV_EXTENDED_HEADER_SIZE) ||
+        (audience_of(data) != NULL &&
+         !kv_audience_is_valid(audience_of(data), size - KV_EXTENDED_HEADER_SIZE)))
         return false;
     if (size < header_size(data) || kv_opcode_of(data) == KV_NONE ||
         kv_opcode_of(data) >= KV_COMMAND_END)
@@ -334,6 +335,8 @@ int kv_command_decode(const u8 *data, size_t size, enum kv_command *command,
 
 u32 kv_encoding_level(const u8 *data)
 {
+    if (kv_audience_is_table(audience_of(data)))
+        return FEATURE_EVICTION;
     if (data[0] == KV_EXTENDED && (data[11] & KV_ORIGIN_REPORTS_READS) != 0)
         return FEATURE_DUE_KEYS;
     if (audience_of(data) != NULL)

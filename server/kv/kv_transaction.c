@@ -211,6 +211,7 @@ struct transaction {
     u64 names;          /* bytes of keys' names that were answered */
     const u8 *script;   /* its first script, whose limits cover them all; NULL: none */
     const u8 *budgeted; /* otherwise its first command that carries limits; NULL: none */
+    const u8 *audience; /* a table for all of its scripts (kv_audience.h); NULL: none */
     u64 arguments;      /* of all commands, and their names */
     u64 small_answers;  /* bytes reserved for replies without values */
     struct allowance replies;
@@ -249,6 +250,9 @@ static void plan_command(struct transaction *transaction, const struct kv_argume
     transaction->level = (u32)u64_max(transaction->level, kv_encoding_level(part->data));
     if (transaction->script == NULL && (info->flags & KV_SCRIPTING) != 0)
         transaction->script = part->data;
+    if ((info->flags & KV_SCRIPTING) != 0 &&
+        kv_audience_is_table(kv_origin_of(part->data).audience))
+        transaction->audience = kv_origin_of(part->data).audience;
     if (transaction->budgeted == NULL && part->data[0] == KV_EXTENDED &&
         kv_origin_of(part->data).script.steps != 0)
         transaction->budgeted = part->data;
@@ -497,6 +501,8 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     u32 flushes_before = kv->journal.flushes;
     kv->journal.kept_bytes = 0;
     bool is_script = (kv_command_info(command)->flags & KV_SCRIPTING) != 0;
+    if (is_script && transaction->audience != NULL)
+        kv->origin.audience = transaction->audience;
     if (may_execute(allowance, bytes_wanted(kv, command, limit, kv->arguments, count))) {
         kv->journal.bytes = 0;
         kv->budget.reply_bytes = 0;

@@ -17,7 +17,7 @@ static bool carries_counts(const struct clients *clients, const struct kv_argume
            clients->configuration.feature >= FEATURE_VOLUME;
 }
 
-static void add_recounted(const struct clients *clients, const struct kv_argument *part,
+static void add_recounted(struct clients *clients, const struct kv_argument *part, bool *has_table,
                           struct buffer *commands)
 {
     const struct census *census = &clients->feeds.census;
@@ -33,13 +33,15 @@ static void add_recounted(const struct clients *clients, const struct kv_argumen
         u32 receivers = audience_count(census, &arguments[0], command == KV_RAFT_SPUBLISH);
         arguments[2] = (struct kv_argument){digits, value_format_number(receivers, digits)};
     } else {
-        origin.audience = audience_of_script(census, arguments, count, &audience);
+        const struct audience_call call = {command, arguments, count,
+                                           clients->configuration.feature, has_table};
+        origin.audience = audience_of_script(&clients->feeds.audience, census, &call, &audience);
     }
     kv_transaction_add_from(commands, &clients->options.limits, &origin, command, arguments, count);
     memory_free(arguments);
 }
 
-void recount_transaction(const struct clients *clients, struct transaction *transaction)
+void recount_transaction(struct clients *clients, struct transaction *transaction)
 {
     /* Subscriptions cannot change while the port reads one client's pipeline. */
     if (transaction->counted_ns == 0 || transaction->counted_ns == clients->now_ns)
@@ -48,9 +50,10 @@ void recount_transaction(const struct clients *clients, struct transaction *tran
     struct buffer commands = {0};
     struct kv_argument part;
     size_t start = 0;
+    transaction->has_table = false;
     for (size_t at = 0; kv_transaction_next(queued->data, queued->size, &at, &part); start = at) {
         if (carries_counts(clients, &part))
-            add_recounted(clients, &part, &commands);
+            add_recounted(clients, &part, &transaction->has_table, &commands);
         else
             buffer_append(&commands, queued->data + start, at - start);
     }

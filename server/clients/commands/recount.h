@@ -10,6 +10,6 @@
 #include "server/clients/connection/transaction.h"
 #include "server/clients/requests/state.h"
 
-void recount_transaction(const struct clients *clients, struct transaction *transaction);
+void recount_transaction(struct clients *clients, struct transaction *transaction);
 
 #endif

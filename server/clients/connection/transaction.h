@@ -23,6 +23,7 @@ struct transaction {
     enum exec_path path;    /* set by exec_may_submit */
     bool needs_entry;       /* one of them may not be part of a read */
     bool has_budget;        /* one of them carries the limits for all */
+    bool has_table;         /* one of them carries the subscriber counts for all */
     bool spoilt;            /* one was refused: EXEC executes nothing */
     bool spans_pipelines;   /* its client has had the reply to MULTI, and will not resend that */
     u8 database;            /* selected for the next queued command */

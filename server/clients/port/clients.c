@@ -316,6 +316,13 @@ static void note_skipped_entries(void *context)
     publications_put(clients->feeds.pubsub.incoming, publication_create_gap(clock_monotonic_ns()));
 }
 
+static void note_script(void *context, const struct kv_argument *sha,
+                        const struct kv_argument *source)
+{
+    struct clients *clients = context;
+    counting_scripts_note(&clients->feeds.audience.scripts, sha, source);
+}
+
 static void log_script(void *context, u32 level, const struct kv_argument *message)
 {
     static const enum report_level levels[] = {REPORT_DEBUG, REPORT_DEBUG, REPORT_INFO,
@@ -388,6 +395,7 @@ enum error_code clients_create(const struct clients_options *options, struct mai
         options->store->skipped = note_skipped_entries;
         options->store->notify_changed = follow_notify;
         options->store->ready = note_key_ready;
+        options->store->script = note_script;
         options->store->log = log_script;
         options->store->denied = log_script_denial;
         options->store->context = clients;

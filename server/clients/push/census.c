@@ -69,6 +69,7 @@ static void note_change(void *context, enum topic_kind kind, const struct kv_arg
                         u32 count, bool gained)
 {
     struct census *census = context;
+    census->changes++;
     if (!census->is_sending)
         return;
     census->digest += gained ? digest_term(kind, name) : 0 - digest_term(kind, name);
@@ -150,6 +151,7 @@ static void set_count(struct census *census, u32 slot, enum topic_kind kind,
 {
     const struct kv_argument name = name_of(topic);
     census->peers[slot].digest += ((u64)count - topic->counts[slot]) * digest_term(kind, &name);
+    census->changes++;
     topic->total += count - topic->counts[slot];
     topic->counts[slot] = count;
     topic->slots = (topic->slots & ~(1U << slot)) | (u32)(count > 0) << slot;

@@ -41,6 +41,7 @@ struct census {
     bool all_are_due;      /* the next message has all counts */
     u64 digest;            /* of this server's counts, while it is sending */
     struct buffer message; /* the changes not yet sent; empty or with a header */
+    u64 changes;           /* of any count, here or in a copy, since the start */
     u64 next_tick_ns;      /* 0: there is nothing to announce or to expire */
     u32 slot_end;          /* no slot from this on has been used */
     struct census_peer peers[SERVERS_MAX];

@@ -42,6 +42,7 @@ void feeds_deinit(struct feeds *feeds)
     subscribers_deinit(&feeds->sentinel_pubsub.subscribers);
     buffer_deinit(&feeds->pubsub.batch);
     message_order_deinit(&feeds->pubsub.order);
+    buffer_deinit(&feeds->audience.table);
     census_deinit(&feeds->census);
     waiters_deinit(&feeds->waiters);
     tracking_deinit(&feeds->tracking);

@@ -4,7 +4,7 @@
 #ifndef MAILRAFT_CLIENTS_FEEDS_H
 #define MAILRAFT_CLIENTS_FEEDS_H
 
-#include "server/clients/push/census.h"
+#include "server/clients/push/audience.h"
 #include "server/clients/push/keyspace.h"
 #include "server/clients/push/monitors.h"
 #include "server/clients/push/raft_events.h"
@@ -18,6 +18,7 @@ struct feeds {
     struct pubsub pubsub;
     struct pubsub sentinel_pubsub; /* the Sentinel port's separate channels */
     struct census census;
+    struct audience audience;
     struct keyspace keyspace;
     struct watches watches;
     struct tracking tracking;

@@ -100,8 +100,12 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
     if (is_script || is_budgeted)
         origin->script = budgets_of(clients, is_script);
     if (is_script && info->writes && clients->configuration.feature >= FEATURE_VOLUME)
-        origin->audience =
-            audience_of_script(&clients->feeds.census, arguments, count, &prepared->audience);
+        origin->audience = audience_of_script(
+            &clients->feeds.audience, &clients->feeds.census,
+            &(struct audience_call){
+                info->command, arguments, count, clients->configuration.feature,
+                connection->transaction != NULL ? &connection->transaction->has_table : NULL},
+            &prepared->audience);
     if (is_script && user != NULL && !access_is_rescuer(&clients->access, user)) {
         origin->user = user->name;
         origin->any_session = kv_rules_make_administrator(&user->rules);

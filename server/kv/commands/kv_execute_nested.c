@@ -1,5 +1,6 @@
 /* kv_execute_nested.c - TIME, PUBLISH and SPUBLISH inside transactions and scripts. Elsewhere the
  * client port handles them, unless publish-path is log. */
+#include "server/kv/kv_budget.h"
 #include "server/kv/kv_clock.h"
 #include "server/kv/kv_execute.h"
 
@@ -26,10 +27,18 @@ void kv_execute_publish(struct execution *execution)
                                       .command = kv->executing,
                                       .key = execution->arguments[0],
                                       .value = execution->arguments[1]};
-    u64 receivers =
-        kv_audience_count(kv->origin.audience, &message.key, kv->executing == KV_RAFT_SPUBLISH);
-    if (execution->count == 3)
-        (void)kv_positive_parse(&execution->arguments[2], &receivers);
+    u64 receivers = 0;
+    if (execution->count != 3 || !kv_positive_parse(&execution->arguments[2], &receivers)) {
+        u64 steps_max = kv_glob_steps_left(kv);
+        u64 steps_left = steps_max;
+        receivers = kv_audience_count(kv->origin.audience, &message.key,
+                                      kv->executing == KV_RAFT_SPUBLISH, &steps_left);
+        kv_charge(kv, (steps_max - steps_left) * KV_GLOB_WORK);
+        if (steps_left == 0) {
+            kv_refuse_pattern(execution);
+            return;
+        }
+    }
     kv->journal.bytes += (u64)message.key.size + message.value.size + KV_KEY_OVERHEAD;
     kv_emit(kv, &message, NULL);
     value_integer(execution->answer, (i64)receivers);

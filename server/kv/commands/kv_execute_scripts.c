@@ -187,6 +187,9 @@ static void run(const struct execution *execution, struct script_call call)
         script_sha(&source, sha);
         call.sha = sha;
     }
+    if (writes && kv->view != NULL && kv->view->script != NULL)
+        kv->view->script(kv->view->context,
+                         &(struct kv_argument){(const u8 *)call.sha, SCRIPT_SHA_SIZE}, &source);
     /* Building the reply can exceed a limit, so every server builds it. */
     struct buffer unused = {0};
     struct buffer *reply = execution->answer != NULL ? execution->answer : &unused;

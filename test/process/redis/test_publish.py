@@ -263,3 +263,42 @@ class Notifications(Publishing):
             server.start()
         self.three.wait_until_joined()
         self.expect_events(servers)
+
+
+class ScriptCounts(Publishing):
+    """A script builds its channel's name, so the entry cannot list just that one."""
+    COUNT = "return redis.call(ARGV[2] == '' and 'PUBLISH' or 'spublish', 'user:' .. ARGV[1], 'm')"
+    IGNORE = "redis.call('publish', 'user:' .. ARGV[1], 'm')"
+
+    def test_any_channel_is_counted(self):
+        leader, follower, other = self.start()
+        for server, verb, names in ((leader, "SUBSCRIBE", range(3000)), (other, "SUBSCRIBE", [1, "x" * 300]),
+                                    (follower, "SSUBSCRIBE", range(20, 40)),
+                                    (other, "PSUBSCRIBE", ["2", *(f"{n}?x*" for n in range(20))])):
+            Wire(self, server).pipeline(*[(verb, f"user:{name}") for name in names])
+        wire = Wire(self, follower)
+        wait_until("all are known", lambda: (len(wire("PUBSUB CHANNELS")), wire("PUBSUB NUMPAT")) == (3001, 21))
+        cases = [(0, "", 1), (1, "", 2), (2, "", 2), (2999, "", 1), (3000, "", 0), ("x" * 300, "", 1), ("y" * 300, "", 0),
+                 ("7axe", "", 1), ("7bye", "", 0), (20, "shard", 1), (2, "shard", 0)]
+        expected = [count for *_, count in cases]
+        sha = Wire(self, leader)("SCRIPT", "LOAD", self.COUNT)
+        for script in ("EVALSHA", sha), ("EVAL", self.COUNT):
+            calls = [(*script, 0, name, kind) for name, kind, _ in cases]
+            self.assertEqual(wire.pipeline(*calls), expected)
+            self.assertEqual(wire.pipeline("MULTI", *calls * 200, "EXEC")[-1], expected * 200)
+        wire.pipeline("MULTI", *[("EVALSHA", sha, 0, 3000, "")] * 2)
+        self.subscribe(follower, "user:3000")
+        self.assertEqual(wire("EXEC"), [1, 1])
+
+    def test_only_a_script_that_uses_the_count_pays_for_it(self):
+        server = self.cluster(1, CALM).start()[1]
+        Wire(self, server).pipeline(*[f"SUBSCRIBE user:{n}" for n in range(1000)])
+        wire = Wire(self, server)
+
+        def logged_bytes(*words):
+            before = server.info()["raft_log_bytes"]
+            wire.pipeline(*[(*words, 0, "absent", "")] * 10)
+            return (server.info()["raft_log_bytes"] - before) / 10
+        for source, is_large in (self.COUNT, True), (self.IGNORE, False):
+            for words in ("EVAL", source), ("EVALSHA", wire("SCRIPT", "LOAD", source)):
+                self.assertEqual(logged_bytes(*words) > 1000, is_large, words)
