@@ -268,7 +268,7 @@ static int held_timeout_ms(const struct clients *clients)
     const struct publication *first = message_order_first(&clients->feeds.pubsub.order);
     if (first == NULL)
         return -1;
-    return clients->stopping
+    return service_is_stopped(&clients->service)
                ? 0
                : poller_timeout_ms(first->held_ns + clients->tunables.election_ns, clients->now_ns);
 }
@@ -283,7 +283,8 @@ static void receive(struct clients *clients, bool takes_all)
     pubsub->sends_batches |= clients->configuration.feature >= FEATURE_VOLUME;
     const struct pubsub_progress progress = {
         .notified_index = feeds_notified_through(&clients->feeds),
-        .timeout_ns = takes_all || clients->stopping ? 0 : clients->tunables.election_ns};
+        .timeout_ns =
+            takes_all || service_is_stopped(&clients->service) ? 0 : clients->tunables.election_ns};
     if (pubsub_receive(pubsub, SENTINEL_HELLO, takes_all, progress))
         clients->sentinel.in_use = true;
 }
