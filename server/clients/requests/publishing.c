@@ -126,6 +126,14 @@ static u64 index_to_follow(const struct clients *clients)
     return u64_max(liveness->acknowledged, clients->feeds.pubsub.applied_index);
 }
 
+/* The port sleeps through entries that concern no client. That alone must not hold a message. */
+static void note_settled(struct feeds *feeds)
+{
+    u64 applied_index = feeds->pubsub.applied_index; /* its messages are in the queue by now */
+    if (!pubsub_has_incoming(&feeds->pubsub))
+        feeds->pubsub.order.settled_index = u64_min(applied_index, feeds_notified_through(feeds));
+}
+
 /* Returns true if the reply must wait for `published`. Otherwise writes it to clients->reply. */
 static bool publish(struct clients *clients, const struct connection *connection,
                     const struct pubsub_message *message, struct published *published,
@@ -145,6 +153,8 @@ static bool publish(struct clients *clients, const struct connection *connection
     const struct census_match match =
         census_match(&clients->feeds.census, &message->channel, message->sharded);
     pubsub->batch_index = u64_max(pubsub->batch_index, index_to_follow(clients));
+    if (pubsub->order.settled_index < pubsub->batch_index)
+        note_settled(&clients->feeds);
     u32 waiting = pubsub_count_waiting(pubsub, message);
     published->batch = pubsub->receipts.batch;
     published->peers = ask_for_receipts(clients, match, waiting > 0);

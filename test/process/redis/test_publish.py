@@ -82,12 +82,13 @@ class Direct(Publishing):
     def test_a_message_follows_its_publishers_writes(self):
         """It must not overtake a write's messages, keyspace notifications or invalidations, at any server."""
         leader, follower, slow = self.start("notify-keyspace-events K$\n")
-        subscribers = [self.subscribe(server, "news", "__keyspace@0__:key") for server in self.three.servers]
+        subscribers = [Wire(self, server) for server in self.three.servers]
         for wire in subscribers:
-            wire.pipeline("HELLO 3", "CLIENT TRACKING on BCAST PREFIX cached")
+            wire.pipeline("HELLO 3", "CLIENT TRACKING on BCAST PREFIX cached", "SUBSCRIBE news",
+                          "SUBSCRIBE __keyspace@0__:key")
         self.set_fault(leader, f"{slow.number} delay=10ms")
-        writes = (["MULTI", "PUBLISH news first", "EXEC"], "first"), ([("EVAL", SCRIPT, 0, "news", "first")], "first"), \
-            (["SET key 1"], "set"), (["SET cached 1"], ["cached"])
+        writes = [(["MULTI", "PUBLISH news first", "EXEC"], "first"), ([("EVAL", SCRIPT, 0, "news", "first")], "first"),
+                  (["SET key 1"], "set"), (["SET cached 1"], ["cached"])]
         for server in leader, follower, slow:
             writer, other = Wire(self, server), Wire(self, server)
             for commands, effect in writes * 3:
