@@ -21,13 +21,25 @@ static bool is_setting(const struct config_key *key)
            key->offset < first + sizeof(struct clients_options);
 }
 
+/* config_set refuses a setting that has its own syntax and is fixed at the start. */
+static enum error_code set_option(struct settings_values *values, const char *key,
+                                  const char *value, struct error *error)
+{
+    const struct config_key *found = config_find(settings_table(), key);
+    if (found->type != CONFIG_LINE || (found->flags & CONFIG_RUNTIME) != 0)
+        return config_set(settings_table(), values, key, value, false, error);
+    char line[CONFIG_LINE_SIZE];
+    (void)snprintf(line, sizeof(line), "%s %s", key, value);
+    return config_parse_more(settings_table(), values, "option", line, strlen(line), error);
+}
+
 static bool check_setting(const char *key, const char *value, enum error_code *code,
                           struct error *error)
 {
     if (!is_setting(config_find(settings_table(), key)))
         return false;
     struct settings_values values = {0};
-    *code = config_set(settings_table(), &values, key, value, false, error);
+    *code = set_option(&values, key, value, error);
     config_deinit(settings_table(), &values);
     return true;
 }
@@ -39,8 +51,7 @@ static void load_settings(const struct cluster_config *config, struct settings *
     for (u32 i = 0; i < config->option_count; i++) {
         const struct cluster_option *option = &config->options[i];
         if (is_setting(config_find(settings_table(), option->key)))
-            ASSERT(config_set(settings_table(), &settings->values, option->key, option->value,
-                              false, &error) == ERROR_NONE);
+            ASSERT(set_option(&settings->values, option->key, option->value, &error) == ERROR_NONE);
     }
 }
 
