@@ -1,4 +1,6 @@
 /* check_counting_scripts.c - which scripts use the number that PUBLISH returns. */
+#include <stdio.h>
+
 #include "common/memory.h"
 #include "server/clients/push/counting_scripts.h"
 #include "test/unit/support/unit.h"

@@ -1,4 +1,6 @@
 /* check_kv_audience.c - subscriber counts in the extended header. */
+#include <stdio.h>
+
 #include "common/memory.h"
 #include "server/kv/kv_store.h"
 #include "test/unit/support/unit.h"
