@@ -107,6 +107,7 @@ static void bootstrap(struct server *server)
 static bool save_origin(struct server *server, const struct identity *next)
 {
     const struct raft *raft = &server->raft;
+    events_note_changes(&server->events);
     return storage_save_own(server->storage, next, raft->current_term, raft->voted_for,
                             &server->failure) == ERROR_NONE ||
            server_disk_failed(server, "save this server's origin");

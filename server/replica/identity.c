@@ -67,6 +67,7 @@ static void save_own(struct server *server, const char *what)
     const struct raft *raft = &server->raft;
     server->identity_changed = true;
     identity_seed_machine(server->machine, raft->trust.own.incarnation);
+    events_note_changes(&server->events);
     if (storage_save_own(server->storage, &raft->trust.own, raft->current_term, raft->voted_for,
                          &server->failure) != ERROR_NONE)
         (void)server_disk_failed(server, what);
@@ -277,6 +278,7 @@ void identity_carry_out(struct server *server, server_id peer, const struct meet
     if (meeting->changed)
         say(server, peer, meeting->distrust);
     const struct trust *trust = &server->raft.trust;
+    events_note_changes(&server->events);
     if (meeting->remember && storage_save_known_peers(server->storage, trust->met, trust->count,
                                                       &server->failure) != ERROR_NONE)
         (void)server_disk_failed(server, "save peer identities");

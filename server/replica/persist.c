@@ -68,6 +68,7 @@ bool server_store_log(struct server *server, u64 first)
     u32 span_count;
     u32 count;
     collect_records(server, first, &span_count, &count);
+    events_note_changes(&server->events);
     limit_pulse(server, INLINE_PULSE_TIMEOUTS);
     enum error_code code =
         storage_append(server->storage, server->save_spans, span_count, first, count,
@@ -111,6 +112,7 @@ bool server_finish_batch(struct server *server, bool wait)
     bool synced;
     if (server->raft.writing_ns == 0 || server->failure.code != ERROR_NONE)
         return false;
+    events_note_changes(&server->events);
     if (storage_finish_append(server->storage, wait, &synced, &server->failure) != ERROR_NONE)
         return server_disk_failed(server, "save log entries");
     if (synced) {
@@ -131,6 +133,7 @@ void server_await_writer(struct server *server)
 
 bool server_store_state(struct server *server, u64 current_term, server_id voted_for)
 {
+    events_note_changes(&server->events);
     enum error_code code =
         storage_save_metadata(server->storage, current_term, voted_for, &server->failure);
     return code == ERROR_NONE ? true : server_disk_failed(server, "save term and vote");
@@ -141,6 +144,7 @@ bool server_store_repaired(struct server *server)
     struct entry_id nothing = {0, 0};
     REPORT(server->world.report, REPORT_INFO, "server",
            "the log is repaired: all lost entries were recovered");
+    events_note_changes(&server->events);
     if (storage_save_acked_through(server->storage, nothing, &server->failure) == ERROR_NONE)
         return true;
     return server_disk_failed(server, "save the log repair status");

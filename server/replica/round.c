@@ -52,12 +52,14 @@ u64 server_begin_round(struct server *server)
 
 void server_pause_round(struct server *server)
 {
+    events_note_changes(&server->events);
     struct loop_time_clocks clocks = clocks_at(server, clock_monotonic_ns());
     loop_time_pause(&server->loop_time, &clocks);
 }
 
 void server_end_round(struct server *server)
 {
+    events_note_changes(&server->events);
     struct loop_time_clocks clocks = clocks_at(server, clock_monotonic_ns());
     tell_busy(server, false);
     loop_time_end(&server->loop_time, &clocks);
@@ -101,6 +103,7 @@ void server_open_mail(struct server *server, struct mail *mail)
     if (mail->kind == MAIL_COMMANDS && !mail->opened)
         number_commands(server, &mail->as.commands);
     if (mail->kind == MAIL_DISCONNECTED && !mail->opened) {
+        events_disconnected(&server->events, mail->as.peer);
         server->recent.disconnected = mail->as.peer;
         server->recent.disconnected_ns = clock_monotonic_ns();
     }

@@ -36,13 +36,6 @@ static void begin(struct events *events, const char *name)
                          raft->log.last_index, raft->log.durable_index, raft->last_applied);
 }
 
-static void end(struct events *events)
-{
-    buffer_append_string(&events->line, "}\n");
-    events->trace->write(events->trace->context, (const char *)events->line.data,
-                         events->line.size);
-}
-
 /* Of the log's newest rows of entries that have the same term: [first index, term]. */
 static void append_terms(const struct log *log, struct buffer *to)
 {
@@ -50,6 +43,77 @@ static void append_terms(const struct log *log, struct buffer *to)
     for (u32 i = first; i < log->run_count; i++)
         buffer_append_format(to, "%s[%" PRIu64 ",%" PRIu64 "]", i == first ? "" : ",",
                              log->runs[i].first_index, log->runs[i].term);
+}
+
+static const char *member_word(const struct raft *raft)
+{
+    if (raft->trust.own.removed != 0)
+        return "removed";
+    if (configuration_member(&raft->configuration, raft->self) == NULL)
+        return "none";
+    return configuration_is_voter(&raft->configuration, raft->self) ? "voter" : "learner";
+}
+
+static struct traced_state state_now(const struct events *events)
+{
+    const struct raft *raft = events->raft;
+    const struct log *log = &raft->log;
+    const struct trace *trace = events->trace;
+    return (struct traced_state){
+        .term = raft->current_term,
+        .commit_index = raft->commit_index,
+        .last_index = log->last_index,
+        .base_index = log->base.index,
+        .last_run = log->run_count > 0 ? log->runs[log->run_count - 1] : (struct term_run){},
+        .member = member_word(raft),
+        .dropped = trace->dropped != NULL ? trace->dropped(trace->context) : 0};
+}
+
+static bool has_same_terms(const struct traced_state *one, const struct traced_state *other)
+{
+    return one->base_index == other->base_index && one->last_run.term == other->last_run.term &&
+           one->last_run.first_index == other->last_run.first_index;
+}
+
+static void end(struct events *events)
+{
+    const struct traced_state now = state_now(events), *before = &events->traced;
+    bool is_unknown = before->member == NULL || before->dropped != now.dropped;
+    if (is_unknown || !has_same_terms(before, &now)) {
+        buffer_append_format(&events->line, ",\"base\":%" PRIu64 ",\"terms\":[", now.base_index);
+        append_terms(&events->raft->log, &events->line);
+        buffer_append_string(&events->line, "]");
+    }
+    if (is_unknown || before->member != now.member)
+        buffer_append_format(&events->line, ",\"member\":\"%s\"", now.member);
+    events->traced = now;
+    buffer_append_string(&events->line, "}\n");
+    events->trace->write(events->trace->context, (const char *)events->line.data,
+                         events->line.size);
+}
+
+void events_note_changes(struct events *events)
+{
+    if (events->trace == NULL)
+        return;
+    const struct traced_state now = state_now(events), *before = &events->traced;
+    if (before->member == NULL) /* InitState comes first */
+        return;
+    if (before->term == now.term && before->commit_index == now.commit_index &&
+        before->last_index == now.last_index && before->member == now.member &&
+        has_same_terms(before, &now))
+        return;
+    begin(events, "StateChanged");
+    end(events);
+}
+
+void events_disconnected(struct events *events, server_id peer)
+{
+    if (events->trace == NULL)
+        return;
+    begin(events, "PeerDisconnected");
+    buffer_append_format(&events->line, ",\"peer\":\"%" PRIu32 "\"", peer);
+    end(events);
 }
 
 void events_started(struct events *events, const char *design)
@@ -62,8 +126,6 @@ void events_started(struct events *events, const char *design)
     for (u32 position = 0; position < configuration->count; position++)
         buffer_append_format(&events->line, "%s\"%" PRIu32 "\"", position == 0 ? "" : ",",
                              configuration->members[position].id);
-    buffer_append_string(&events->line, "],\"terms\":[");
-    append_terms(&events->raft->log, &events->line);
     buffer_append_string(&events->line, "]");
     end(events);
 }

@@ -59,6 +59,7 @@ u64 server_snapshot_log_bytes(struct server *server)
 
 void server_snapshot_compact(struct server *server, u64 index)
 {
+    events_note_changes(&server->events);
     server_snapshot_note_disk_busy(server);
     storage_compact(server->storage, index + 1);
 }

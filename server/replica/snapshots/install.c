@@ -77,6 +77,7 @@ bool server_swap_state(struct server *server, enum installed installed,
         snapshot_thread_destroy_machine(&server->snapshot.thread, machine);
         return true;
     }
+    events_note_changes(&server->events);
     swap_machine(server, machine);
     server_note_applied(server);
     own_writes_note_skipped(server);

@@ -134,7 +134,7 @@ START_TEST(server_flush__what_its_own_sync_completes_is_answered_after_it)
     holds(2, 3);
     ck_assert(server_flush(server, &lead));
     CK_TAPE("write log, sync log, apply 3:a, answer A1:+done a, flush A, end of leader's pile");
-    ck_assert_str_eq(traced, "Persist Commit Apply Apply");
+    ck_assert_str_eq(traced, "StateChanged Persist Commit Apply Apply");
     end_leading();
 }
 END_TEST

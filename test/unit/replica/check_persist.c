@@ -39,7 +39,7 @@ START_TEST(server_save__term_and_vote_come_before_the_log)
     ck_assert(server_must_save(server));
     ck_assert(server_save(server));
     CK_TAPE(METADATA ", write log, sync log");
-    ck_assert_str_eq(traced, "Persist");
+    ck_assert_str_eq(traced, "StateChanged Persist");
     ck_assert(!server->raft.metadata_unsaved);
     ck_assert(!server_must_save(server));
     ck_disk("1 1 3 3", 3, 2);
@@ -128,7 +128,7 @@ static void ck_failure(const char *step, const char *until, const char *why)
     CK_SAID("stopping: ");
     CK_SAID(why);
     ck_assert_uint_eq(server->raft.log.durable_index, 2);
-    ck_assert_str_eq(traced, "");
+    ck_assert_str_eq(traced, "StateChanged");
     /* Never tried again: the pages that could not be written may be gone. */
     disk_fails = NULL;
     ck_assert(!server_save(server));
