@@ -12,6 +12,7 @@
 #include "tools/lib/explain/explain.h"
 #include "tools/lib/scenario/scenario.h"
 #include "tools/raftsim/audit.h"
+#include "tools/raftsim/fault_words.h"
 #include "tools/raftsim/play/scene.h"
 
 #define NO_RULE "unknown: no broken rule of Raft accounts for this failure"
@@ -195,8 +196,7 @@ static void omit_raftctl(struct reason *reason)
     if (reason->kind == REASON_FAULTS) {
         const struct reason before = *reason;
         reason->kind = REASON_LINK;
-        (void)snprintf(reason->text, sizeof(reason->text), "its links to these servers fail%s",
-                       strchr(before.text, ':'));
+        fault_words(strchr(before.text, ':') + 1, reason->text, sizeof(reason->text));
     }
     char *remedy = strstr(reason->text, ": run raftctl ");
     if (remedy != NULL)
@@ -253,6 +253,11 @@ static void answer(struct cluster *cluster, const struct past *past, const struc
     struct verdict verdict = judge(&asked);
     if (question->term == 0)
         explain(&asked, &verdict, question, reasons);
+    bool is_about_leader = question->kind == WHY_ANYTHING || question->kind == WHY_LEADER;
+    if (scene_has_frozen_timers(cluster) && is_about_leader && question->term == 0 &&
+        reasons_complain(reasons))
+        (void)reasons_add(reasons, REASON_NOT_ASKED, SERVER_NONE,
+                          "the election timers are frozen, so no server campaigns by itself");
     past_explain(past, question, reasons);
     if (cluster_is_paper(cluster))
         keep_to_the_paper(reasons);

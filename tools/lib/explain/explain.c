@@ -490,6 +490,11 @@ static u32 explain_holders(const struct raftctl *raftctl, const struct verdict *
 static void explain_index(const struct raftctl *raftctl, const struct verdict *verdict, u64 index,
                           struct reasons *reasons)
 {
+    if (index == 0) {
+        (void)reasons_add(reasons, REASON_NO_ENTRY, SERVER_NONE,
+                          "there is no entry 0: a log begins at index 1");
+        return;
+    }
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
         if (!target_is_valid(target) || target->commit < index)

@@ -97,6 +97,14 @@ static void write_running(const struct sim_server *server, struct trace_line *to
         trace_u64(to, "deadline", skewed_clock_true_ns(&server->clock, deadline_ns));
 }
 
+/* By the newest committed configuration. "none": the server has not been added yet. */
+static const char *member_word(const struct cluster *cluster, server_id id)
+{
+    if (cluster_set_has(cluster_members_now(cluster), id))
+        return cluster_set_has(cluster_voters(cluster), id) ? "voter" : "learner";
+    return cluster_set_has(cluster->notes->members, id) ? "removed" : "none";
+}
+
 static void write_server(const struct cluster *cluster, server_id id, u64 first,
                          struct trace_line *to)
 {
@@ -110,6 +118,7 @@ static void write_server(const struct cluster *cluster, server_id id, u64 first,
                  : paused || server->state == PROCESS_RUNNING ? "starting"
                                                               : "down");
     trace_bool(to, "paused", paused);
+    trace_string(to, "member", member_word(cluster, id));
     trace_u64(to, "term", cluster_term(cluster, id));
     trace_u64(to, "commit", cluster_commit_index(cluster, id));
     trace_u64(to, "last", last_index_of(cluster, id));
@@ -129,6 +138,11 @@ bool scene_is_far_from_leader(const struct cluster *cluster, server_id id)
     server_id leader = cluster_leader(cluster);
     return leader != SERVER_NONE && (is_slow(cluster_link(cluster, id, leader)) ||
                                      is_slow(cluster_link(cluster, leader, id)));
+}
+
+bool scene_has_frozen_timers(const struct cluster *cluster)
+{
+    return !cluster->timers_on;
 }
 
 static void write_link(const struct link *link, struct trace_line *to)

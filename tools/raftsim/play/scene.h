@@ -21,5 +21,7 @@ const char *scene_answer_word(enum client_answer_kind kind);
 
 /* Whether a link between this server and the leader is slower than the header says. */
 bool scene_is_far_from_leader(const struct cluster *cluster, server_id id);
+/* Whether the election timers are held, as by `timers off`. */
+bool scene_has_frozen_timers(const struct cluster *cluster);
 
 #endif

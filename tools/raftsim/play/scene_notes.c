@@ -81,7 +81,10 @@ void scene_note_request(const struct flight *flight, server_id to, u64 arrives_n
 void scene_note_reply(const struct flight *flight, u64 returns_ns)
 {
     const struct cluster *cluster = flight->client->cluster;
-    for (u32 i = 0; cluster->notes != NULL && i < SCENE_CALLS; i++) {
+    if (cluster->notes == NULL)
+        return;
+    cluster->notes->replied_to_change = flight->request->change.kind != 0;
+    for (u32 i = 0; i < SCENE_CALLS; i++) {
         struct noted_call *call = &cluster->notes->calls[i];
         if (call->client != flight->client || call->serial != flight->serial)
             continue;
@@ -118,6 +121,7 @@ void scene_note_log(const struct sim_server *server)
 {
     if (server->cluster->notes == NULL || server->server == NULL)
         return;
+    server->cluster->notes->members |= cluster_members_now(server->cluster);
     struct noted_log *noted = &server->cluster->notes->logs[server->id];
     const struct log *log = &server->server->raft.log;
     u64 oldest =

@@ -43,6 +43,8 @@ struct scene_notes {
     u64 call_count;
     char keys[SCENE_KEYS][SCENE_TEXT_SIZE]; /* those that calls have written, latest use first */
     u32 key_count;
+    bool replied_to_change; /* the latest reply was to a membership change */
+    cluster_set members;    /* all that have ever been members */
     struct noted_log logs[CLUSTER_SERVERS_MAX + 1];
 };
 

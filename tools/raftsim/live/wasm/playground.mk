@@ -16,7 +16,8 @@ WASM_OMITTED := $(addprefix common/,tls% sha256.c process.c tcp.c vfs_posix.c li
 	$(addprefix tools/raftsim/,commands/% explore/% differ/% partitions/% port/% world/fiber.c play/sweep.c play/shrink.c \
 		play/cpu_limit.c live/live.c live/tabs.c)
 WASM_SOURCES := $(filter-out $(WASM_OMITTED),$(COMMON_SOURCES) $(SERVER_SOURCES) $(SIM_SOURCES) $(PROTO_SOURCES) \
-	$(wildcard tools/lib/*/*.c $(LIVE)/*.c) $(LIVE_DRIVER) $(B)/proto/primer_switched.c tools/raftsim/why.c tools/raftsim/audit.c) \
+	$(wildcard tools/lib/*/*.c $(LIVE)/*.c) $(LIVE_DRIVER) $(B)/proto/primer_switched.c \
+	$(addprefix tools/raftsim/,why.c audit.c fault_words.c)) \
 	$(addprefix server/peers/,codec.c faults.c frame.c message_fields.c secret.c) \
 	$(addprefix server/library/,last_copy.c salvage.c) \
 	$(addprefix server/clients/,access/access.c access/rule_names.c access/written_users.c commands/status_text.c) \
@@ -70,7 +71,7 @@ $(W)/module.js: $(call wasm_object,$(wildcard $(LIVE)/wasm/*.c) $(LIVE_VARIANTS)
 	@echo "  LINK  $@"
 	$(Q)NODE_PATH=/usr/share/nodejs emcc $(WASM_LINK) $(LIVE_WRAP) $^ -o $@
 
-build/playground/index.html: $(LIVE)/wasm/bundle.py $(B)/$(LIVE)/page.html $(W)/module.js $(LIVE)/wasm/simulator.js
+build/playground/index.html: $(LIVE)/wasm/bundle.py $(B)/$(LIVE)/page.html $(W)/module.js
 	@mkdir -p $(@D)
 	$(Q)python3 -B $(wordlist 1,3,$^) mailraft=LICENSE nanopb=$(W)/sources/nanopb/LICENSE.txt \
 		Jansson=$(W)/sources/jansson/LICENSE xxHash=/usr/share/doc/libxxhash-dev/copyright \
