@@ -185,7 +185,8 @@ $(B)/raftd: $(B)/server/raftd/main.o $(call object,$(WEB_SOURCES)) $(B)/librooms
 
 # The page that shows a run is part of the programs that write it.
 PAGE := $(B)/tools/page/page.o
-PAGE_PARTS := $(addprefix tools/page/,timeline.html colours.css timeline.css read.js axis.js compare.js labels.js draw.js flow.js tell.js control.js)
+PAGE_PARTS := $(addprefix tools/page/,timeline.html colours.css timeline.css main.js) \
+	$(filter-out %/main.js %/partitions.js,$(sort $(wildcard tools/page/*.js)))
 # From these it cuts the lines that handled what is clicked.
 PAGE_SOURCES := $(wildcard server/per_state/*.c server/dispatch/*.c server/step/*.c server/step/node/*.c) server/replica/extensions.c \
 	$(addprefix server/rules/,append.c commit.c election.c extensions.c extensions.h install.c raft.c replication.c timeout.c)

@@ -89,6 +89,7 @@ def ci() -> Iterator[Step]:
     yield ci_step("test/docs", Load.ALL_CORES, (), f"{MAKE} check-docs")
     yield ci_step("extended/unit", Load.ALL_CORES, extended, f"{MAKE} unit-slow")
     yield ci_step("extended/process", Load.ALL_CORES, extended, f"{MAKE} process TIER=extended")
+    yield ci_step("extended/pages", Load.ALL_CORES, extended, f"{MAKE} page-test")
     yield ci_step("compat/tests", Load.ALL_CORES, extended, f"{MAKE} -k QUICK=yes rolling released-scenarios abi")
     yield ci_step("asan/tests", Load.ALL_CORES, extended, f"{asan} unit UNIT=fuzz",
                   f'DESIGN=mixed {asan} TIER=standard process PROCESS="test_failures test_order test_restore '
@@ -241,6 +242,7 @@ def installations() -> Iterator[Step]:
                    "test/run-process build/release test_deploy_random", Load.ONE_CORE, HOSTS)
     yield Step("kubernetes", "make -s kubernetes-test", Load.ONE_CORE, (*RELEASE, *setup("kubernetes")))
     yield Step("rolling", "make -s rolling", Load.ONE_CORE, RELEASE)
+    yield Step("pages", "make -s page-test TIER=nightly JOBS=1", Load.ONE_CORE, RELEASE)
     yield Step("playground", "make -s playground-test", Load.ONE_CORE, (*RELEASE, *setup("browsers", "playground")))
     yield Step("site", "make -s site-test", Load.ONE_CORE, (*RELEASE, *setup("browsers", "playground", "site")))
     yield Step("examples", "make -s examples", Load.ONE_CORE, (*RELEASE, *setup("examples")))

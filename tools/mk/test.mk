@@ -94,6 +94,14 @@ process-programs: all $(if $(filter release,$(VARIANT)),library) $(B)/load $(B)/
 process: process-programs ## process tests; one file: PROCESS=test_tls; one test: PROCESS=test_bash; TIER=extended|nightly
 	@test/run-process -j $(PROCESS_JOBS) $(TIER:%=--tier %) $(PROCESS_OPTIONS) $(B) $(PROCESS)
 
+# Prints a scenario's trace together with the simulator's own view of the servers.
+$(B)/page_truth: $(B)/test/page/main.o $(B)/test/page/truth.o $(addprefix $(B)/lib,sim.a rooms.a history.a explain.a)
+	@echo "  LINK  $@"
+	$(Q)$(CC) $(LINK) $(filter %.o,$^) $(call GROUP,$(filter %.a,$^)) $(LIBS) -ljansson -o $@
+.PHONY: page-test
+page-test: $(B)/page_truth $(B)/raftsim ## compare the pages' models with the simulator, in Node.js; TIER=nightly: all designs and lines
+	@BUILD_DIR=$(B) TIER=$(TIER) node --test --test-concurrency=$(JOBS) 'test/page/*.test.js'
+
 LAB_ARCHIVE := build/package/raftlab-$(VERSION).zip
 .PHONY: labs lab-tests lab-archive
 # This page leaves out the server's sources, which are the solutions.

@@ -1,5 +1,8 @@
-// ---- the axis: where a time stands on it. Idle time is drawn shorter, so that a run shows what happens ----
-let shorten = true;
+// The axis gives each time a place. Idle time is drawn shorter, so that the picture shows what happens.
+import {alignRuns, isCompared} from "./compare.js";
+import {isSent} from "./messages.js";
+import {stateOf} from "./servers.js";
+import {runs, shown, view} from "./view.js";
 
 // The typical time that a message takes, in ms: what is longer without any event is idle time.
 function typicalDelay(run) {
@@ -9,14 +12,14 @@ function typicalDelay(run) {
 
 function drawnWidth(gap, delay) {
   const most = 4 * delay;
-  return !shorten || gap <= most ? gap : most + delay * Math.log2(gap / most);
+  return !view.shorten || gap <= most ? gap : most + delay * Math.log2(gap / most);
 }
 
 // Whether the stretch before that place was shortened by much.
-const isIdle = (run, i) => shorten && run.times[i] - run.times[i - 1] > 8 * run.delay;
+export const isIdle = (run, i) => view.shorten && run.times[i] - run.times[i - 1] > 8 * run.delay;
 
 // The first element of a sorted list that is not below `at`.
-function lower(list, at, field) {
+export function lower(list, at, field) {
   let low = 0, high = list.length;
   while (low < high) { const middle = low + high >> 1; if ((field ? list[middle][field] : list[middle]) < at) low = middle + 1; else high = middle; }
   return low;
@@ -26,8 +29,8 @@ function interpolate(from, to, at) {
   const i = Math.min(from.length - 1, Math.max(1, lower(from, at))), span = from[i] - from[i - 1];
   return to[i - 1] + (span > 0 ? Math.min(1, Math.max(0, (at - from[i - 1]) / span)) * (to[i] - to[i - 1]) : 0);
 }
-const placeAt = (run, at) => interpolate(run.times, run.places, at);
-const timeAt = (run, place) => interpolate(run.places, run.times, place);
+export const placeAt = (run, at) => interpolate(run.times, run.places, at);
+export const timeAt = (run, place) => interpolate(run.places, run.times, place);
 
 function setAxis(run) {
   const delay = run.delay = typicalDelay(run), times = [], places = [];
@@ -36,41 +39,38 @@ function setAxis(run) {
     places.push(times.length ? places[places.length - 1] + drawnWidth(event.at - times[times.length - 1], delay) : 0);
     times.push(event.at);
   }
-  const last = run.events[run.events.length - 1].at;
-  times.push(Math.max(last, times[times.length - 1]) + delay); places.push(places[places.length - 1] + delay);
+  const end = Math.max(run.events.at(-1).at, ...[...run.lanes.values()].map(lane => lane.facts.at(-1).at));
+  times.push(end + delay); places.push(places.at(-1) + delay);
   run.times = times; run.places = places;
 }
 
 // Where everything stands. To be called again when the axis has changed.
 function setPlaces(run) {
-  let i = 1;
   const {times, places} = run;
-  const place = at => {
-    while (i < times.length - 1 && times[i] < at) i++;
-    const span = times[i] - times[i - 1];
-    return places[i - 1] + Math.min(1, (at - times[i - 1]) / span) * (places[i] - places[i - 1]);
-  };
-  for (const event of run.events) event.x = place(event.at);
-  for (const lane of run.lanes.values()) for (const state of lane.states) state.x = placeAt(run, state.at);
+  for (const event of run.events) event.x = placeAt(run, event.at);
+  for (const lane of run.lanes.values()) {
+    for (const fact of lane.facts) fact.x = placeAt(run, fact.at);
+    lane.states = lane.facts.map(fact => ({x: fact.x, state: stateOf(fact), term: fact.term}))
+      .filter(({state, term}, position, all) => state !== all[position - 1]?.state || term !== all[position - 1].term);
+  }
   run.kinds = {};
   run.longest = 0;
   for (const one of run.messages) {
     one.a = one.event.x; one.b = one.end === null ? one.a + run.delay : one.heard.x;
     run.longest = Math.max(run.longest, one.b - one.a);
-    (run.kinds[{lost: "lost", "in flight": "pending"}[one.fate] ?? one.kind] ??= []).push(one);
+    (run.kinds[one.fate === "arrived" ? one.kind : one.fate === "lost" ? "lost" : "pending"] ??= []).push(one);
   }
   run.idle = [];
-  for (i = 1; i < times.length - 1; i++)
+  for (let i = 1; i < times.length - 1; i++)
     if (isIdle(run, i)) run.idle.push({a: places[i - 1], b: places[i], took: times[i] - times[i - 1]});
   run.different = run.events.filter(event => run.differs && run.differs.has(event) && event.id !== 0 && (!event.msg || isSent(event)));
   run.marks = {};
   for (const event of run.events) if (!event.msg) (run.marks[event.kind] ??= []).push(event);
 }
 
-function layOut() {
+export function layOut() {
   for (const run of runs) setAxis(run);
   if (isCompared()) alignRuns();
   for (const run of runs) setPlaces(run);
-  first = 0; last = Math.max(...runs.map(run => run.places[run.places.length - 1]));
+  view.first = 0; view.last = Math.max(...runs.map(run => run.places[run.places.length - 1]));
 }
-let first = 0, last = 0;

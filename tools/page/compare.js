@@ -1,6 +1,9 @@
-// ---- several runs of one scenario: the same event stands at the same place, and what differs is marked ----
+// Several runs of one scenario: equal events get the same place, and differences are marked.
+import {placeAt} from "./axis.js";
+import {duration} from "./dom.js";
+import {runs} from "./view.js";
 
-const isCompared = () => runs.length > 1 && runs.every(run => run.name === runs[0].name && run.seed === runs[0].seed);
+export const isCompared = () => runs.length > 1 && runs.every(run => run.name === runs[0].name && run.seed === runs[0].seed);
 
 // What an event is, whatever its time.
 function sameness(event) {
@@ -34,7 +37,7 @@ function pairUp(one, other) {
 
 // All runs get one axis: what has happened in each of them stands at one place, and as far from what was before as
 // in the run where that took most.
-function alignRuns() {
+export function alignRuns() {
   const [base, ...others] = runs, twins = new Map(base.events.map(event => [event, [event]]));
   base.differs = new Map();
   for (const run of others) {
@@ -67,7 +70,7 @@ function stretch(anchors) {
 }
 
 // Why an event is not the same, or not in the same order, in another design.
-function whyDiffers(run, event) {
+export function whyDiffers(run, event) {
   const other = run.differs.get(event), delay = run.delay;
   if (other && Math.abs(other.at - event.at) < delay / 100) return "The same events at the same time, in a different order: each design processes a batch of messages in its own order.";
   if (event.name === "Commit" || event.name === "Apply" || event.name === "Persist")
@@ -79,7 +82,7 @@ function whyDiffers(run, event) {
   return "It follows from an earlier difference.";
 }
 
-function differenceCount(run) {
+export function differenceCount(run) {
   const all = run.events.filter(event => !event.beat).length;
   return run.differs.size === 0 ? "the same " + all + " events, in the same order, as in " + runs[0].design : run.differs.size + " of " + all + " events differ from " + runs[0].design;
 }

@@ -1,11 +1,20 @@
-// ---- the control flow of each design, as raftcompare has drawn it from the sources, and an event's path through it ----
-const flows = JSON.parse(by("flows")?.textContent || "{}"); // design -> {threads, picture}
+// Each design's control flow, as raftcompare has drawn it from the sources, and an event's path through it.
+import {lower, timeAt} from "./axis.js";
+import {moveTo, seeAll} from "./control.js";
+import {by, make} from "./dom.js";
+import {draw, fit} from "./draw.js";
+import {factAtCursor} from "./logs.js";
+import {addKind} from "./main.js";
+import {isReceived, isSent} from "./messages.js";
+import {tell} from "./tell.js";
+import {SIDE, runs, shown, view} from "./view.js";
+
+export const flows = JSON.parse(by("flows")?.textContent || "{}"); // design -> {threads, picture}
 let walk = null; // the vote or write that is being followed: {name, stages (a list for each run), at}
 
 // The simulator names the thread of an event unless it is the server's own.
-const threadOf = event => event.thread || "server";
-const isReceived = event => event.msg !== undefined && !isSent(event);
-const isWork = event => event.role !== undefined && event.name !== "InitState";
+export const threadOf = event => event.thread || "server";
+export const isWork = event => event.role !== undefined && event.name !== "InitState";
 const eventsAfter = (run, event) => run.lanes.get(event.id).events.slice(event.place + 1);
 
 // Whether the event is the first sign of a command that the scenario has just sent.
@@ -22,7 +31,7 @@ function isCommand(run, event, words = /\b(set|get|incr|del|cas|member)\b/) {
 }
 
 // The box of its thread in which an event happens.
-function boxOf(run, event) {
+export function boxOf(run, event) {
   const steps = flows[run.design].threads[threadOf(event)];
   if (event.name === "Persist") return "save";
   if (event.name === "Apply" || isSent(event) && event.msg.type === "forward-reply" || event.name === "Commit" && !steps.actions)
@@ -43,7 +52,7 @@ function roundOf(run, event) {
 }
 
 // The boxes that lead to an event, in order, each as "thread kind".
-function pathTo(run, event) {
+export function pathTo(run, event) {
   const {threads} = flows[run.design], round = roundOf(run, event), path = [];
   let thread = isReceived(round[0]) ? "peer-reader" : isCommand(run, round[0]) ? "clients" : threadOf(round[0]);
   const pass = (...kinds) => { for (const kind of kinds) if (threads[thread][kind] && path.at(-1) !== thread + " " + kind) path.push(thread + " " + kind); };
@@ -60,18 +69,18 @@ function pathTo(run, event) {
   return path;
 }
 
-const isWalking = () => walk !== null && selected === walk.stages[0][walk.at][0] && cursor === selected.x;
-const watched = run => selected && selected.id || run.servers[0];
+export const isWalking = () => walk !== null && view.selected === walk.stages[0][walk.at][0] && view.cursor === view.selected.x;
+const watched = run => view.selected && view.selected.id || run.servers[0];
 
 // What the watched server does at the cursor; null if it is idle. In the other designs that is the selected event's twin.
 function happensNow(run) {
   if (isWalking()) return walk.stages[runs.indexOf(run)][walk.at][0];
-  const own = selected && (selected.twins || [selected]).find(event => run.events[event.order] === event);
-  if (own && isWork(own) && Math.abs(own.x - cursor) < 1e-6) return own;
-  const events = run.lanes.get(watched(run))?.events || [], i = lower(events, cursor + 1e-9, "x"), before = events[i - 1];
+  const own = view.selected && (view.selected.twins || [view.selected]).find(event => run.events[event.order] === event);
+  if (own && isWork(own) && Math.abs(own.x - view.cursor) < 1e-6) return own;
+  const events = run.lanes.get(watched(run))?.events || [], i = lower(events, view.cursor + 1e-9, "x"), before = events[i - 1];
   if (!before || !isWork(before)) return null;
-  if (events[i]?.name === "Persist" && cursor > before.x && events[i].at - timeAt(run, cursor) < 4 * run.delay) return events[i];
-  return cursor - before.x < run.delay / 2 && (shown.heartbeat || !before.beat) ? before : null;
+  if (events[i]?.name === "Persist" && view.cursor > before.x && events[i].at - timeAt(run, view.cursor) < 4 * run.delay) return events[i];
+  return view.cursor - before.x < run.delay / 2 && (shown.heartbeat || !before.beat) ? before : null;
 }
 
 // ---- the picture ----
@@ -90,7 +99,7 @@ function tellStep(run, name) {
 }
 
 // The element with a run's drawing.
-function flowOf(run) {
+export function flowOf(run) {
   const element = make("figure"), boxes = new Map();
   element.className = "flow"; element.innerHTML = flows[run.design].picture;
   element.firstChild.insertAdjacentHTML("beforeend", '<circle class="dot" r="6"/>');
@@ -110,13 +119,13 @@ function moveDot({dot, boxes, path: old}, path) {
   for (const animation of dot.getAnimations()) animation.cancel();
   dot.style.display = path.length ? "" : "none";
   Object.assign(dot.style, frames.at(-1));
-  if (frames.length > 1 && !matchMedia("(prefers-reduced-motion: reduce)").matches) dot.animate(frames, (frames.length - 1) * (playing ? 60 : 220));
+  if (frames.length > 1 && !matchMedia("(prefers-reduced-motion: reduce)").matches) dot.animate(frames, (frames.length - 1) * (view.playing ? 60 : 220));
 }
 
 function drawFlow(run) {
   const {flow} = run, event = happensNow(run), path = event ? pathTo(run, event) : [], lane = run.lanes.get(watched(run));
   // A change of state happens in the code of the state that is left.
-  flow.role = !event ? lane && stateAt(lane, cursor)?.state || "down"
+  flow.role = !event ? lane && factAtCursor(lane)?.role || "down"
     : event.name.startsWith("Become") && run.lanes.get(event.id).events[event.place - 1]?.role || event.role;
   for (const [name, box] of flow.boxes) {
     const now = event ? name === path.at(-1) : flow.role !== "down" && / (input|wait)$/.test(name);
@@ -131,7 +140,7 @@ function drawFlow(run) {
   flow.path = path;
 }
 
-function drawFlows() {
+export function drawFlows() {
   if (!runs[0].flow) return;
   runs.forEach(drawFlow);
   by("stage-of-walk").textContent = isWalking() ? `${walk.at + 1} of ${walk.stages[0].length}: ${walk.stages[0][walk.at][1]}` : "";
@@ -167,7 +176,7 @@ const WALKS = {
         "A majority has the entry: the leader applies it and replies to the client."]];
   }};
 
-function stagesOf(run, name) {
+export function stagesOf(run, name) {
   for (const reply of run.messages) {
     const stages = reply.heard && reply.request?.heard && !reply.event.msg.reject && WALKS[name](run, reply, reply.request);
     if (stages && stages.every(([event]) => event)) return stages.sort((a, b) => a[0].at - b[0].at);
@@ -181,7 +190,7 @@ function walkTo(at) {
 }
 
 // Takes a step of the walk. Returns false if there is none, or it ends here.
-function stepWalk(by) {
+export function stepWalk(by) {
   if (!isWalking() || !walk.stages[0][walk.at + by]) return false;
   walkTo(walk.at + by);
   return true;
@@ -190,12 +199,12 @@ function stepWalk(by) {
 function follow(name, stages) {
   if (walk?.name === name && stepWalk(1)) return;
   const from = stages[0][0][0].x, span = stages[0].at(-1)[0].x - from || 1;
-  walk = {name, stages}; scale = (width - SIDE) / span / 1.8; left = from - span * .4;
+  walk = {name, stages}; view.scale = (view.width - SIDE) / span / 1.8; view.left = from - span * .4;
   walkTo(0);
 }
 
 // PAGE?vote and PAGE?write open with that walk.
-function beginFlows() {
+export function beginFlows() {
   if (!runs.every(run => flows[run.design])) return;
   const bar = make("div", "", document.querySelector("footer")), show = on => { document.body.classList.toggle("flows", on); fit(); seeAll(); };
   bar.id = "walks";

@@ -103,17 +103,15 @@ function totals(data) {
     ...lines.filter(cells => cells.slice(1).some(Boolean)).map(cells => tableRow("td", cells))];
 }
 
-addEventListener("DOMContentLoaded", () => {
-  const [source, method, table, filter, main] =
-    ["data", "method", "totals", "filter", "patterns"].map(id => document.getElementById(id));
-  const data = JSON.parse(source.textContent);
-  method.textContent = data.method;
-  table.append(...totals(data));
-  main.style.setProperty("--card", `${5 + 9 * data.columns.length}rem`);
-  for (const [value, test] of Object.entries(FILTERS)) {
-    if (data.rows.some(test))
-      filter.append(element("option", {value}, `${value} (${data.rows.filter(test).length})`));
-  }
-  filter.onchange = () => main.replaceChildren(...data.rows.filter(FILTERS[filter.value]).map(row => card(data, row)));
-  filter.onchange();
-});
+const [source, method, table, filter, main] =
+  ["data", "method", "totals", "filter", "patterns"].map(id => document.getElementById(id));
+const data = JSON.parse(source.textContent);
+method.textContent = data.method;
+table.append(...totals(data));
+main.style.setProperty("--card", `${5 + 9 * data.columns.length}rem`);
+for (const [value, test] of Object.entries(FILTERS)) {
+  if (data.rows.some(test))
+    filter.append(element("option", {value}, `${value} (${data.rows.filter(test).length})`));
+}
+filter.onchange = () => main.replaceChildren(...data.rows.filter(FILTERS[filter.value]).map(row => card(data, row)));
+filter.onchange();

@@ -71,7 +71,7 @@ static enum MHD_Result reply(struct MHD_Connection *connection, const struct sit
         {MHD_HTTP_HEADER_CACHE_CONTROL, "no-store"},
         {"X-Frame-Options", "DENY"},
         {"Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; script-src "
-                                    "'unsafe-inline'; connect-src 'self'; img-src data:"}};
+                                    "'unsafe-inline' data:; connect-src 'self'; img-src data:"}};
     struct MHD_Response *response =
         MHD_create_response_from_buffer(page->text.size, page->text.data, MHD_RESPMEM_MUST_COPY);
     if (response == NULL)

@@ -1,6 +1,12 @@
-// ---- what was clicked: its fields, the rule of the paper, and the lines that handled it ----
+// Explains the selected event: its fields, the paper's rule, and the lines that handled it.
+import {whyDiffers} from "./compare.js";
+import {by, clock, duration, make} from "./dom.js";
+import {isSent} from "./messages.js";
+import {termAt} from "./servers.js";
+import {view} from "./view.js";
+
 // Figure 2, in the paper's words. Where each stands in the sources is found by its tag.
-const FIGURE_2 = {
+export const FIGURE_2 = {
   "All Servers 2, §5.1": "If RPC request or response contains term T > currentTerm: set currentTerm = T, convert to follower",
   "RequestVote 1, §5.1": "Reply false if term < currentTerm",
   "RequestVote 2, §5.2": "If votedFor is null or candidateId …",
@@ -31,7 +37,8 @@ const EVENTS = {
   BecomeFollower: "becomes follower", BecomeCandidate: "becomes candidate", BecomeLeader: "becomes leader", Stop: "stops",
   InitState: "starts from its disk", Persist: "has synced term, vote and log to its disk", Commit: "advances its commit index",
   Apply: "applies an entry", Replicate: "appends a new entry", InstallSnapshot: "has installed the leader's snapshot",
-  LogChanged: "changes its log", PowerLost: "lost power", ProcessKilled: "was killed", ProcessPaused: "is paused", ProcessResumed: "continues", ProcessStarted: "is started",
+  LogChanged: "changes its log", Overwrite: "overwrites entries of its log",
+  PowerLost: "lost power", ProcessKilled: "was killed", ProcessPaused: "is paused", ProcessResumed: "continues", ProcessStarted: "is started",
   ProcessStopped: "has exited", StopAsked: "is asked to stop", ConnectionEnded: "has lost a connection", ConnectionsReset: "has lost its connections",
   NetworkCut: "is cut off", NetworkHealed: "the network is healed", NetworkJoined: "is connected again"};
 const FIELDS = {term: "term", index: "prevLogIndex", logTerm: "prevLogTerm", commit: "leaderCommit", entries: "entries", round: "heartbeat round",
@@ -47,7 +54,7 @@ const sources = new Map();
 for (const element of document.querySelectorAll("script.source")) sources.set(element.dataset.path, element.textContent.replace(/<\\([/!])/g, "<$1").split("\n").slice(1));
 
 // Where a rule acts: [path, line], found by its tag.
-function whereIs(tag) {
+export function whereIs(tag) {
   for (const [path, lines] of sources) {
     const line = path.startsWith("server/rules/") ? lines.findIndex(text => text.includes("[" + tag + "]")) : -1;
     if (line >= 0) return [path, line + 1];
@@ -59,6 +66,7 @@ function rulesOf(event) {
   const msg = event.msg, reply = event.message && event.message.reply;
   if (!msg) {
     return {BecomeCandidate: ["Followers 2, §5.2", "Candidates 1, §5.2"], BecomeLeader: ["Candidates 2, §5.2"], Replicate: ["Leaders 2, §5.3"],
+      Overwrite: ["AppendEntries 3, §5.3"],
       Commit: event.role === "leader" ? ["Leaders 4, §5.3, §5.4.2"] : ["AppendEntries 5, §5.3"],
       BecomeFollower: /newer term/.test(event.why) ? ["All Servers 2, §5.1"] : []}[event.name] || [];
   }
@@ -101,7 +109,7 @@ function handlers(design, role) {
 }
 
 // Of a message that a server has received: [path, first line, last line], ...
-function handledBy(run, event) {
+export function handledBy(run, event) {
   const lane = run.lanes.get(event.id), next = lane.events[event.place + 1], found = [];
   // A newer term makes a follower of it first, and that one handles the message.
   const role = next && next.name === "BecomeFollower" && /newer term/.test(next.why) ? "follower" : event.role;
@@ -124,7 +132,7 @@ function handledBy(run, event) {
 }
 
 // Of a change of state: the line that gives its reason.
-function decidedBy(run, event) {
+export function decidedBy(run, event) {
   const folder = "server/" + folderOf(run.lanes.get(event.id).design) + "/";
   for (const [path, lines] of sources) {
     const at = (path.startsWith(folder) || path.startsWith("server/rules/extensions.")) && event.why ? lines.findIndex(text => text.includes('"' + event.why + '"')) : -1;
@@ -148,7 +156,7 @@ function showLines(places, title, to) {
   }
 }
 
-function titleOf(event) {
+export function titleOf(event) {
   const msg = event.msg;
   if (event.name === "Failed") return "FAILED: " + event.text;
   if (!msg) return event.name === "Scenario" ? event.text : (event.id ? "server " + event.id + " " : "") + (EVENTS[event.name] || event.name);
@@ -156,11 +164,12 @@ function titleOf(event) {
   return name + ", server " + msg.from + " to " + msg.to;
 }
 
-const answerOf = msg => msg.reject === undefined ? "" : msg.type.includes("vote") ? msg.reject ? "vote refused" : "vote granted" : msg.reject ? "refused" : "accepted";
+export const answerOf = msg => msg.reject === undefined ? "" : msg.type.includes("vote") ? msg.reject ? "vote refused" : "vote granted" : msg.reject ? "refused" : "accepted";
 
 function tellMessage(run, event, row) {
   const msg = event.msg, message = event.message;
-  if (message) row("delivery", message.fate === "arrived" ? "took " + duration(message.end - message.begin) : message.fate);
+  if (message) row("delivery", message.fate === "arrived" ? "took " + duration(message.end - message.begin) :
+    message.fate === "unknown" ? "unknown: the trace does not show it" : message.fate);
   if (answerOf(msg)) row("answer", answerOf(msg));
   for (const [name, words] of Object.entries(FIELDS)) {
     if (msg[name] === undefined || msg[name] === false || name.startsWith("hint") && !msg.reject) continue;
@@ -170,8 +179,20 @@ function tellMessage(run, event, row) {
   }
 }
 
-function tell(run, event) {
-  selected = event;
+// At most 12 terms, from `index` on.
+function termsFrom({terms, last}, index) {
+  const count = Math.max(0, last - index + 1);
+  return Array.from({length: Math.min(count, 12)}, (_, i) => termAt(terms, index + i)).join(" ") + (count > 12 ? " …" : count ? "" : "none");
+}
+
+function tellOverwrite({index, before, after}, row) {
+  row("terms before", termsFrom(before, index));
+  row("terms after", termsFrom(after, index));
+  row("committed before", before.commit < index ? `only through entry ${before.commit}` : `through entry ${before.commit}: a committed entry is lost`);
+}
+
+export function tell(run, event) {
+  view.selected = event;
   const about = by("about");
   about.replaceChildren(); about.scrollTop = 0;
   if (!event) { for (const text of by("description").textContent.replace(/<\\([/!])/g, "<$1").split("\n").filter(Boolean)) make("p", text, about); make("p", "Click an arrow or a mark to see what it is. Space plays, ← and → step, + and − zoom, / finds. Drag to move.", about); return; }
@@ -180,7 +201,8 @@ function tell(run, event) {
   const list = make("dl", "", about), row = (name, value) => { make("dt", name, list); make("dd", value, list); };
   if (event.msg) tellMessage(run, event, row);
   if (event.why) row("reason", event.reason ?? event.why);
-  if (event.index !== undefined) row("index", event.index);
+  if (event.index !== undefined) row(event.before ? "from index" : "index", event.index);
+  if (event.before) tellOverwrite(event, row);
   row("time", clock(event.at));
   if (event.state) row("server " + event.id, event.role + " in term " + event.state.term + (event.log === undefined ? "" : ", log through " + event.log + ", committed through " + event.state.commit));
   const rules = make("ul", "", about);

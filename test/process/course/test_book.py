@@ -60,6 +60,7 @@ class Book(Case):
             self.assertGreater(len(timelines), 7)
             for url in timelines:
                 self.visit(page, url)
+                page.run(browser.EXPOSE)
                 self.assertEqual(page.run("draw(), isWalking()"), "?" in url, url)
             self.assertEqual(page.errors(), [])
 

@@ -23,19 +23,19 @@ HANDS = """
   };
   draw();
 """
-LEADER = HANDS + 'told.leads = search("BecomeLeader"); told.design = runs[0].lanes.get(selected.id).design; told.why = by("about").textContent;'
+LEADER = HANDS + 'told.leads = search("BecomeLeader"); told.design = runs[0].lanes.get(view.selected.id).design; told.why = by("about").textContent;'
 CONTROLS = LEADER + """
   told.logs = rows(); told.covered = by("stage").scrollHeight - by("stage").clientHeight;
   told.vote = search("RequestVote, server 1"); told.rule = by("about").textContent;
   press("ArrowRight"); told.next = title(); press("ArrowLeft"); told.back = title();
   told.lost = search("lost"); told.fate = by("about").textContent;
   search("nothing has this"); told.missing = by("found").textContent;
-  const before = scale; press("+"); told.nearer = scale > before; press("0"); press(" "); told.plays = by("play").textContent; press(" ");
+  const before = view.scale; press("+"); told.nearer = view.scale > before; press("0"); press(" "); told.plays = by("play").textContent; press(" ");
   const one = runs[0].messages.find(message => message.kind === "votes" && message.fate === "arrived");
-  scale = 40; left = one.a - 2; draw();
+  view.scale = 40; view.left = one.a - 2; draw();
   const [xa, ya, xb, yb] = lineOf(runs[0], one);
   told.clicked = click(xa + (xb - xa) / 3, ya + (yb - ya) / 3);
-  told.here = [selected.message === one, runs[0].lanes.has(one.to)];
+  told.here = [view.selected.message === one, runs[0].lanes.has(one.to)];
   const votes = by("kinds").querySelector("input"); votes.click(); draw(); told.hidden = click(xa + (xb - xa) / 3, ya + (yb - ya) / 3); votes.click();
   seeAll(); draw();
   told.colours = new Set(pen.getImageData(0, 0, canvas.width, canvas.height).data).size;
@@ -55,11 +55,11 @@ LINES = """
 # What is lit in each design when a follower receives a vote's request, and syncs its vote.
 SIDE_BY_SIDE = HANDS + """
   const lit = () => runs.map((run, i) => [...by("logs").children[i].querySelectorAll(".now")].map(box => box.dataset.step + " " + box.querySelector(".call").textContent));
-  search("RequestVote, server 1"); const asked = selected.message.heard;
+  search("RequestVote, server 1"); const asked = view.selected.message.heard;
   tell(runs[0], asked); moveTo(asked.x); draw(); const handles = lit();
   const saved = runs[0].lanes.get(asked.id).events.find(event => event.name === "Persist" && event.x > asked.x);
   tell(runs[0], saved); moveTo(saved.x); draw(); const syncs = lit();
-  selected = null; moveTo(last); draw(); const waits = lit();
+  view.selected = null; moveTo(view.last); draw(); const waits = lit();
   told.runs = runs.map((run, i) => {
     const twins = run.events.filter(event => event.twins && event.twins.length === runs.length);
     return {design: run.design, handles: handles[i], syncs: syncs[i], waits: waits[i].length, aligned: twins.length,
@@ -90,7 +90,7 @@ SLIDES = """
 FOLLOW = HANDS + """
   for (const name of ["vote", "write"]) {
     by("walks").querySelector(`[value=${name}]`).click();
-    for (told[name] = []; draw(), isWalking(); press("ArrowRight")) told[name].push({cursor, paths: runs.map(run => run.flow.path)});
+    for (told[name] = []; draw(), isWalking(); press("ArrowRight")) told[name].push({cursor: view.cursor, paths: runs.map(run => run.flow.path)});
   }
   told.locks = runs.map(run => { run.flow.boxes.get("server save").onclick(); return by("about").querySelector("p").textContent; });
 """
@@ -103,7 +103,7 @@ LABELS = """
     return (y - ya) * (y - yb) < 0 && px > label.x && px < label.x + label.width;
   });
   const lines = run.messages.filter(one => shown[one.kind]).map(one => lineOf(run, one));
-  told.overlaps = labels.filter(a => a.x < SIDE || a.x + a.width > width || labels.some(b => a !== b && meet(a, b))).map(a => a.text);
+  told.overlaps = labels.filter(a => a.x < SIDE || a.x + a.width > view.width || labels.some(b => a !== b && meet(a, b))).map(a => a.text);
   told.crossed = labels.filter(label => label.text.includes("term") && lines.some(line => crosses(line, label))).map(a => a.text);
   told.texts = labels.map(label => label.text); told.omitted = omittedSteps;
   told.types = [...new Set(run.messages.map(one => one.event.msg.type))];
@@ -171,26 +171,6 @@ class Page(Case):
         self.assertEqual(sorted(set(told["fates"])),
                          ["2 lost", "3 in flight", "4 in flight", "5 in flight", "6 in flight", "7 lost"])
 
-    def test_a_real_leader_that_was_killed_is_drawn_as_down(self):
-        def event(server, name, ms, role):
-            return json.dumps({"name": name, "nid": str(server), "t": ms * 10 ** 6, "role": role, "log": 0,
-                               "state": {"term": 1, "vote": "0", "commit": 0}}) + "\n"
-
-        trace, page = os.path.join(self.directory, "run.jsonl"), os.path.join(self.directory, "real.html")
-        killed = [event(1, "InitState", 0, "follower"), event(2, "InitState", 1, "follower"),
-                  event(1, "BecomeLeader", 200, "leader"), event(1, "Commit", 300, "leader"),
-                  event(2, "BecomeLeader", 600, "leader"), event(2, "Commit", 2000, "leader")]
-        for events, states in ((killed, ["follower", "leader", "down"]),
-                               (killed + [event(1, "InitState", 2001, "follower")],
-                                ["follower", "leader", "down", "follower"])):
-            with open(trace, "w") as file:
-                file.writelines(events)
-            self.assertEqual(run(BUILD + "/raftctl", "trace", "--html", page, trace)[0], 0)
-            told = self.look(page, """draw(); const [one, two] = [1, 2].map(id => runs[0].lanes.get(id));
-                told.states = one.states.map(each => each.state);
-                told.beside = [one, two].map(lane => stateAt(lane, two.events.at(-1).x).state);""")
-            self.assertEqual(told, {"states": states, "beside": ["down", "leader"]})
-
     def test_pages_follow_the_umask(self):
         self.addCleanup(os.umask, os.umask(0o027))
         trace, page = os.path.join(self.directory, "run.jsonl"), os.path.join(self.directory, "real.html")
@@ -207,7 +187,7 @@ class Page(Case):
         path = os.path.join(self.directory, "run.html")
         code, text = run(BUILD + "/raftsim", "play", scenario, "--html", path)
         self.assertEqual(code, 1, text)
-        told = self.look(path, 'draw(); told.title = by("about").textContent; told.at = cursor === selected.x;')
+        told = self.look(path, 'draw(); told.title = by("about").textContent; told.at = view.cursor === view.selected.x;')
         self.assertIn("FAILED: expect", told["title"])
         self.assertIn("other", told["title"])
         self.assertTrue(told["at"])

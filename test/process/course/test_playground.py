@@ -35,7 +35,7 @@ class Playground(Visit, Session):
         scenarios = [scenario for folder in ("tours", "mistakes") for _, _, scenario in lessons(folder)]
         scenarios += [self.random_session(seed, design) for seed, design in enumerate(DESIGNS)]
         scenarios += self.value("[...CATALOG.primerTour, ...await Promise.all(STAGED.map(each => "
-                                "experimentOf(each.name)))]"
+                                "experimentOf({strike: each.name})))]"
                                 ".map(each => `design ${each.design ?? 'per-state'}\\n` + each.scenario)")
         digests = set()
         for scenario in scenarios:

@@ -113,8 +113,9 @@ class Page(Visit, Session):
     def test_every_step_fits_a_phone_and_mistakes_in_safety_are_noticed(self):
         self.visit(390, 664)
         endings = {}
-        for name, link, count in self.value("LESSONS.map(each => [each.name, each.link, each.steps.length])"):
-            for step in range(1, count + 1):
+        for name, link, first, count in self.value(
+                "LESSONS.map(each => [each.name, each.link, each.firstNumber, each.steps.length])"):
+            for step in range(first, first + count):
                 self.go(**link, step=step)
                 panel, size, boxes, overflows, endings[name] = self.value("""[panelsOf(currentStep())[0],
                     [document.documentElement.scrollWidth, document.documentElement.scrollHeight],
@@ -122,6 +123,10 @@ class Page(Visit, Session):
                         .map(each => [each.id, each.clientHeight > 300]),
                     by('logs').scrollHeight > by('logs').clientHeight + 1, by('noticed').textContent]""")
                 self.assertEqual((size, boxes, overflows), ([390, 664], [[PANELS[panel], True]], False), (name, step))
+                if name == "mailbox":
+                    self.assertEqual(self.value("""[by('code').scrollHeight - by('code').clientHeight,
+                        [...document.querySelectorAll('.syncs small')].map(each => each.checkVisibility())]"""),
+                                     [0, [True, True]], step)
                 if "tour" in link:
                     self.assertEqual(endings[name], "", (name, step))
             if name in NOTICED:
@@ -136,6 +141,15 @@ class Page(Visit, Session):
         self.click("#open-vote")
         self.assertTrue(self.value("by('verdict').checkVisibility()"))
 
+    def test_a_learner_a_removed_server_and_the_reply_to_a_change(self):
+        self.visit()
+        self.value("await act(() => openRun('cluster 4\\nspares 1\\nrun 2s\\n')), await move('seek', '2s')")
+        removed = self.value("state.leader % 4 + 1")
+        for change in ("member add 5 learner", f"member remove {removed}"):
+            self.value(f"await order('{change}'), await move('run', '2s')")
+        self.assertEqual((self.text("#server5 .role"), self.text(f"#server{removed} .role")), ("learner", "removed"))
+        self.assertEqual(self.text("#story .Answer").count("the membership change has succeeded"), 2)
+
     def test_a_step_that_shows_only_code_has_the_whole_width(self):
         self.visit()
         self.go(mistake="keeps-leading")
@@ -148,8 +162,7 @@ class Page(Visit, Session):
                          "async A set color red via 1\nrun 2ms\nasync B set color blue via 1\nrun 40ms\n" + read,
                          "async A del color via 1\nrun 40ms\n" + read):
             self.value("await act(() => openRun(%s)), await move('seek', '450ms')" % json.dumps(WRITE + scenario))
-            self.assertEqual(self.value("[outcomeOf(state.calls.at(-1)), lostWrite(), differentValues()]"),
-                             ["answered", "", ""])
+            self.assertEqual(self.value("[outcomeOf(state.calls.at(-1)), anomalyOf(state)]"), ["answered", ""])
 
     def test_the_table_lights_only_what_happened(self):
         self.visit()

@@ -100,8 +100,7 @@ class Lessons(Session):
                 self.assertEqual({name: decision[name] for name in values}, values)
 
     def test_every_cell_links_to_its_line_of_the_primer(self):
-        text = Path(BUILD, "variants/catalog.js").read_text()
-        primer = json.loads(text.removeprefix("const CATALOG = ").removesuffix(";\n"))["primer"]
+        primer = json.loads(Path(BUILD, "variants/catalog.json").read_text())["primer"]
         for places in (*primer["loop"].values(), primer["handler"], primer["rule"]):
             self.assertNotIn(None, places.values(), places)
         lines = Path(TOP, "tools/primer/per_state.c").read_text().split("\n")
@@ -121,6 +120,18 @@ class Lessons(Session):
             self.assertIn("1 of 5 voters", text)
             self.assertEqual("steps down" in text, not is_paper, text)
             self.assertNotRegex(text, "raftctl|more than its syncs")
+
+    def test_why_names_cut_links_frozen_timers_and_entry_0(self):
+        self.start()
+        self.finish("cluster 5\npaper\ntimers off\nrun 10ms\ncut 5 -> 1-3\nloss 5 -> 4 5%\nrun 1s\n")
+        texts = [reason["text"] for reason in self.post("why", "leader")["reasons"] + self.post("why")["reasons"]]
+        self.assertIn("its links to servers 1, 2 and 3 are cut; its link to server 4 is impaired (loss=5%)", texts)
+        self.assertIn("the election timers are frozen, so no server campaigns by itself", texts)
+        self.post("order", "timers on")
+        self.assertNotIn("frozen", str(self.post("why", "leader")))
+        self.post("run", "2s")
+        self.assertEqual(self.post("why", "index 0")["reasons"][0]["text"],
+                         "there is no entry 0: a log begins at index 1")
 
     def test_why_remarks_on_a_delay_but_not_on_the_usual_latency(self):
         self.start()

@@ -224,7 +224,8 @@ class Browser(Session):
     def test_a_lesson_by_mouse_and_keyboard(self):
         self.start()
         with browser.Page(self.url + self.token + "&play=free") as self.page:
-            wait_until("time runs", lambda: self.page.run("typeof state == 'object' && state?.now > 0"))
+            self.page.run(browser.EXPOSE)
+            wait_until("time runs", lambda: self.page.run("state?.now > 0"))
             self.elect()
             self.disturb()
             self.save_and_open()

@@ -24,10 +24,10 @@ OWN_FRAMES = """let nextFrame, frameTime = 0;
       await showFrames(100);
       by("speed").value = by("speed").defaultValue;
     }"""
-# Speed and typed text belong to the user, not to the address.
+# Speed, typed text and a guess belong to the user, not to the address.
 SCREEN = """[...document.querySelectorAll('header *, main *')]
     .filter(each => each.checkVisibility({visibilityProperty: true}) && each.getBoundingClientRect().height &&
-                    each.id !== 'rate')
+                    each.id !== 'rate' && each.id !== 'guessed')
     .map(each => [each.tagName, each.id.replace(/^message.*/, ''), each.children.length ? '' : each.textContent,
                   ...['class', 'transform', 'aria-pressed', 'disabled'].map(name => each.getAttribute(name))].join(' '))
     .sort()"""
@@ -169,7 +169,7 @@ class AtRandom(Tabs):
 @pytest.mark.nightly
 class Faults(Tabs):
     def test_lessons(self):
-        self.visit("tour=flows")
+        self.visit("tour=flows&step=1")
         self.keys_and_clicks_stay_in_the_lesson()
         self.back_returns_to_what_was_left()
         self.only_a_run_that_proves_something_grades_a_guess()
@@ -181,7 +181,7 @@ class Faults(Tabs):
         self.press(" ")
         self.value("await finishStep()")
         self.assertEqual(self.value("[location.hash, by('progress').textContent, by('owner').textContent]"),
-                         ["#tour=flows&step=3", "3 of 9", "S2's mail"])
+                         ["#tour=flows&step=3", "8 of 14", "S2's mail"])
         for article in ("per-state", "dispatch-mailbox"):
             self.assertRegex(self.text(f"#{article} .ran"), "adopt_term.*answer_request_vote")
         self.click("#per-state .lit.ran")
@@ -192,7 +192,7 @@ class Faults(Tabs):
     def back_returns_to_what_was_left(self):
         self.go("tour=basics&step=2")
         self.click("#toggle-code")
-        self.assertEqual(self.value("[where.lesson.name, state.primer]"), ["flows", True])
+        self.assertEqual(self.value("[where.lesson.name, where.step, showsCode()]"), ["basics", 1, True])
         self.click("#toggle-free")
         self.press("k")
         screen = self.value(SCREEN)

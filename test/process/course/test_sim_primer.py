@@ -20,8 +20,7 @@ ORDERS = ("crash N", "restart N", "restart all", "isolate N", "partition 1,2 / 3
 
 
 def catalog():
-    text = Path(BUILD, "variants/catalog.js").read_text()
-    return json.loads(text.removeprefix("const CATALOG = ").removesuffix(";\n"))
+    return json.loads(Path(BUILD, "variants/catalog.json").read_text())
 
 
 def with_checks(scenario):
@@ -143,10 +142,12 @@ class Primer(Session):
         tour, = (each for each in catalog()["primerTour"] if each["name"] == "mailbox")
         self.post("open", tour["scenario"])
         idle, burst, pile, served, lost, over, _ = (
-            self.post("seek", "%dns" % step["at"]) and self.threads() for step in tour["steps"])
+            self.post("seek", "%dns" % step["at"]) and self.threads() for step in tour["steps"][1:])
         for before, threads in zip(idle, burst):
             self.assertEqual((before["leader"], before["waiting"], before["syncs"]), (1, 0, 1))
-            self.assertEqual((threads["waiting"], threads["records"]), (80, 1))
+            self.assertEqual((threads["waiting"] + threads["sending"], threads["records"]), (80, 1))
+            self.assertEqual(threads["waiting"],
+                             sum(each["kind"] == "commands" for each in threads["queue"] + threads["taken"]))
             self.assertGreater(len(threads["queue"]), 50)
         self.assertEqual([(len(threads["taken"]), threads["records"]) for threads in pile], [(64, 64), (1, 1)])
         self.assertEqual([threads["served"] for threads in served], [80, 0])
@@ -154,6 +155,7 @@ class Primer(Session):
                          ["commands", "heartbeat", "append-reply", "append-reply"])
         self.assertEqual([(threads["state"], threads["leader"]) for threads in lost], [("leader", 1), ("leader", 2)])
         self.assertEqual([(threads["state"], threads["failed"]) for threads in over], [("leader", 0), ("follower", 79)])
+        self.assertEqual(over[1]["served"], 1)
         self.assertEqual(over[0]["syncs"] - idle[0]["syncs"], 3)
 
     def test_only_the_handler_loses_its_leader_to_a_burst_whatever_the_seed(self):

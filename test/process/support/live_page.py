@@ -56,10 +56,11 @@ class Visit(PrimerVisit):
         self.page.visit("about:blank")
         self.page.visit(url)
         wait_until("the page is ready", lambda: self.page.run("document.body.dataset.ready"), 60)
+        self.page.run(browser.EXPOSE)
 
     def value(self, script):
-        return self.page.run("(async () => { do await new Promise(done => setTimeout(done)); while (waiting);"
-                             "return %s; })()" % script)
+        return self.page.run("(async () => { await %s; do await new Promise(done => setTimeout(done)); while (waiting);"
+                             "return %s; })()" % (browser.EXPOSE, script))
 
     def text(self, selector):
         return self.value("[...document.querySelectorAll('%s')].map(each => each.textContent).join('|')" % selector)
@@ -199,10 +200,14 @@ class Visit(PrimerVisit):
             self.assertEqual(self.value(CUT_OFF), [], cell)
 
     def open_every_step(self):
-        for link, count in self.value("LESSONS.map(each => [each.link, each.steps.length])"):
-            for step in range(1, count + 1):
+        places = set()
+        for link, first, count in self.value("LESSONS.map(each => [each.link, each.firstNumber, each.steps.length])"):
+            for step in range(first, first + count):
                 self.value("await openLesson(%s)" % json.dumps({**link, "step": step}))
                 self.picture("-".join([*link.values(), str(step)]))
+                places.add(self.value("JSON.stringify(by('continue').getBoundingClientRect(), "
+                                      "(_, value) => typeof value === 'number' ? Math.round(value) : value)"))
+                self.assertEqual(len(places), 1, f"Continue has moved in {link}, step {step}: {places}")
                 if self.value("currentStep().view in DECISIONS"):
                     self.assertTrue(self.text("#verdict"), (link, step))
             self.assertEqual(bool(re.search("is broken|ends here", self.text("#failure"))), "tour" not in link, link)

@@ -11,17 +11,36 @@ class PrimerVisit:
     """A mixin beside live_page.Visit."""
 
     def meet_the_primer(self, url):
+        self.meet_one_thing_at_a_time(url)
         self.compare_the_flows(url)
         self.take_over_the_primer()
         self.strike_a_staged_line(url)
         self.strike_other_lines(url)
+        self.guess(url)
+
+    def meet_one_thing_at_a_time(self, url):
+        self.load(url + "tour=flows")
+        seen = []
+        for _ in range(6):
+            seen.append(self.value("['#cells td', '.listing'].map(selector => [...document.querySelectorAll(selector)]"
+                                   ".filter(each => each.checkVisibility({visibilityProperty: true})).length)"))
+            self.click("#continue")
+        self.assertEqual(seen, [[0, 0], [3, 0], [9, 0], [24, 0], [24, 1], [24, 2]])
+        self.load(url + "tour=mailbox")
+        self.assertEqual(self.text("#caption b"), "sync")
+        self.click("#toggle-code")
+        self.click("#continue")
+        self.assertTrue(self.value("by('threads').checkVisibility()"))
+        self.value("by('previous').focus()")
+        self.press("\ue007")
+        self.assertEqual(self.value("[where.step, document.activeElement.id]"), [0, "continue"])
 
     def compare_the_flows(self, url):
         self.load(url + "tour=basics&step=8")
         self.click("#continue")
         self.assertEqual(self.value("[where.lesson.name, state.primer]"), ["flows", True])
         self.load(url + "tour=flows&design=dispatch-mailbox&step=2")
-        self.assertEqual((self.text("#note"), self.text("#progress")), ("", "2 of 9"))
+        self.assertEqual((self.text("#note"), self.text("#progress")), ("", "7 of 14"))
         self.load(url + "tour=flows&step=5")
         self.assertIn("must test the state", self.text("#caption"))
         self.assertEqual((self.lit_cell(), self.text("article:not([hidden]) .file")),
@@ -83,3 +102,19 @@ class PrimerVisit:
         self.assertEqual(self.text("#progress"), "1 of 2")
         self.load(url + "strike=rules.c:1")
         self.assertIn("There is no line named", self.text("#note"))
+
+    def guess(self, url):
+        ungraded = "No run proves it right or wrong."
+        for line, guess, verdict in (
+                ("rules.c:165", "nothing", ungraded), ("rules.c:227", "stall", ungraded),
+                ("rules.c:207", "data", ungraded),
+                ("per_state.c:75", "stall", "You guessed right: no service, because a server hangs or crashes.")):
+            self.load(f"{url}strike={line}&step=9&guess={guess}")
+            self.assertIn(verdict, self.text("#guessed"), line)
+            self.assertEqual(bool(self.text("#failure")), verdict != ungraded, line)
+            self.assertEqual("No run shows harm" in self.text("#caption"), verdict == ungraded, line)
+            self.assertNotIn("guess", self.value("location.href"))
+        notes = self.value("await new Promise(done => { const seen = []; new MutationObserver(() => "
+                           "seen.push(by('note').textContent)).observe(by('note'), {childList: true}); "
+                           "openLesson({strike: 'rules.c:224'}).then(() => done(seen)); })")
+        self.assertEqual((notes[0], notes[-1]), ("Trying every run without this line…", ""))

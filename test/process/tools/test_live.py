@@ -104,6 +104,7 @@ class Live(Sites, Case):
             wait_until("the store is shown", lambda: shows("#servers", r"data\s+19.6 KiB.*memory.*clients.*release"))
             for server in cluster.servers:
                 server.kill()
+            wait_until("the title says so", lambda: page.run("document.title") == "! no server answers: mailraft")
             for server in cluster.servers:
                 shutil.rmtree(server.data)
                 server.make("--restore=" + backup if server.number == 1 else "--init")

@@ -8,6 +8,12 @@ from typing import Any
 
 BROWSER = shutil.which("chromedriver")
 
+# A promise. Makes all that the page's modules export readable as globals, for the scripts that are run afterwards.
+EXPOSE = """(window.exposed ??= Promise.all(
+    Object.keys(JSON.parse(document.querySelector("[type=importmap]")?.textContent ?? "{}").imports ?? {})
+    .map(name => import(name).then(module => Object.keys(module).forEach(key =>
+        Object.defineProperty(window, key, {get: () => module[key], configurable: true}))))).then(() => true))"""
+
 
 class Page:
     def __init__(self, url: str, seconds: float = 300) -> None:
@@ -59,5 +65,6 @@ def look(path: str, script: str, size: tuple[int, int] = (1200, 800), dark: bool
     with Page("about:blank") as page:
         page.emulate(*size, dark)
         page.driver.get(Path(path).resolve().as_uri())
+        page.run(EXPOSE)
         told = page.run("{ const told = {};\n%s\n;JSON.stringify(told) }" % script)
         return {**json.loads(told), "errors": page.errors()}

@@ -247,6 +247,9 @@ class Bench:
         if event.get("name"):
             self.trace.append({"at": int(self.now * 1e9), "nid": server.number if server else 0, **event})
 
+    def note_loss(self, label):
+        self.trace.append({"at": int(self.now * 1e9), "nid": 0, "name": "MessageLost", "lost": label})
+
     def count(self, size):
         self.frames, self.bytes = self.frames + 1, self.bytes + size
         if self.frames > FRAMES_MAX or self.bytes > BYTES_MAX:
@@ -261,6 +264,8 @@ class Bench:
         lost = link.cut or not target.process or draw() < link.loss
         self.note(sender, "%s server %d%s: %s" % ("answers" if request else "asks", target.number, " (lost)" * lost, text),
                   name=label["type"] and "SendMessage", msg=label)
+        if lost:
+            self.note_loss(label)
         for _ in range(0 if lost else 1 + (draw() < link.duplicate)):
             due = self.now + self.random.uniform(*link.delay) + (draw() < link.reorder) * draw() * 0.1
             heapq.heappush(self.in_flight, (due, next(self.serials), sender, sender.process, target, target.process,
@@ -268,6 +273,7 @@ class Bench:
 
     def deliver(self, serial, sender, sender_process, target, target_process, text, label, is_reply):
         if target.process is not target_process or self.links[sender, target].cut:
+            self.note_loss(label)
             return
         fields = {"from": sender.number - 1, "message": json.loads(text)}
         if not is_reply:

@@ -1,6 +1,10 @@
-// ---- the clients: their commands and replies, the servers' values, and what a user would notice ----
-/* global add, by, changed, isGuided, placeOf, serverScale, state, update */
-/* exported addValue, drawClients, heldKeys, noticed, wordsOf */
+// The clients: their commands and replies, the servers' values, and what a user would notice.
+import {anomalyOf, wordsOf} from "./anomalies.js";
+import {add, by, changed, update} from "./dom.js";
+import {placeOf, serverScale} from "./ring.js";
+import {state} from "./simulation.js";
+import {isGuided} from "./where.js";
+
 const CARD = {width: 156, height: 68, places: [[-178, -216], [178, -216]]};
 const CALLS_LISTED = 3;
 
@@ -9,11 +13,10 @@ const hasReturned = call => call.returns <= state.now;
 const shorten = (text, length) => text.length > length ? text.slice(0, length - 1) + "…" : text;
 const colourOf = word => /^[a-z]+$/.test(word) && CSS.supports("color", word) ? word : "";
 const replyOf = call => ({ok: call.reply, nil: "(nil)", unknown: "unknown"})[call.kind] ?? (call.reply === "NOTLEADER" ? "refused" : "error");
-const outcomeOf = call => !hasReturned(call) ? "waiting" : ["ok", "nil"].includes(call.kind) ? "answered" : "failed";
-const wordsOf = command => [...command.matchAll(/"(.*?)"(?= |$)|\S+/g)].map(word => word[1] ?? word[0]);
+export const outcomeOf = call => !hasReturned(call) ? "waiting" : ["ok", "nil"].includes(call.kind) ? "answered" : "failed";
 
 // The keys that some server has, latest use first. A lesson also shows the key of its latest call while no server has it.
-function heldKeys() {
+export function heldKeys() {
   const used = callsSoFar().map(call => wordsOf(call.command)[1]).reverse();
   const held = state.servers.flatMap(server => server.values ?? []).map(pair => pair.key);
   return [...new Set([...used.filter((key, age) => held.includes(key) || isGuided() && age === 0), ...held])];
@@ -23,7 +26,7 @@ function heldKeys() {
 const nameOf = call => /^c\d+$/.test(call.client) ? "Client" : "Client " + call.client;
 
 // A value that names a colour is shown in it.
-function addValue(parent, text) {
+export function addValue(parent, text) {
   const colour = colourOf(text);
   return add(parent, "b", colour ? {class: "value tinted", style: "--tint:" + colour} : {class: "value"}, shorten(text, 12));
 }
@@ -97,7 +100,7 @@ function drawCallList() {
   }
 }
 
-function drawClients() {
+export function drawClients() {
   const calls = shownCalls();
   if (changed("clients", calls, calls.map(outcomeOf), state.servers.map(server => server.id))) {
     by("clients").replaceChildren();
@@ -109,43 +112,5 @@ function drawClients() {
   drawCallList();
 }
 
-// ---- what a user would notice. Asterisks enclose the main words. ----
-
-// A read that began after a write was acknowledged, and returned a value that no later or concurrent write explains.
-function lostWrite() {
-  const calls = callsSoFar().map(call => {
-    const [verb, key, value] = wordsOf(call.command);
-    return {...call, verb, key, value};
-  });
-  for (const read of calls.filter(call => call.verb === "get" && outcomeOf(call) === "answered").reverse()) {
-    const writes = calls.filter(call => call.key === read.key && call.verb !== "get");
-    const explains = write => write.verb !== "set" || read.kind === "ok" && write.value === read.reply;
-    const lost = writes.findLast(write => write.verb === "set" && write.kind === "ok" && write.returns <= read.sent &&
-      !writes.some(other => explains(other) && !(other.kind === "ok" && other.returns <= write.sent)));
-    if (lost) return `*An acknowledged write has vanished:* “${lost.command}” got OK, but a later read ` +
-      (read.kind === "nil" ? "finds nothing." : `returns “${read.reply}”.`);
-  }
-  return "";
-}
-
-// A server that merely lags has applied a prefix of the other's log.
-function hasForked(one, other) {
-  const isKnown = index => index > Math.max(one.snapshot ?? 0, other.snapshot ?? 0) && index <= Math.min(one.applied, other.applied);
-  return one.applied === other.applied ||
-    one.log.some((term, at) => isKnown(state.first + at) && (term !== other.log[at] || one.commands[at] !== other.commands[at]));
-}
-
-function differentValues() {
-  const running = state.servers.filter(server => server.values);
-  for (const one of running)
-    for (const other of running.filter(each => each.id > one.id && hasForked(one, each)))
-      for (const {key, value} of one.values) {
-        const theirs = other.values.find(pair => pair.key === key)?.value;
-        if (theirs !== undefined && theirs !== value)
-          return `*Two servers disagree:* ${key} is “${value}” on S${one.id}, and “${theirs}” on S${other.id}.`;
-      }
-  return "";
-}
-
 // Free play has writers that the page does not see, so there it only illustrates a check that has failed.
-const noticed = () => isGuided() || state.failed || state.struck ? lostWrite() || differentValues() : "";
+export const noticed = () => isGuided() || state.failed || state.struck ? anomalyOf(state) : "";

@@ -1,8 +1,17 @@
-// ---- the code that handles the chosen server's mail in each design, or the rule that both call ----
-/* global CATALOG, DECISIONS, PRIMER_LISTINGS, STATES, TABLE, act, addPrimerLink, brokenProperty, by, cellsOf, changed, changesOf,
-   chosenServer, currentStep, drawDecision, drawListing, drawPile, drawPrimerSource, drawTable, drawThreads, filesOf, fitTableToProgram,
-   handlerOf, isGuided, keyOf, loopOf, play, primerFiles, primerRuleOf, ruleOf, showsCode, state, update, where */
-/* exported drawCode, pick, stepThroughMail */
+// The code that handles the chosen server's mail in each design, or the rule that both call.
+import {CATALOG} from "./catalog.js";
+import {act, play} from "./control.js";
+import {DECISIONS, drawDecision} from "./decisions.js";
+import {by, changed, update} from "./dom.js";
+import {brokenProperty} from "./lessons.js";
+import {changesOf, drawListing, filesOf, handlerOf, loopOf, ruleOf} from "./listing.js";
+import {PRIMER_LISTINGS, drawPrimerSource, fitTableToProgram, primerFiles, primerRuleOf} from "./primer_code.js";
+import {STATES, TABLE} from "./rules.js";
+import {state} from "./simulation.js";
+import {addPrimerLink, cellsOf, drawPile, drawTable, keyOf} from "./table.js";
+import {drawThreads} from "./threads.js";
+import {chosenServer, currentStep, isGuided, showsCode, where} from "./where.js";
+
 const TOGETHER_NS = 3e6;
 const LISTINGS = {"per-state": loopOf, "dispatch-mailbox": handlerOf};
 let code = null; // the latest reply to /code. Its first side is the run on screen.
@@ -46,9 +55,9 @@ function setChoice({turn, cell, view = "", panel = where.panel}) {
   Object.assign(where, {mail: turn || undefined, cell: cell && `${cell.state}-${cell.input}`, view, panel});
 }
 
-const pick = choice => act(() => setChoice(choice));
+export const pick = choice => act(() => setChoice(choice));
 
-const stepThroughMail = offset => act(() => {
+export const stepThroughMail = offset => act(() => {
   if (!showsCode() || code.error) throw "That key chooses a mail while the code is shown.";
   const {turns} = code.sides[0], turn = turns[turns.indexOf(shownTurn()) + offset];
   if (!turn) throw `There is no ${offset > 0 ? "later" : "earlier"} mail.`;
@@ -112,7 +121,7 @@ function drawFooter(turn, isDesigns) {
   }
 }
 
-function drawCode(reply) {
+export function drawCode(reply) {
   code = reply;
   document.body.classList.toggle("no-code", Boolean(code.error));
   if (code.error) return;

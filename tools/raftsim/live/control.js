@@ -1,16 +1,34 @@
-// ---- buttons and keys. The page drives the clock: virtual time passes only when it asks. ----
+// Buttons and keys. The page drives the clock: virtual time passes only when it asks.
+import {drawCode, stepThroughMail} from "./code.js";
+import {add, built, by, changed, ms, update} from "./dom.js";
+import {drawLesson, lessonPace, openRun, turnPage} from "./lessons.js";
+import {aboutServer, drawHeadline, drawLogs, drawStory, drawWhy} from "./panels.js";
+import {describe, drawRing, faultsOf} from "./ring.js";
+import {first, post, request, state} from "./simulation.js";
+import {chosenServer, hasStopped, isGuided, isStepOver, showsCode, where, writeAddress} from "./where.js";
+
 const SLOWDOWNS = [500, 200, 100, 50, 20, 10, 5, 2, 1];
 const WHY_EVERY_MS = 400, FRAME_MS_MAX = 100;
 const ONLY_IN_FREE_PLAY = "That works only in free play. Press Free play to take over this run.";
-let playing = false, askedAt = 0, scrubbing = false;
-let first = null; // the reply to /first
-let queue = Promise.resolve(), waiting = 0;
-let isNewPage = false; // the task in progress has left a lesson or a run
+export let playing = false, askedAt = 0, scrubbing = false;
+export let queue = Promise.resolve(), waiting = 0;
 
-const showNote = (text, kind = "") => update(by("note"), {class: kind}, text);
-const tell = text => showNote(text, "information");
+export const showNote = (text, kind = "") => update(by("note"), {class: kind}, text);
+export const tell = text => showNote(text, "information");
 
-function complain(problem) {
+export async function whileBusy(text, task) {
+  const before = [by("note").textContent, by("note").className];
+  tell(text);
+  document.body.ariaBusy = "true";
+  try {
+    return await task();
+  } finally {
+    document.body.ariaBusy = null;
+    showNote(...before);
+  }
+}
+
+export function complain(problem) {
   if (problem instanceof Error) console.error(problem);
   play(false);
   showNote(problem);
@@ -18,7 +36,7 @@ function complain(problem) {
 
 // Runs one task at a time, in the order of the clicks, and then brings the whole page up to date. A string that the task throws is a
 // message for the user. Returns whether it has succeeded.
-function act(task, {isByUser = true} = {}) {
+export function act(task, {isByUser = true} = {}) {
   waiting++;
   return queue = queue.then(async () => {
     if (isByUser) showNote("");
@@ -38,8 +56,7 @@ async function refresh(isThorough) {
   if (code) drawCode(code);
   if (story) drawStory(story);
   if (why) { askedAt = performance.now(); drawWhy(why); }
-  if (isThorough && !scrubbing) writeAddress(isNewPage);
-  isNewPage = false;
+  if (isThorough && !scrubbing) writeAddress();
 }
 
 // A mail or a cell stays chosen only until the run changes.
@@ -49,13 +66,13 @@ async function changeRun(path, body) {
 }
 
 const actFreely = task => act(() => { if (isGuided()) throw ONLY_IN_FREE_PLAY; return task(); });
-const order = text => actFreely(() => changeRun("order", typeof text === "function" ? text() : text));
-function play(on) { playing = on; by("play").firstChild.textContent = on ? "Pause" : "Play"; }
-function move(path, body) { return actFreely(() => { play(false); return changeRun(path, body); }); }
-function seek(ns) { return move("seek", Math.round(ns) + "ns"); }
-function ask(question) { return actFreely(() => { where.question = question; }); }
+export const order = text => actFreely(() => changeRun("order", typeof text === "function" ? text() : text));
+export function play(on) { playing = on; by("play").firstChild.textContent = on ? "Pause" : "Play"; }
+export function move(path, body) { return actFreely(() => { play(false); return changeRun(path, body); }); }
+export function seek(ns) { return move("seek", Math.round(ns) + "ns"); }
+export function ask(question) { return actFreely(() => { where.question = question; }); }
 
-function choose(id) {
+export function choose(id) {
   return act(() => {
     if (!state.servers.some(server => server.id === id)) throw `This cluster has no server ${id}.`;
     if (isGuided() && !showsCode()) throw "In a lesson, a server is chosen only to see its code.";
@@ -68,9 +85,9 @@ function requireTime() {
 }
 
 // ---- what can be done to one message ----
-const messageInHand = () => state.messages.find(message => !isGuided() && message.number === +where.message);
+export const messageInHand = () => state.messages.find(message => !isGuided() && message.number === +where.message);
 const numbersOf = messages => [...new Set(messages.map(message => message.number))].sort((a, b) => a - b);
-const pickMessage = number => actFreely(() => { play(false); where.message = number; });
+export const pickMessage = number => actFreely(() => { play(false); where.message = number; });
 
 const pickNextMessage = () => actFreely(() => {
   const numbers = numbersOf(state.messages);
@@ -90,7 +107,7 @@ function disturbMessage(verb, ending = "") {
 }
 
 // ---- what can be done to the chosen server ----
-const isUp = server => server.state !== "down";
+export const isUp = server => server.state !== "down";
 const allLinks = (server, fault) => state.servers.length > 1 &&
   state.servers.every(other => other === server || faultsOf(server.id, other.id).some(link => link[fault]));
 const latency = factor => `${factor * state.latencyMin / 1e6}ms..${factor * state.latencyMax / 1e6}ms`;
@@ -161,7 +178,7 @@ function startCluster() {
   return turnPage(async () => { await openRun(head); by("setup").hidePopover(); });
 }
 
-function drawSpeed() {
+export function drawSpeed() {
   const slowdown = SLOWDOWNS[by("speed").value];
   return by("rate").textContent = slowdown > 1 ? slowdown + "× slower" : "real time";
 }
@@ -172,7 +189,7 @@ const changeSpeed = steps => act(() => {
 });
 
 let lastFrame = 0;
-function frame(time) {
+export function frame(time) {
   requestAnimationFrame(frame);
   if (!playing || waiting) return;
   const frameMs = Math.min(time - lastFrame, FRAME_MS_MAX);
@@ -180,7 +197,7 @@ function frame(time) {
   lastFrame = time;
 }
 
-function wireTime() {
+export function wireTime() {
   const moveIf = (check, path, body) => actFreely(() => { play(false); check(); return changeRun(path, body?.()); });
   by("play").onclick = () => actFreely(() => { requireTime(); play(!playing); });
   by("back").onclick = () => moveIf(() => { if (!state.now) throw "The run is at its start."; }, "seek", () => Math.max(0, state.now - 1e7) + "ns");
@@ -200,7 +217,7 @@ function statementsOf(key) {
   return statements;
 }
 
-function wireOrders() {
+export function wireOrders() {
   const submit = (id, action) => by(id).onsubmit = event => { event.preventDefault(); action(); };
   for (const key in ACTIONS) {
     const button = add(by("actions"), "button", {"data-key": key});
@@ -219,7 +236,7 @@ function wireOrders() {
   submit("setup", startCluster);
 }
 
-function wireFiles() {
+export function wireFiles() {
   by("save").onclick = () => act(async () => {
     const href = "data:application/octet-stream," + encodeURIComponent(await post("save"));
     update(document.createElement("a"), {href, download: "session.scn"}).click();
@@ -245,7 +262,7 @@ function pressControl(control) {
   else act(() => { throw "Why explains only the full server. For the primer, show the code, and click a mail."; });
 }
 
-function wireKeys() {
+export function wireKeys() {
   const keyed = [...document.querySelectorAll("[data-key]")];
   for (const one of keyed) {
     const name = {" ": "space", ArrowLeft: "←", ArrowRight: "→", Enter: "↵"}[one.dataset.key] ?? one.dataset.key;
@@ -270,37 +287,3 @@ function wireKeys() {
     event.preventDefault();
   });
 }
-
-async function start() {
-  takeToken(location.href);
-  const fields = fieldsOf(location.href);
-  first = await post("first");
-  state = {script: first.script, now: 0};
-  await request("run", "0");
-  wireTime();
-  wireOrders();
-  wireFiles();
-  wireKeys();
-  wireLessons();
-  wireTable();
-  addEventListener("resize", () => act(() => built.delete("code"), {isByUser: false}));
-  await act(() => openPage(fields));
-  document.body.dataset.ready = Math.round(performance.now());
-  requestAnimationFrame(frame);
-}
-
-by("note").onclick = () => showNote("");
-by("theme").onclick = () => {
-  const style = document.documentElement.style;
-  const dark = style.colorScheme ? style.colorScheme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
-  style.colorScheme = dark ? "light" : "dark";
-};
-// Back, Forward, or a pasted address. One with nothing but a new token keeps the page as it is.
-addEventListener("hashchange", ({newURL}) => {
-  if (!document.body.dataset.ready) return location.reload();
-  const fields = fieldsOf(newURL);
-  act(() => takeToken(newURL) && Object.keys(fields).length === 1 || openPage(fields));
-});
-addEventListener("storage", () => { if (!first) location.reload(); }); // another tab has brought the token
-drawSpeed();
-start().catch(complain);

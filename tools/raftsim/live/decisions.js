@@ -1,6 +1,6 @@
-// ---- the three rules that both designs share, with the values that decided them ----
-/* global add, by, update */
-/* exported DECISIONS, drawDecision, isMisjudged */
+// The three rules that both designs share, with the values that decided them.
+import {add, by, update} from "./dom.js";
+
 const ending = (term, index) => `term ${term}, index ${index}`;
 
 // Why Raft has each condition.
@@ -70,17 +70,17 @@ function explainCommit(commit, self) {
 }
 
 // `declined` is what the table says when the rule says no. `purpose` is shown unless one of the conditions has failed.
-const DECISIONS = {
+export const DECISIONS = {
   vote: {title: "The vote", explain: explainVote, declined: "refuse", purpose: PURPOSES.vote},
   check: {title: "The consistency check", explain: explainCheck, declined: "refuse", purpose: PURPOSES.match},
   commit: {title: "The commit rule", explain: explainCommit, declined: "wait", purpose: PURPOSES.commit},
 };
 
 // Whether Figure 2 forbids what the rule has allowed.
-const isMisjudged = (name, turn) => DECISIONS[name].explain(turn[name], 0, turn).tests.some(([passed]) => !passed);
+export const isMisjudged = (name, turn) => DECISIONS[name].explain(turn[name], 0, turn).tests.some(([passed]) => !passed);
 
 // `isChanged`: a mistake is planted in this rule.
-function drawDecision(name, turn, self, isChanged) {
+export function drawDecision(name, turn, self, isChanged) {
   const box = by("reasons"), decision = turn?.[name];
   update(by("decision").querySelector("h3 span"), {}, DECISIONS[name].title);
   update(by("purpose"), {}, DECISIONS[name].purpose);

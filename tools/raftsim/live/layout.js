@@ -1,10 +1,15 @@
-// ---- which panels are on screen. A narrow screen has room for one of a step's panels, and tabs for the others. ----
-/* global DECISIONS, TABLE, act, add, by, changed, showsCode, update, where */
-/* exported drawLayout, needsCode, panelsOf */
+// Which panels are on screen. A narrow screen has room for one of a step's panels, and tabs for the others.
+import {act} from "./control.js";
+import {DECISIONS} from "./decisions.js";
+import {add, by, changed, update} from "./dom.js";
+import {TABLE} from "./rules.js";
+import {showsCode, where} from "./where.js";
+
 const PANEL_NAMES = {ring: "Cluster", logs: "Logs", table: "Table", code: "Code"};
 
 const isCodePanel = panel => panel === "table" || panel === "code";
-const needsCode = step => panelsOf(step).some(isCodePanel);
+export const needsCode = step => panelsOf(step).some(isCodePanel);
+export const isAboutCode = step => isCodePanel(panelsOf(step)[0]);
 
 // The most important one comes first.
 function panelsOf(step) {
@@ -19,7 +24,7 @@ function drawTabs(panels) {
 }
 
 // `step` is undefined in free play. Once the user has shown or hidden the code, the step no longer chooses.
-function drawLayout(step) {
+export function drawLayout(step) {
   const panels = step && !where.code ? panelsOf(step) : showsCode() ? ["code", "table", "ring", "logs"] : ["ring", "logs"];
   const frontPanel = panels.includes(where.panel) ? where.panel : panels[0];
   if (changed("panels", panels)) drawTabs(panels);

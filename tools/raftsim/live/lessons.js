@@ -1,19 +1,20 @@
-// ---- tours, planted mistakes, free play and links ----
-/* eslint-disable require-atomic-updates */ // `act` runs one task at a time
-/* global STAGED, drawGuess, drawStruckLine, experimentOf, isGuessing, primerFailure */
-/* global CATALOG, act, add, by, changed, chosenServer, currentStep, drawLayout, first, isGuided, isStepOver, lookAt, noticed,
-   play, request, showsCode, state, tell, update, writeAddress */
-/* global isNewPage:writable, where:writable */
-/* exported brokenProperty, drawLesson, isNewPage, lessonPace, openLesson, openPage, wireLessons */
+// Tours, planted mistakes, free play and links.
+import {CATALOG, STAGED} from "./catalog.js";
+import {noticed} from "./clients.js";
+import {act, play, tell} from "./control.js";
+import {add, by, changed, update} from "./dom.js";
+import {drawLayout, isAboutCode, needsCode} from "./layout.js";
+import {first, request, state} from "./simulation.js";
+import {drawGuess, drawStruckLine, experimentOf, isGuessing, primerFailure} from "./strikes.js";
+import {beginPage, chosenServer, currentStep, goTo, isGuided, isStepOver, lookAt, showsCode, stepNumber, where, writeAddress} from "./where.js";
+
 const STEP_MS_MAX = 5000; // of real time; a long step plays faster than the chosen speed
 const CLOSE_UP_SLOWDOWN = 4; // for the first tour's first step, and for syncs
 const FREE_PLAY_HINT = "Click a server to choose it, a link to cut it, or a message to drop or delay it.";
-// The first tour introduces these one at a time, and the page hides each until then.
-const CONCEPTS = ["servers", "log", "majority", "leader", "timer", "term"];
 const inOrder = lessons => [...lessons].sort((one, other) => one.position - other.position);
 const toursIn = (group, tours) => tours.map(each => ({...each, group, link: {tour: each.name}}));
 const [FIRST_TOUR, ...SERVER_TOURS] = inOrder(CATALOG.tour);
-const LESSONS = [...toursIn("beginning", [FIRST_TOUR, ...inOrder(CATALOG.primerTour)]),
+export const LESSONS = [...toursIn("beginning", [FIRST_TOUR, ...inOrder(CATALOG.primerTour)]),
   ...inOrder(STAGED).map(each => ({...each, group: "strikes", link: {strike: each.name}})), ...toursIn("tours", SERVER_TOURS),
   ...inOrder(CATALOG.mistake).map(each => {
     const [mistake, design = "per-state"] = each.name.split(".");
@@ -24,12 +25,12 @@ let bookmark = LESSONS[0].link; // where the user left the lessons
 const followingLesson = () =>
   LESSONS[LESSONS.findIndex(each => each.name === where.lesson.name) + 1 || LESSONS.findIndex(each => each.link.strike)];
 const stepStart = (step = where.step) => where.lesson.steps[step - 1]?.at ?? where.lesson.start ?? 0;
-const isLastStep = () => where.step === where.lesson.steps.length - 1;
+export const isLastStep = () => where.step === where.lesson.steps.length - 1;
 const isBasics = () => where.lesson?.name === FIRST_TOUR.name;
 const prefersStill = () => matchMedia("(prefers-reduced-motion: reduce)").matches;
 
 // What has failed, in words. Asterisks enclose the name of the property.
-function brokenProperty() {
+export function brokenProperty() {
   const {lesson} = where;
   if (!state.failed || isGuessing()) return "";
   if (state.primer) return lesson?.broken || primerFailure();
@@ -38,9 +39,9 @@ function brokenProperty() {
 }
 
 // Adjusts the virtual time of one frame, so that playing reaches the next caption soon and does not pass it.
-function lessonPace(ns, frameMs) {
+export function lessonPace(ns, frameMs) {
   if (!isGuided()) return ns;
-  const {at, view} = currentStep(), slowdown = view === "mailbox" || view === CONCEPTS[0] ? CLOSE_UP_SLOWDOWN : 1;
+  const {at, view, introduces} = currentStep(), slowdown = view === "mailbox" || introduces === "servers" ? CLOSE_UP_SLOWDOWN : 1;
   return Math.min(at - state.now, Math.max(ns / slowdown, (at - stepStart()) * frameMs / STEP_MS_MAX / Math.sqrt(slowdown)));
 }
 
@@ -50,9 +51,10 @@ function setEmphasized(element, text) {
   text.split("*").forEach((part, index) => add(element, index % 2 ? "b" : "span", {}, part));
 }
 
-function drawLesson() {
+export function drawLesson() {
   const {lesson} = where, step = currentStep(), isPassive = isGuided() && !showsCode();
-  const unknown = step ? lesson.steps.slice(where.step + 1).map(later => later.view).filter(view => CONCEPTS.includes(view)) : [];
+  // The page hides what a later step introduces, unless the user has asked for the code.
+  const unknown = step && where.code !== "yes" ? lesson.steps.slice(where.step + 1).map(later => later.introduces).filter(Boolean) : [];
   update(document.body, {"data-mode": step ? "lesson" : "free", "data-code": showsCode(), "data-primer": state.primer,
     "data-unknown": unknown.join(" "), "data-basics": isBasics()});
   by("ring").classList.toggle("passive", isPassive);
@@ -70,8 +72,10 @@ function drawLesson() {
   update(by("topic"), {}, lesson.title);
   update(by("progress"), {}, `${where.step + 1} of ${lesson.steps.length}`);
   setEmphasized(by("caption"), step.text);
-  by("previous").hidden = where.step === 0;
-  by("replay").hidden = step.at === stepStart();
+  for (const [id, isHidden] of [["previous", where.step === 0], ["replay", step.at === stepStart()]]) {
+    if (isHidden && document.activeElement === by(id)) by("continue").focus();
+    by(id).hidden = isHidden;
+  }
   update(by("continue"), {}, !isLastStep() ? "Continue" : followingLesson() ? "Next lesson" : "Free play");
 }
 
@@ -80,15 +84,18 @@ function drawLesson() {
 // Shows the end of a step, or plays it from its start.
 async function showStep(step, plays) {
   await request("seek", (plays ? stepStart(step) : where.lesson.steps[step].at) + "ns");
-  const {lesson, code, guess} = where;
-  where = {lesson, step, code, guess};
-  bookmark = {...lesson.link, step: step + 1, guess};
+  const {lesson, guess} = where;
+  // A step that is mainly about the code shows it, even if the user has hidden it before.
+  const code = where.code === "no" && isAboutCode(lesson.steps[step]) ? undefined : where.code;
+  goTo({lesson, step, code, guess});
+  bookmark = {...lesson.link, step: stepNumber(), guess};
   play(plays);
 }
 
-async function findLesson({tour, mistake, strike, restored, guess, design = "per-state"}) {
+async function findLesson(fields) {
+  const {tour, mistake, strike, design = "per-state"} = fields;
   const kind = tour ? "tour" : strike ? "line" : "mistake", named = name => LESSONS.find(each => each.link[kind] && each.name === name);
-  const found = strike ? await experimentOf(strike, restored, guess) : named(`${mistake}.${design}`) || named(tour || mistake);
+  const found = strike ? await experimentOf(fields) : named(`${mistake}.${design}`) || named(tour || mistake);
   if (!found) throw `There is no ${kind} named “${tour || strike || mistake}”. Choose one under Lessons.`;
   if (strike) return found;
   const own = design === "dispatch-mailbox" && /^primer$/m.test(found.scenario) ? "dispatch" : design; // the primer's only handler
@@ -96,17 +103,18 @@ async function findLesson({tour, mistake, strike, restored, guess, design = "per
 }
 
 // The first step plays by itself if it has a start, unless the link names that step.
-async function showLesson(fields) {
-  const lesson = await findLesson(fields), step = Math.max(1, Math.min(lesson.steps.length, parseInt(fields.step) || 1)) - 1;
+export async function showLesson(fields) {
+  const lesson = await findLesson(fields), number = parseInt(fields.step);
+  const step = Number.isNaN(number) ? 0 : Math.max(0, Math.min(lesson.steps.length - 1, number - lesson.firstNumber));
   await request("open", `design ${lesson.design}\n` + lesson.scenario);
-  where = {lesson, step, guess: fields.guess};
-  await showStep(step, !fields.step && Boolean(lesson.start) && !prefersStill());
+  goTo({lesson, step, guess: fields.guess});
+  await showStep(step, Number.isNaN(number) && Boolean(lesson.start) && !prefersStill());
 }
 
-async function openRun(script) {
+export async function openRun(script) {
   const code = showsCode() ? "yes" : "no";
   await request("open", script);
-  where = {lesson: null, code};
+  goTo({lesson: null, code});
   play(false);
 }
 
@@ -114,7 +122,7 @@ async function openRun(script) {
 async function playFreely() {
   if (state.primer && state.property === "expectation") await request("undo");
   if (!state.failed) await request("order", "timers on");
-  where = {lesson: null, code: showsCode() ? "yes" : "no", server: chosenServer().id, view: currentStep().view === "mailbox" ? "mailbox" : undefined};
+  goTo({lesson: null, code: showsCode() ? "yes" : "no", server: chosenServer().id, view: currentStep().view === "mailbox" ? "mailbox" : undefined});
   tell(FREE_PLAY_HINT);
 }
 
@@ -139,7 +147,7 @@ async function showAddress(fields) {
   lookAt(fields);
 }
 
-async function openPage(fields) {
+export async function openPage(fields) {
   try {
     await showAddress(fields);
   } catch (problem) {
@@ -157,24 +165,23 @@ async function leavePage(task) {
   writeAddress();
   if (hadActions) tell("Your free play is kept: the browser's Back button returns to it.");
   await task();
-  isNewPage = true;
+  beginPage();
 }
 
-const turnPage = task => act(() => leavePage(task));
-const openLesson = link => turnPage(() => showLesson(link));
-const actInLesson = task => act(() => { if (!isGuided()) throw "That works only in a lesson."; return task(); });
+export const turnPage = task => act(() => leavePage(task));
+export const openLesson = link => turnPage(() => showLesson(link));
+export const actInLesson = task => act(() => { if (!isGuided()) throw "That works only in a lesson."; return task(); });
 
 // A step that is still playing is skipped, or finished at once if it is the last.
-function advance() {
+export function advance() {
   if (!isLastStep()) return showStep(where.step + 1, !prefersStill());
   if (!isStepOver()) return showStep(where.step, false);
   return leavePage(() => followingLesson() ? showLesson(followingLesson().link) : playFreely());
 }
 
-// The first tour runs the full server, but a beginner's code is the primer.
 function toggleCode() {
-  if (isBasics() && !showsCode()) return leavePage(() => showLesson(LESSONS[1].link));
-  where.code = showsCode() ? "no" : "yes";
+  const shows = !showsCode();
+  where.code = isGuided() && shows === needsCode(currentStep()) ? undefined : shows ? "yes" : "no";
   where.panel = undefined;
 }
 
@@ -186,7 +193,7 @@ function copyLink() {
   navigator.clipboard?.writeText(location.href).then(() => tell("Copied a link to this run."), () => {});
 }
 
-function wireLessons() {
+export function wireLessons() {
   for (const {name, title, group, link} of LESSONS) {
     if (link.mistake && !CATALOG.code[link.design][link.mistake] && !CATALOG.code.rules[link.mistake]) continue;
     add(by(group), "button", {id: "lesson-" + name}, title).onclick = () => {

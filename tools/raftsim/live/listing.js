@@ -1,16 +1,19 @@
-// ---- folded listings: which statements of a file to show, and how to draw them ----
-/* global CATALOG, STATES, add, offerStrike */
-/* exported Excerpt, changesOf, drawListing, filesOf, handlerOf, loopOf, ruleOf */
+// Folded listings: which statements of a file to show, and how to draw them.
+import {CATALOG} from "./catalog.js";
+import {add} from "./dom.js";
+import {offerStrike} from "./primer_code.js";
+import {STATES} from "./rules.js";
+
 const TOKENS = /("[^"]*"|\b(?:RAFT_)?(?:FOLLOWER|CANDIDATE|LEADER)\b|\b(?:if|else|for|do|while|switch|case|break|return)\b)/;
 
 // `part` is a design, or "rules".
-function filesOf(part, mistake) {
+export function filesOf(part, mistake) {
   const versions = CATALOG.code[part];
   return versions[""].map((file, position) => versions[mistake]?.[position] || file);
 }
 
 // The statements that are unfolded in one file. Lit ones are shaded, and some have a label.
-class Excerpt {
+export class Excerpt {
   constructor(files, name) {
     this.position = files.findIndex(file => file.path.endsWith("/" + name));
     Object.assign(this, files[this.position], {name, shown: new Set(), lit: new Set(), labels: new Map()});
@@ -54,7 +57,7 @@ class Excerpt {
 const caseOf = input => new RegExp(`^case .*INPUT_${input}:`);
 
 // A state's loop, with the branch for one input. `hasWon`: the input made a candidate the leader.
-function loopOf(files, {state, input}, hasWon) {
+export function loopOf(files, {state, input}, hasWon) {
   const loop = new Excerpt(files, state + ".c"), scope = /struct next_state (follower_run|candidate_try|leader_serve)\(/;
   const timeout = state === "leader" ? /^if \(!replicate_and_commit/ : /elections_time_is_up/;
   loop.label(scope, /round_collect/, "wait");
@@ -68,7 +71,7 @@ function loopOf(files, {state, input}, hasWon) {
 }
 
 // The dispatch design's code for one input, in all states.
-function handlerOf(files, {state, input}, hasWon) {
+export function handlerOf(files, {state, input}, hasWon) {
   const handler = new Excerpt(files, "handler.c"), scope = /^void dispatch_handle/;
   if (input === "TIMEOUT" && state === "leader")
     return [new Excerpt(files, "flush.c").light(/^static void stage/, /state != RAFT_LEADER|^lead_replicate/)];
@@ -81,7 +84,7 @@ function handlerOf(files, {state, input}, hasWon) {
   return hasWon ? [handler, new Excerpt(files, "transitions.c").light(/^bool dispatch_count_votes/, /election_is_won/)] : [handler];
 }
 
-function ruleOf(files, decision) {
+export function ruleOf(files, decision) {
   if (decision === "commit") return [new Excerpt(files, "commit.c").light(/commit_advance/, /^(u64 index|if \(index|raft->commit_index|return)/)];
   if (decision === "check") return [new Excerpt(files, "append.c").light(/prev_matches/, /^(if \(prev.index <|reply->result|return)/)];
   return [new Excerpt(files, "election.c").light(/election_answer_vote/, /^if \(raft->voted_for !=|is_up_to_date|granted = /),
@@ -89,7 +92,7 @@ function ruleOf(files, decision) {
 }
 
 // The statements that a mistake changes, with their neighbours.
-function changesOf(files) {
+export function changesOf(files) {
   return files.filter(file => file.rows.some(row => row.mark)).map(file => {
     const excerpt = new Excerpt(files, file.path.split("/").pop());
     file.rows.forEach((row, at) => {
@@ -131,7 +134,7 @@ function addToSharedRow(listing, kind, depth) {
 }
 
 // `lines` lists [file, line] for each statement that ran.
-function drawListing(listing, excerpts, lines = []) {
+export function drawListing(listing, excerpts, lines = []) {
   listing.replaceChildren();
   for (const excerpt of excerpts) {
     const ran = lines.filter(([file]) => file === excerpt.position).map(([, line]) => line);

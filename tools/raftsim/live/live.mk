@@ -23,17 +23,16 @@ $(B)/proto/primer_switched.c $(B)/proto/primer_renamed.h &: $(wildcard $(LIVE)/g
 # The generator puts a condition before each statement.
 $(B)/proto/primer_switched.o: private COMPILE_GENERATED += -Wno-dangling-else
 $(LIVE_PRIMER) lint analyze: | $(B)/proto/primer_renamed.h $(B)/proto/primer.pb.h $(B)/proto/raft.pb.h
-$(B)/variants/catalog.js: $(LIVE_GENERATOR) $(LIVE_DESIGN_INPUTS) $(LIVE_RULE_INPUTS) \
+$(B)/variants/catalog.json: $(LIVE_GENERATOR) $(LIVE_DESIGN_INPUTS) $(LIVE_RULE_INPUTS) \
 		$(wildcard $(LIVE)/generate/*.py $(LIVE)/*/*.scn tools/primer/*.c)
 	$(Q)$(LIVE_GENERATE) catalog $(B)/variants
 
 $(LIVE_VARIANTS:.c=.o): %.o: %.c $(B)/flags | $(B)/proto/raft.pb.h
 	$(Q)$(CC) $(COMPILE_GENERATED) -w -O0 -MMD -MP -c $< -o $@
-$(B)/$(LIVE)/page.html: tools/page/assemble tools/page/colours.css $(B)/variants/catalog.js $(addprefix $(LIVE)/, \
-		page.html page.css code.css threads.css simulation.js where.js ring.js clients.js panels.js layout.js \
-		rules.js listing.js decisions.js table.js threads.js primer_code.js code.js strikes.js lessons.js control.js)
+$(B)/$(LIVE)/page.html: tools/page/assemble $(LIVE)/page.html tools/page/colours.css \
+		$(addprefix $(LIVE)/,page.css code.css threads.css main.js) $(sort $(wildcard $(LIVE)/*.js)) $(B)/variants/catalog.json
 	@mkdir -p $(@D)
-	$(Q)$< $(filter %.html,$^) $(filter %.css %.js,$^) >$@
+	$(Q)$^ >$@
 $(B)/$(LIVE)/live.o: $(B)/$(LIVE)/page.html
 lint analyze: | $(B)/$(LIVE)/page.html $(B)/tools/page/timeline.html $(B)/tools/page/partitions.html
 $(B)/raftsim: $(LIVE_VARIANTS:.c=.o) $(LIVE_PRIMER) $(call object,$(wildcard $(LIVE)/*.c))

@@ -1,9 +1,16 @@
-// ---- beside the ring: the logs, the story, and answers to "why" ----
-const ms = ns => (ns / 1e6).toFixed(1) + " ms";
+// Beside the ring: the logs, the story, and answers to "why".
+import {wordsOf} from "./anomalies.js";
+import {addValue, heldKeys} from "./clients.js";
+import {ask, seek} from "./control.js";
+import {add, by, changed, ms, update} from "./dom.js";
+import {brokenProperty} from "./lessons.js";
+import {stateOf, voteOf} from "./ring.js";
+import {state} from "./simulation.js";
+import {chosenServer, isGuided} from "./where.js";
 
 const COLUMNS_MIN = 4, KEYS_SHOWN = 4;
 
-function drawLogs() {
+export function drawLogs() {
   const box = by("logs"), {view} = document.body.dataset, chosen = chosenServer().id;
   const keys = heldKeys().slice(0, KEYS_SHOWN).sort(), otherKeys = heldKeys().slice(KEYS_SHOWN);
   if (!changed("logs", state.servers.map(server => ({...server, deadline: 0})), box.clientWidth, isGuided(), chosen, view, keys, otherKeys, state.first)) return;
@@ -21,7 +28,7 @@ function drawLogs() {
   if (otherKeys.length) add(head, "th", {class: "held more", title: "Read a key to see it: " + otherKeys.join(", ")}, `+${otherKeys.length} more`);
   for (const server of state.servers) {
     const row = add(table, "tr", {class: server.state}), peer = leader?.peers?.find(each => each.id === server.id);
-    add(add(row, "th"), "span", {class: "tag " + server.state}, "S" + server.id);
+    add(add(row, "th"), "span", {class: "tag " + stateOf(server)}, "S" + server.id);
     for (let index = state.first; index < state.first + columns; index++) {
       const cell = addEntry(row, server, index);
       for (const mark of ["match", "next"]) if (peer?.[mark] === index) add(cell, "i", {class: "progress " + mark, title: `${mark}Index ${index}`});
@@ -61,7 +68,8 @@ function addEntry(row, server, index) {
 const ANSWERS = {ok: "", nil: "(nil)", error: "error: ", moved: "ask server ", unknown: "outcome unknown: "};
 const SENTENCES = {
   Scenario: event => event.text.replace(/^(async c\d+|after 0ms) /, ""),
-  Answer: event => `the client's reply, after ${ms(event.t - event.sent)}: ${ANSWERS[event.kind]}${event.kind === "nil" ? "" : event.text.replace("TIMEOUT outcome unknown: ", "")}`,
+  Answer: event => event.kind === "ok" && event.change ? `the membership change has succeeded, after ${ms(event.t - event.sent)}` :
+    `the client's reply, after ${ms(event.t - event.sent)}: ${ANSWERS[event.kind]}${event.kind === "nil" ? "" : event.text.replace("TIMEOUT outcome unknown: ", "")}`,
   InitState: event => `starts in term ${event.state.term}, with a log that ends at ${event.log}`,
   BecomeFollower: event => `is a follower in term ${event.state.term}: ${event.reason ?? event.why}`,
   BecomeCandidate: event => `becomes a candidate: ${event.reason ?? event.why}`,
@@ -71,10 +79,11 @@ const SENTENCES = {
   Replicate: event => `appends entry ${event.index}`,
   Commit: event => event.role === "leader" ? `commits through entry ${event.index}` : `learns that entry ${event.index} is committed`,
   InstallSnapshot: event => `installs a snapshot through entry ${event.index}`,
+  Said: event => event.text,
   Failed: () => brokenProperty().replaceAll("*", ""),
 };
 
-function drawStory(events) {
+export function drawStory(events) {
   by("story").replaceChildren();
   for (const event of events.reverse().filter(each => !/^(after 0ms )?expect /.test(each.text))) {
     const time = event.at ?? event.t, line = add(by("story"), "li", {class: event.name});
@@ -85,7 +94,7 @@ function drawStory(events) {
   }
 }
 
-function drawWhy(answer) {
+export function drawWhy(answer) {
   if (!changed("why", answer)) return;
   by("why").replaceChildren();
   const reasons = answer.reasons ?? [{wrong: true, text: answer.error}];
@@ -97,7 +106,7 @@ function drawWhy(answer) {
   }
 }
 
-function drawHeadline() {
+export function drawHeadline() {
   const leader = state.servers.find(server => server.id === state.leader);
   const leaders = state.servers.filter(server => server.state === "leader");
   const candidates = state.servers.filter(server => server.state === "candidate" && !server.paused).map(server => "S" + server.id);
@@ -108,6 +117,6 @@ function drawHeadline() {
     candidates.length ? "No leader. Asking for votes: " + candidates.join(", ") : "No leader");
 }
 
-const aboutServer = server => `S${server.id} (${server.design}): ` + [server.state, "term " + server.term,
+export const aboutServer = server => `S${server.id} (${server.design}): ` + [stateOf(server), "term " + server.term,
   voteOf(server), `${server.commit} of ${server.last} committed`,
   server.deadline > state.now && "times out in " + ms(server.deadline - state.now)].filter(Boolean).join(", ");

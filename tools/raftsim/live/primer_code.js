@@ -1,18 +1,25 @@
-// ---- the primer's code: which of its lines to show, and which of them a click strikes out ----
-/* global CATALOG, Excerpt, TABLE, act, add, by, changed, drawListing, openLesson, state, update, where */
-/* exported PRIMER_LISTINGS, drawPrimerSource, fitTableToProgram, offerStrike, primerFile, primerFiles, primerRuleOf */
-const PRIMER_LISTINGS = {"per-state": primerLoopOf, dispatch: primerHandlerOf};
+// The primer's code: which of its lines to show, and which of them a click strikes out.
+import {CATALOG} from "./catalog.js";
+import {act} from "./control.js";
+import {add, by, changed, update} from "./dom.js";
+import {openLesson} from "./lessons.js";
+import {Excerpt, drawListing} from "./listing.js";
+import {TABLE} from "./rules.js";
+import {state} from "./simulation.js";
+import {where} from "./where.js";
+
+export const PRIMER_LISTINGS = {"per-state": primerLoopOf, dispatch: primerHandlerOf};
 const PRIMER_TITLES = {"per_state.c": "Loops", "dispatch.c": "Handler", "rules.c": "Rules", "server.c": "Flush"};
 const SERVER_COMMANDS = TABLE.COMMANDS;
 const REFUSAL = ["refuse", "", "Only a leader appends commands, so tell the client to try another server."];
 
 const fileName = file => file.path.split("/").pop();
-const primerFile = name => CATALOG.primerCode.find(file => fileName(file) === name);
+export const primerFile = name => CATALOG.primerCode.find(file => fileName(file) === name);
 const placeInFocus = () => state.struck || where.lesson?.place || "";
 const openFile = () => Object.hasOwn(PRIMER_TITLES, where.file) ? where.file : "per_state.c";
 
 // The full server forwards commands, and the primer refuses them.
-function fitTableToProgram() {
+export function fitTableToProgram() {
   TABLE.COMMANDS = state.primer ? [SERVER_COMMANDS[0], REFUSAL, REFUSAL, SERVER_COMMANDS[3]] : SERVER_COMMANDS;
 }
 
@@ -23,7 +30,7 @@ function withBreaks(file, row) {
   return row.parent === undefined ? row.text : lines.join(row.text.startsWith("case ") ? "\n" : "\n    ");
 }
 
-const primerFiles = () => CATALOG.primerCode.map(file => ({...file, rows: file.rows.map(row =>
+export const primerFiles = () => CATALOG.primerCode.map(file => ({...file, rows: file.rows.map(row =>
   ({...row, text: withBreaks(file, row), mark: state.struck === `${fileName(file)}:${row.line}` ? "-" : ""}))}));
 
 // Whether the turn has adopted a newer term before it reached this cell.
@@ -54,7 +61,7 @@ function primerHandlerOf(files, {state: role, input}, hasWon, turn) {
   return [handler.light(scope, pattern)];
 }
 
-function primerRuleOf(files, decision) {
+export function primerRuleOf(files, decision) {
   const rule = (scope, pattern) => new Excerpt(files, "rules.c").light(scope, pattern);
   if (decision === "commit") return [rule(/ advance_commit_index\(/, /^for/), rule(/ is_on_majority\(.*{$/, /^(uint32_t|for|return)/)];
   if (decision === "check") return [rule(/ answer_append_entries\(/, /^(uint64_t index|if|for)/), rule(/^static bool has_entry/, /^return/)];
@@ -62,7 +69,7 @@ function primerRuleOf(files, decision) {
 }
 
 // A line with a staged run gets a button. In a whole file, a click on any line with a switch strikes it out, unless it selects text.
-function offerStrike(element, file, line, isWhole = false) {
+export function offerStrike(element, file, line, isWhole = false) {
   if (!file.strikable?.includes(line)) return;
   const place = `${fileName(file)}:${line}`, isStruck = place === state.struck;
   const title = isStruck ? "Restore this line" : "Strike out this line";
@@ -113,7 +120,7 @@ function drawFileTabs() {
 }
 
 // Shows whole files, or the struck line with the last turn that reached it.
-function drawPrimerSource(isWhole, turns) {
+export function drawPrimerSource(isWhole, turns) {
   const listing = by("source").querySelector(".listing"), place = placeInFocus();
   by("files").hidden = !isWhole;
   listing.classList.toggle("whole", isWhole);

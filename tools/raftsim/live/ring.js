@@ -1,32 +1,14 @@
-// ---- the ring: servers with their election timers, the links between them, and messages in flight ----
-const by = id => document.getElementById(id);
-let state = null; // the simulator's latest answer
+// The ring: servers with their election timers, the links between them, and messages in flight.
+import {drawClients} from "./clients.js";
+import {choose, messageInHand, order, pickMessage} from "./control.js";
+import {add, by, changed, update} from "./dom.js";
+import {state} from "./simulation.js";
+import {chosenServer, isGuided, showsCode} from "./where.js";
 
-function add(parent, tag, attributes = {}, text = "") {
-  const element = document.createElementNS(parent.namespaceURI, tag);
-  parent.append(update(element, attributes, text));
-  return element;
-}
+export const faultsOf = (a, b) => state.links.filter(link => link.from === a && link.to === b || link.from === b && link.to === a);
+export const serverScale = () => Math.min(1, 7 / state.servers.length);
 
-function update(element, attributes, text) {
-  for (const [name, value] of Object.entries(attributes))
-    if (element.getAttribute(name) !== String(value)) element.setAttribute(name, value);
-  if (text !== undefined && element.textContent !== String(text)) element.textContent = text;
-  return element;
-}
-
-// Whether a part has to be built again. Parts that stay keep their focus, and can be clicked while time runs.
-const built = new Map();
-function changed(part, ...inputs) {
-  const before = built.get(part);
-  built.set(part, JSON.stringify(inputs));
-  return built.get(part) !== before;
-}
-
-const faultsOf = (a, b) => state.links.filter(link => link.from === a && link.to === b || link.from === b && link.to === a);
-const serverScale = () => Math.min(1, 7 / state.servers.length);
-
-function placeOf(id) {
+export function placeOf(id) {
   const count = state.servers.length, radius = count > 1 ? 172 : 0;
   const angle = 2 * Math.PI * state.servers.findIndex(server => server.id === id) / count;
   return [1.15 * radius * Math.sin(angle), -radius * Math.cos(angle) - 5];
@@ -58,12 +40,18 @@ function buildRing() {
 }
 
 // During a pre-vote, a candidate still has the term and the vote that it had as a follower.
-const voteOf = server => server.state === "candidate" && server.vote !== server.id ? "asks for pre-votes" :
+export const voteOf = server => server.state === "candidate" && server.vote !== server.id ? "asks for pre-votes" :
   server.vote ? "voted for S" + server.vote : "";
+
+// Raft's state, unless the server's membership says more.
+export function stateOf({state: role, member}) {
+  if (member === "removed" && role !== "leader") return "removed";
+  return role === "follower" ? {learner: "learner", none: "joining"}[member] ?? role : role;
+}
 
 function drawServer(server) {
   const group = by("server" + server.id), part = name => group.querySelector("." + name);
-  const role = server.paused ? "paused" : server.state, mixed = state.servers.some(other => other.design !== server.design);
+  const role = server.paused ? "paused" : stateOf(server), mixed = state.servers.some(other => other.design !== server.design);
   const left = Math.max(0, Math.min(1, ((server.deadline ?? 0) - state.now) / state.timeout));
   update(group, {class: `server ${server.state} ${role} ${server === chosenServer() ? "chosen" : ""}`, "aria-label": `server ${server.id}, ${role}`,
     ...isGuided() && !showsCode() ? {role: "img", tabindex: -1} : {role: "button", tabindex: 0}});
@@ -80,7 +68,7 @@ function drawLink(link) {
   update(link.querySelector("text"), {}, isMoot ? "" : cuts.length === 1 ? `✕ ${cuts[0].from}→${cuts[0].to}` : cuts.length ? "✕" : "");
 }
 
-const describe = message => `S${message.from} sent: ` + message.words.replace(/ to (\d+) t(\d+) ?/, " to S$1, term $2, ")
+export const describe = message => `S${message.from} sent: ` + message.words.replace(/ to (\d+) t(\d+) ?/, " to S$1, term $2, ")
   .replace(/^vote /, "RequestVote ")
   .replace(/after (\d+) \+(\d+)/, "previous index $1, entries: $2").replace(/ok (\d+)/, "matches through index $1").replace(/, $/, "");
 
@@ -109,7 +97,7 @@ function drawMessage(message) {
   return update(group, {transform: `translate(${x1 + way * cos - 9 * sin} ${y1 + way * sin + 9 * cos})`});
 }
 
-function drawRing() {
+export function drawRing() {
   if (changed("ring", state.servers.map(server => server.id))) buildRing();
   state.servers.forEach(drawServer);
   for (const link of by("links").children) drawLink(link);

@@ -1,9 +1,8 @@
-// ---- Figure 2 of the Raft paper as a table of inputs against states ----
-/* exported STATES, TABLE */
-const STATES = ["follower", "candidate", "leader"];
+// Figure 2 of the Raft paper as a table of inputs against states.
+export const STATES = ["follower", "candidate", "leader"];
 
 // For each input: its title, then a cell for each state. A cell is [summary, rule of Figure 2, explanation, decision].
-const TABLE = {
+export const TABLE = {
   NEWER_TERM: ["A newer term",
     ["adopt it", "All Servers 2", "Adopt the newer term, then handle the message in that term."],
     ["step down", "All Servers 2", "Adopt the newer term, and handle the message as a follower."],

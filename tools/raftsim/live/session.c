@@ -125,8 +125,9 @@ static void take_answer(void *context, struct client *client)
     session->traced++;
     (void)snprintf(next_story_line(session), SESSION_LINE_SIZE,
                    "{\"name\":\"Answer\",\"nid\":\"0\",\"t\":%" PRIu64 ",\"sent\":%" PRIu64
-                   ",\"kind\":\"%s\",\"text\":\"%s\"}",
-                   answer->time_ns, answer->sent_ns, scene_answer_word(answer->kind), text);
+                   ",\"kind\":\"%s\",\"change\":%s,\"text\":\"%s\"}",
+                   answer->time_ns, answer->sent_ns, scene_answer_word(answer->kind),
+                   session->notes.replied_to_change ? "true" : "false", text);
 }
 
 static void watch_client(struct live_session *session, const char *name)

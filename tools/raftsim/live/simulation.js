@@ -1,14 +1,15 @@
-// ---- requests to the simulator, which is inside the playground, or else in raftsim live ----
-/* eslint-disable require-atomic-updates */ // `act` runs one task at a time
-/* global state:writable */
-/* exported post, request, simulator, takeToken, withScratchRuns */
-const simulator = window.startSimulator?.();
+// Requests to the simulator, which is inside the playground, or else in raftsim live.
+import {startSimulator} from "./wasm.js";
+
+export const simulator = window.createModule && startSimulator();
 const TOKEN_KEY = "raftsim live token";
+export let state = null; // the simulator's latest reply
+export let first = null; // its reply to /first
 let tabId = 1 + Math.floor(Math.random() * 2 ** 48);
 let givenToken = ""; // from the address; forgotten once it is stored or refused
 
 // The browser keeps the token, so that a link needs none and outlives a restart. Returns whether the address has one.
-function takeToken(address) {
+export function takeToken(address) {
   givenToken = new URL(address).hash.match(/^#(\w+)(&|$)/)?.[1] ?? "";
   return givenToken !== "";
 }
@@ -40,20 +41,26 @@ async function askServer(path, body) {
   return fetchText(`${tabId}/${state.now}/${new Blob([state.script]).size}/${path}`, state.script + body);
 }
 
-async function post(path, body = "") {
+export async function post(path, body = "") {
   const text = simulator ? (await simulator)(path, String(body)) : await askServer(path, body);
   return path === "save" ? text : JSON.parse(text);
 }
 
 // Changes the run. Throws the simulator's refusal, which changes nothing.
-async function request(path, body) {
+export async function request(path, body) {
   const reply = await post(path, body);
   if (reply.error) throw reply.error;
   state = reply;
 }
 
+export async function connect() {
+  first = await post("first");
+  state = {script: first.script, now: 0};
+  await request("run", "0");
+}
+
 // The task may open other runs, which are never drawn. The next request must open one too.
-async function withScratchRuns(task) {
+export async function withScratchRuns(task) {
   const before = state;
   try {
     return await task();

@@ -1,11 +1,14 @@
-// ---- experiments: one line of the primer is struck out, the student guesses, and a staged run shows the result ----
-/* global CATALOG, SENTENCES, actInLesson, add, advance, by, changed, isLastStep, isStepOver, noticed, openLesson, primerFile, request,
-   showLesson, state, where, withScratchRuns */
-/* exported STAGED, drawGuess, drawStruckLine, experimentOf, isGuessing, primerFailure */
-const STAGED = CATALOG.strike.filter(each => each.place);
-const OUTCOMES = {data: "Wrong data", stall: "No service", stop: "Hang or crash", nothing: "Nothing"};
-const GENERAL_RUN = CATALOG.strike.find(each => !each.place);
-const FINDINGS = ["data", "stop", "stall", "differs", ""]; // the most telling first
+// Experiments: one line of the primer is struck out, the student guesses, and a staged run shows the result.
+import {GENERAL_RUN, STAGED} from "./catalog.js";
+import {whileBusy} from "./control.js";
+import {add, by, changed, ms} from "./dom.js";
+import {bearsOut, designOf, tryRuns, withoutLine} from "./grading.js";
+import {actInLesson, advance, isLastStep, openLesson, showLesson} from "./lessons.js";
+import {primerFile} from "./primer_code.js";
+import {request, state, withScratchRuns} from "./simulation.js";
+import {isStepOver, where} from "./where.js";
+
+const OUTCOMES = {data: "Wrong data", stall: "No service", outage: "Brief outage", stop: "Hang or crash", nothing: "Nothing"};
 const CHECK_WORDS = [[/^expect answer (\w+) (.*)/, "Client $1 should have got $2 by now."],
   [/^not expect answer (\w+) (.*)/, "Client $1 should not have got $2."],
   [/^expect value (\S+) (\S+) on all/, "Every server should have $1 = $2 by now."],
@@ -14,68 +17,83 @@ const CHECK_WORDS = [[/^expect answer (\w+) (.*)/, "Client $1 should have got $2
   [/^expect state (\d) (\w+)/, "S$1 should be the $2."], [/^/, "This does not hold: "]];
 const trials = new Map(); // by place
 
-SENTENCES.Said = event => event.text;
+export const isGuessing = () => Boolean(where.lesson?.place && state.struck) && where.step === 0;
 
-const isGuessing = () => Boolean(where.lesson?.place && state.struck) && where.step === 0;
-const withoutLine = (run, place) => run.scenario.replace(/^primer$/m, "primer without " + place);
-
-// One of FINDINGS. A run whose script has become impossible shows nothing, and one that merely goes differently proves no harm.
-function finding() {
-  if (noticed()) return "data";
-  if (!state.failed || state.property === "action") return "";
-  if (state.property !== "expectation") return "stop";
-  return /ms expect answer /.test(state.failure) ? "stall" : "differs";
+function checkInWords(failure) {
+  const check = failure.replace("after 0ms ", ""), [pattern, sentence] = CHECK_WORDS.find(([each]) => each.test(check));
+  return check.replace(pattern, sentence);
 }
 
-// Plays every run without the line. Returns what each has shown and when it ended, the most telling first.
-async function tryAllRuns(place, design) {
-  const results = [];
-  for (const run of [GENERAL_RUN, ...STAGED]) {
-    await request("open", `design ${design}\n` + withoutLine(run, place));
-    await request("seek", state.end + "ns");
-    results.push({run, found: finding(), at: state.now, server: +state.failure?.match(/^S(\d)/)?.[1] || run.steps.at(-1).server});
-  }
-  return results.sort((one, other) => FINDINGS.indexOf(one.found) - FINDINGS.indexOf(other.found));
+async function finish(scenario) {
+  await new Promise(resolve => setTimeout(resolve)); // lets the browser show that the page is busy
+  await request("open", scenario);
+  await request("seek", state.end + "ns");
+  return state;
 }
 
-// For a line without a run of its own. A line can do harm in several ways, so a run that bears out the guess comes first.
-async function borrowRun(place, design, guess) {
-  if (!trials.has(place)) trials.set(place, await withScratchRuns(() => tryAllRuns(place, design)));
-  const results = trials.get(place), {run, found, at, server} = results.find(each => guess && each.found === guess) ?? results[0];
-  const [question, ending] = GENERAL_RUN.steps, restored = run.restored ?? "Every client that reaches a majority gets the right reply.";
-  const which = run.place ? `The run that is staged for “${run.title}”` : "A run with writes, a partition, a restart and a read";
-  const text = `${which} ${found === "differs" ? "goes differently" : "*goes wrong*"} without this line. With all lines in place: ${restored}`;
-  const result = {at, server, text, ...found === "stop" ? {view: "change", panels: ["code", "ring"]} : {view: "", panels: ["ring", "logs"]}};
-  return {...GENERAL_RUN, scenario: run.scenario, restored, outcome: found in OUTCOMES ? found : "", ending: run.steps.at(-1),
-    steps: [question, found ? result : ending]};
+async function trialsOf(place) {
+  if (!trials.has(place))
+    trials.set(place, await whileBusy("Trying every run without this line…", () => withScratchRuns(() => tryRuns(finish, [GENERAL_RUN, ...STAGED], place))));
+  return trials.get(place);
 }
 
-// `wanted` is the name of a staged run, or FILE:LINE. Returns a lesson, or undefined if there is no such line.
-async function experimentOf(wanted, isRestored, guess) {
-  const staged = STAGED.find(each => [each.name, each.place].includes(wanted)), place = staged?.place ?? wanted, [name, line] = place.split(":");
+// It describes what has happened, because the run's own captions are about another line.
+function captionOf({found, failure, served}) {
+  const harmless = "*No run shows harm.* In this one, ";
+  return {
+    data: () => "Without this line, this run ends with *wrong data*.",
+    stop: () => "Without this line, a server *hangs or crashes* in this run.",
+    stall: () => "Without this line, the client gets *no service*. It is not served later either, even if it asks every server again.",
+    outage: () => `Without this line, the client's command fails. It is served *only when it asks again*, at ${ms(served.returns)}.`,
+    late: () => harmless + `the client is only *served later*, at ${ms(served.returns)}.`,
+    differs: () => harmless + "things only *go differently* without the line. " + checkInWords(failure),
+  }[found]();
+}
+
+// For a line without a run of its own. A line can do harm in several ways, so a run that bears out `wanted` comes first.
+async function borrowRun(place, wanted) {
+  // A brief outage can be mere chance, so it makes no other guess wrong.
+  const results = await trialsOf(place), harmful = results.filter(({found}) => found === "outage" ? wanted === found : Object.hasOwn(OUTCOMES, found));
+  const result = harmful.find(each => each.found === wanted) ?? harmful.find(each => bearsOut(each.found, wanted)) ?? results[0];
+  const {run, found, at, failure} = result, [question, ending] = GENERAL_RUN.steps;
+  const look = found === "stop" ? {view: "change", panels: ["code", "ring"]} : {view: "", panels: ["ring", "logs"]};
+  const last = found ? {at, server: +failure?.match(/^S(\d)/)?.[1] || run.steps.at(-1).server, text: captionOf(result), ...look} : ending;
+  return {...GENERAL_RUN, scenario: run.scenario, struck: result.scenario, shows: result === results[0] ? undefined : found,
+    restored: "Every client that reaches a majority gets the right reply.", outcome: harmful.includes(result) ? found : "",
+    ending: run.steps.at(-1), steps: [question, last]};
+}
+
+// A staged run shows one kind of harm. Another run may bear out a different guess.
+async function stagedRun(staged, guess) {
+  const isOpen = guess !== "nothing" && Object.hasOwn(OUTCOMES, guess) && !bearsOut(staged.outcome, guess);
+  return {...staged, struck: withoutLine(staged.scenario, staged.place),
+    isGuessShownElsewhere: isOpen && (await trialsOf(staged.place)).some(each => bearsOut(each.found, guess))};
+}
+
+// `strike` is the name of a staged run, or FILE:LINE. Returns a lesson, or undefined if there is no such line.
+export async function experimentOf({strike, restored, guess, shows}) {
+  const staged = STAGED.find(each => [each.name, each.place].includes(strike)), place = staged?.place ?? strike, [name, line] = place.split(":");
   if (!primerFile(name)?.strikable.includes(+line)) return undefined;
-  const link = {strike: staged?.name ?? place}, design = name === "dispatch.c" ? "dispatch" : "per-state";
-  const run = staged ?? await borrowRun(place, design, guess);
-  if (!isRestored) return {...run, place, link, design, scenario: withoutLine(run, place)};
+  const run = staged ? await stagedRun(staged, guess) : await borrowRun(place, guess ?? shows);
+  const link = {strike: staged?.name ?? place, ...run.shows && {shows: run.shows}}, design = designOf(place);
+  if (!restored) return {...run, place, link, design, scenario: run.struck};
   const step = {...run.ending ?? run.steps.at(-1), text: "*The same run, with the line restored.* " + run.restored};
   return {...run, place, design, link: {...link, restored: "yes"}, start: 1, steps: [step]};
 }
 
 // Why a run of the primer has ended. Asterisks enclose the main words.
-function primerFailure() {
-  if (state.property !== "expectation") return `*The run ends here.* ${state.failure}`;
-  const check = state.failure.replace("after 0ms ", ""), [pattern, sentence] = CHECK_WORDS.find(([each]) => each.test(check));
-  return "*The run ends here.* " + check.replace(pattern, sentence);
-}
+export const primerFailure = () => "*The run ends here.* " + (state.property === "expectation" ? checkInWords(state.failure) : state.failure);
 
 function verdictOn(guess) {
-  const {outcome} = where.lesson, [said, seen] = [guess, outcome].map(each => OUTCOMES[each]?.toLowerCase());
+  const {outcome, isGuessShownElsewhere} = where.lesson, [said, seen] = [guess, outcome].map(each => OUTCOMES[each]?.toLowerCase());
   if (!outcome) return `Your guess: ${said}. No run proves it right or wrong.`;
-  return guess === outcome ? `You guessed right: ${seen}.` : `Your guess: ${said}. Result: ${seen}.`;
+  if (guess === outcome) return `You guessed right: ${seen}.`;
+  if (bearsOut(outcome, guess)) return `You guessed right: ${said}, because a server hangs or crashes.`;
+  return isGuessShownElsewhere ? `You guessed right: another run shows ${said}. This one shows ${seen}.` : `Your guess: ${said}. Result: ${seen}.`;
 }
 
 // The captions say "this line", also in steps that show no code.
-function drawStruckLine() {
+export function drawStruckLine() {
   const [name, line] = where.lesson?.place?.split(":") ?? [];
   by("struck").hidden = !name;
   if (!name || !changed("struck", name, line, state.struck)) return;
@@ -86,7 +104,7 @@ function drawStruckLine() {
   add(by("struck"), state.struck ? "del" : "span", {}, row.text);
 }
 
-function drawGuess() {
+export function drawGuess() {
   const box = by("guess"), {lesson, guess} = where, isOver = Boolean(lesson?.place) && isLastStep() && isStepOver();
   box.hidden = !isGuessing() && !isOver;
   if (!changed("guess", lesson?.link, isGuessing(), isOver, guess) || box.hidden) return;
@@ -101,6 +119,6 @@ function drawGuess() {
   }
   if (Object.hasOwn(OUTCOMES, guess) && state.struck) add(box, "span", {id: "guessed"}, verdictOn(guess));
   add(box, "button", {id: "restore"}, state.struck ? "Restore the line" : "Strike it out again").onclick =
-    () => openLesson({strike: lesson.place, restored: !lesson.link.restored, guess});
+    () => openLesson({...lesson.link, restored: !lesson.link.restored, guess});
   add(box, "button", {id: "other-line"}, "Choose another").onclick = () => openLesson({tour: "source"});
 }

@@ -1,14 +1,19 @@
-// ---- the chosen server's mail, and the table of inputs against states ----
-/* global CATALOG, DECISIONS, STATES, TABLE, add, by, isMisjudged, ms, pick, simulator, state, update */
-/* exported addPrimerLink, cellsOf, drawPile, drawTable, keyOf, wireTable */
+// The chosen server's mail, and the table of inputs against states.
+import {CATALOG} from "./catalog.js";
+import {pick} from "./code.js";
+import {DECISIONS, isMisjudged} from "./decisions.js";
+import {add, by, ms, update} from "./dom.js";
+import {STATES, TABLE} from "./rules.js";
+import {simulator, state} from "./simulation.js";
+
 const MAIL_NAMES = {vote: "RequestVote", "vote-reply": "Vote", "pre-vote": "Pre-vote", "pre-vote-reply": "Pre-vote",
   append: "AppendEntries", "append-reply": "Append", commands: "Command", timer: "Timeout"};
 
-const keyOf = turn => turn ? `${turn.at} ${turn.from} ${turn.words}` : "";
+export const keyOf = turn => turn ? `${turn.at} ${turn.from} ${turn.words}` : "";
 const entryOf = cell => TABLE[cell.input][1 + STATES.indexOf(cell.state)];
 
 // In the order in which they ran. Extensions of Raft have no cell.
-const cellsOf = turn => !turn ? [] : turn.words === "timer" ? [{state: turn.state, input: "TIMEOUT"}] :
+export const cellsOf = turn => !turn ? [] : turn.words === "timer" ? [{state: turn.state, input: "TIMEOUT"}] :
   turn.cells.filter(cell => TABLE[cell.input]);
 
 // What became of a cell's action in a turn: {mark, instead, note}, or undefined if the turn did not reach that cell.
@@ -40,7 +45,7 @@ function addMail(mail, tag) {
 }
 
 // The newest mail comes first.
-function drawPile({waiting, turns}, shown) {
+export function drawPile({waiting, turns}, shown) {
   const pile = by("pile"), hadFocus = pile.querySelector(":focus-visible");
   pile.replaceChildren();
   for (const mail of [...waiting].reverse()) addMail(mail, "span");
@@ -55,7 +60,7 @@ function drawPile({waiting, turns}, shown) {
 }
 
 // Only the playground has the book beside it.
-function addPrimerLink(parent, name, place) {
+export function addPrimerLink(parent, name, place) {
   if (!place) return;
   parent.append(" ");
   if (simulator) add(parent, "a", {href: place.address, target: "primer", title: place.text}, name);
@@ -80,7 +85,7 @@ function drawCellNote(cell, turn) {
   addPrimerLink(sources, "handler", CATALOG.primer.handler[cell.input]);
 }
 
-function drawTable(cell, turn) {
+export function drawTable(cell, turn) {
   for (const box of by("cells").querySelectorAll("th, td")) {
     const own = box.dataset, inColumn = own.state === cell.state, inRow = Boolean(own.input) && own.input === cell.input;
     const isCell = own.state && own.input, outcome = isCell && outcomeIn(turn, own);
@@ -90,7 +95,7 @@ function drawTable(cell, turn) {
   drawCellNote(cell, turn);
 }
 
-function wireTable() {
+export function wireTable() {
   const head = add(by("cells"), "tr");
   add(head, "th");
   for (const role of STATES) add(head, "th", {"data-state": role, scope: "col"}, role);

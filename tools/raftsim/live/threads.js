@@ -1,6 +1,8 @@
-// ---- the threads of the chosen server in each of the primer's flows, and the last second of each flow's run ----
-/* global add, by, chosenServer, ms, state, update */
-/* exported drawThreads */
+// The threads of the chosen server in each of the primer's flows, and the last second of each flow's run.
+import {add, by, ms, update} from "./dom.js";
+import {state} from "./simulation.js";
+import {chosenServer} from "./where.js";
+
 const LANES = {left: 6, width: 94}; // in percent
 const DOTS_MAX = 100;
 
@@ -35,7 +37,7 @@ function addReaders(box, {queue, taken}, hasLoops) {
 }
 
 function addDisk(box, {began, ends, records, syncs, syncTime}) {
-  const row = addStage(box, "Disk", counted(syncs, "sync") + " so far");
+  const row = addStage(box, "Disk", counted(syncs, "sync") + " so far", "syncs");
   const part = ends ? Math.min(1, (state.now - began) / (ends - began)) : 0;
   add(row, "span", {class: "disk", style: `--part: ${100 * part}%`}, ends ? `one sync for ${counted(records, "record")}` :
     syncTime ? `idle; a sync takes ${ms(syncTime)}` : "syncs take no time; try: disk all slow=8ms");
@@ -73,13 +75,14 @@ function drawLanes(picture, {lanes, span}) {
     add(picture, "text", {x: across(ns) + "%", y: down(lanes.length + .35), "text-anchor": anchor}, Math.round(ns / 1e6) + " ms");
 }
 
-function drawThreads({design, threads, failed, failure}) {
+export function drawThreads({design, threads, failed, failure}) {
   const hasLoops = design === "per-state", [head, stages, picture, tally] = by(hasLoops ? "loop-threads" : "handler-threads").children;
-  const {id} = chosenServer(), {leader, served, waiting} = threads;
+  const {id} = chosenServer(), {leader, served, sending, waiting} = threads;
   const role = threads.state === "leader" && leader !== id ? "still acts as leader" : "is " + threads.state;
   update(head.lastChild, {}, `S${id} ${role}` + (leader === id ? "" : leader ? `; S${leader} leads` : "; there is no leader"));
   drawStages(stages, threads, hasLoops);
   drawLanes(picture, threads);
   update(tally, {class: failed || threads.failed ? "late" : ""},
-    failed ? "This run has ended: " + failure : `Clients: ${served} served, ${waiting} waiting, ${threads.failed} got an error`);
+    failed ? "This run has ended: " + failure : `Clients: ${served} served, ${waiting} waiting, ` +
+      (sending ? `${sending} still on their way` : `${threads.failed} got an error`));
 }

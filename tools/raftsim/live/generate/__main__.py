@@ -1,4 +1,4 @@
-"""Writes copies of the code, or the page's catalog.js: generate designs|rules|primer|catalog DIRECTORY
+"""Writes copies of the code, or the page's catalog.json: generate designs|rules|primer|catalog DIRECTORY
 
 Run it from the top of the tree."""
 import json
@@ -35,7 +35,7 @@ def main(what: str, out: Path) -> None:
                    "tour": list(map(lesson, TOURS)), "mistake": list(map(lesson, MISTAKES)),
                    "primerCode": switches.listings(), "primerTour": list(map(lesson, PRIMER_TOURS)),
                    "strike": list(filter(None, map(experiment, STRIKES)))}
-        (out / "catalog.js").write_text("const CATALOG = " + json.dumps(catalog).replace("<", "\\u003c") + ";\n")
+        (out / "catalog.json").write_text(json.dumps(catalog).replace("<", "\\u003c"))
         return
     for part in {"designs": DESIGNS, "rules": (RULES,)}[what]:
         for mistake in VERSIONS:

@@ -5,10 +5,11 @@ from pathlib import Path
 
 from . import switches
 
-VIEWS = ("servers", "log", "majority", "leader", "timer", "term",
-         "vote", "check", "commit", "change", "progress", "NEWER_TERM", "REQUEST_VOTE", "APPEND_REPLY",
+# What a step can introduce. page.css and threads.css hide each until then.
+CONCEPTS = ("servers", "log", "majority", "leader", "timer", "term", "messages", "table", "handler", "threads")
+VIEWS = ("vote", "check", "commit", "change", "progress", "NEWER_TERM", "REQUEST_VOTE", "APPEND_REPLY",
          "VOTE_REPLY", "APPEND_ENTRIES", "COMMANDS", "TIMEOUT", "source", "mailbox")
-OUTCOMES = ("data", "stall", "stop")
+OUTCOMES = ("data", "stall", "outage", "stop")
 PANELS = ("ring", "logs", "table", "code")
 
 
@@ -18,18 +19,19 @@ def lesson(path: Path) -> dict[str, object]:
     if not title:
         sys.exit(f'{path}:1: expected a position and a title, such as "# 1. An election"')
     steps, now_ns = [], 0
-    found: dict[str, object] = {"name": path.stem, "position": int(title[1]), "title": title[2]}
+    found: dict[str, object] = {"name": path.stem, "position": int(title[1]), "title": title[2], "firstNumber": 1}
     for line in text.splitlines():
         if run := re.fullmatch(r"run (\d+)ms", line):
             now_ns += int(run[1]) * 10 ** 6
-        elif caption := re.fullmatch(r"# S(\d)(?: (\w+))?(?: @([\w,]+))?: (.+)", line):
-            if caption[2] not in (None, *VIEWS):
-                sys.exit(f'{path}: "{caption[2]}": expected one of {", ".join(VIEWS)}')
-            panels = caption[3].split(",") if caption[3] else None
-            if not set(panels or ()) <= set(PANELS):
-                sys.exit(f'{path}: "@{caption[3]}": expected some of {", ".join(PANELS)}')
-            steps.append({"at": now_ns, "server": int(caption[1]), "view": caption[2] or "", "panels": panels,
-                          "text": caption[4]})
+        elif caption := re.fullmatch(r"# S(\d)(?: (\w+))?(?: \+(\w+))?(?: @([\w,]+))?: (.+)", line):
+            server, view, concept, panels, words = caption.groups("")
+            for names, known in ((view, VIEWS), (concept, CONCEPTS), (panels, PANELS)):
+                if names and not set(names.split(",")) <= set(known):
+                    sys.exit(f'{path}: "{names}": expected one of {", ".join(known)}')
+            steps.append({"at": now_ns, "server": int(server), "view": view, "introduces": concept,
+                          "panels": panels.split(",") if panels else None, "text": words})
+        elif line == "# Links count from here":
+            found["firstNumber"] = 1 - len(steps)
         elif line == "# Start":
             found["start"] = now_ns
         elif line.startswith("# Broken: "):

@@ -121,16 +121,19 @@ static void write_lanes(const struct driver *driver, struct trace_line *to)
 
 static void write_clients(const struct driver *driver, struct trace_line *to)
 {
-    u32 waiting = 0, served = 0, failed = 0;
+    u32 sending = 0, waiting = 0, served = 0, failed = 0;
     for (u32 i = 0; i < driver->call_count; i++) {
         const struct call *call = &driver->calls[i];
-        if (call->phase != CALL_DONE)
-            waiting += call->sent_ns <= driver->status.now_ns;
+        if (call->phase == CALL_TRAVELS && call->sent_ns + CLIENT_TRIP_NS > driver->status.now_ns)
+            sending += call->sent_ns <= driver->status.now_ns;
+        else if (call->phase != CALL_DONE)
+            waiting++;
         else if (strcmp(call->kind, "ok") == 0 || strcmp(call->kind, "nil") == 0)
             served++;
         else
             failed++;
     }
+    trace_u64(to, "sending", sending);
     trace_u64(to, "waiting", waiting);
     trace_u64(to, "served", served);
     trace_u64(to, "failed", failed);

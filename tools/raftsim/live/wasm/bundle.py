@@ -13,11 +13,10 @@ def notice(argument: str) -> str:
 
 def main(page: str, module: str, *licences: str) -> None:
     packed = base64.b64encode(gzip.compress(Path(module).with_suffix(".wasm").read_bytes(), mtime=0)).decode()
-    scripts = [f'const WASM_GZIP_BASE64 = "{packed}";', Path(module).read_text("utf-8"),
-               Path(__file__).with_name("simulator.js").read_text("utf-8")]
     text = Path(page).read_text("utf-8")
     text = text.replace("<!-- licences -->", "<h2>Licences</h2>" + "".join(map(notice, licences)))
-    text = text.replace("<!-- simulator -->", "<script>\n" + "\n".join(scripts) + "</script>")
+    text = text.replace("<!-- simulator -->", f'<script type="text/plain" id="wasm">{packed}</script>\n'
+                        f'<script>\n{Path(module).read_text("utf-8")}</script>')
     sys.stdout.buffer.write(text.encode())
 
 

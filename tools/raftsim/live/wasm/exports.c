@@ -1,4 +1,4 @@
-/* exports.c - the functions that simulator.js calls. */
+/* exports.c - the functions that ../wasm.js calls. */
 #include "tools/raftsim/live/requests.h"
 
 /* A call that switches fibers loses its return value, so playground_reply fetches the result. */

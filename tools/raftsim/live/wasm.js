@@ -1,13 +1,12 @@
-// The simulator inside the page. bundle.py defines WASM_GZIP_BASE64, and emscripten defines createModule.
-/* global DecompressionStream, WASM_GZIP_BASE64, createModule */
-/* exported startSimulator */
+// The simulator inside the playground. wasm/bundle.py adds the element "wasm", and emscripten's script defines createModule.
+import {by} from "./dom.js";
 
 // Returns a function that takes a request's path and body, and returns the text of the reply.
-async function startSimulator() {
-  const text = atob(WASM_GZIP_BASE64), packed = new Uint8Array(text.length);
+export async function startSimulator() {
+  const text = atob(by("wasm").textContent), packed = new Uint8Array(text.length);
   for (let i = 0; i < text.length; i++) packed[i] = text.charCodeAt(i);
   const unpacked = new Blob([packed]).stream().pipeThrough(new DecompressionStream("gzip"));
-  const wasm = await createModule({wasmBinary: await new Response(unpacked).arrayBuffer()});
+  const wasm = await window.createModule({wasmBinary: await new Response(unpacked).arrayBuffer()});
   return (path, body) => {
     const strings = ["/" + path, body].map(string => wasm.allocateUTF8(string));
     wasm._playground_request(...strings);
