@@ -45,6 +45,13 @@ test("a reply that is only late is not graded as no service", async () => {
   for (const place of ["rules.c:165", "rules.c:227"]) assert.equal((await findingsOf(place))[0], "late", place);
 });
 
+test("a flood of messages is not played on", async () => {
+  let sent = 0;
+  const counting = async scenario => { const state = await finish(scenario); sent += state.sent; return state; };
+  await tryRuns(counting, CATALOG.strike.filter(run => !run.place), "dispatch.c:135");
+  assert.ok(sent > 5000 && sent < 50000, `${sent} messages`);
+});
+
 test("a server that hangs also gives no service", async () => {
   const [found] = await findingsOf("per_state.c:75");
   assert.deepEqual(["stop", "stall", "data", "nothing"].map(guess => bearsOut(found, guess)), [true, true, false, false]);

@@ -16,8 +16,10 @@ LAST_PICTURE = """
   document.dispatchEvent(new KeyboardEvent("keydown", {key: "End"})); draw();
   const [head, ...rows] = [...by("logs").querySelectorAll("tr")].map(row => [...row.cells].map(cell => cell.innerText));
   told.states = rows.map(row => row[0].split(" ")[1]);
-  told.logs = rows.map(row => row.slice(1).map((term, at) => [+head[at + 1], +term]));
-  told.terms = runs[0].servers.map(id => runs[0].lanes.get(id).facts.at(-1).term);
+  told.boxes = rows.map(row => row.slice(1).map((term, at) => [+head[at + 1], +term]));
+  const facts = runs[0].servers.map(id => runs[0].lanes.get(id).facts.at(-1));
+  told.logs = facts.map(({terms, last}) => Array.from({length: last}, (_, at) => [at + 1, termAt(terms, at + 1)]));
+  told.terms = facts.map(fact => fact.term);
   told.arrived = runs[0].messages.filter(message => message.fate === "arrived").length;
 """
 
@@ -43,8 +45,8 @@ class RealServers(Case):
     def kill(self, cluster, server):
         """Returns as soon as a peer has traced that the connection has closed."""
         cluster.wait_until_equal()
-        last = server.info()["raft_last_index"]
-        wait_until("the trace is written", lambda: events_of(server)[-1]["log"] >= last)
+        last = wait_until("the server answers", server.info)["raft_last_index"]
+        wait_until("the trace is written", lambda: any(event.get("log", 0) >= last for event in events_of(server)))
         server.end(signal.SIGKILL)
         end = events_of(server)[-1]["t"]
         wait_until("a peer notices", lambda: any(
@@ -78,10 +80,11 @@ class RealServers(Case):
         sent, received = (Counter(json.dumps(event["msg"]) for server in cluster.servers for event in events_of(server)
                                   if event["name"].startswith(verb)) for verb in ("Send", "Receive"))
         self.assertEqual(told["arrived"], (sent & received).total())
-        for server, drawn, term in zip(cluster.servers, told["logs"], told["terms"], strict=True):
+        self.assertTrue(any(told["boxes"]))
+        for server, boxes, drawn, term in zip(cluster.servers, told["boxes"], told["logs"], told["terms"], strict=True):
+            self.assertEqual(boxes, drawn[len(drawn) - len(boxes):])  # the table has only the newest entries
             records = list(map(json.loads, run(RAFTDUMP, "--json", "--entries", server.data)[1].splitlines()))
             stored = [[each["index"], each["term"]] for each in records if each["kind"] == "entry"]
-            stored = stored[drawn[0][0] - 1:]
             if server is killed:  # it may have appended an entry of its own just before
                 drawn, stored = drawn[:len(stored)], stored[:len(drawn)]
             else:

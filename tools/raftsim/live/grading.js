@@ -6,7 +6,10 @@ import {anomalyOf, isServed} from "./anomalies.js";
 const FINDINGS = ["data", "stop", "stall", "late", "differs", "outage", ""]; // the most telling first
 // A client has no service only if it is still not served after this many waits, each followed by a retry at every server.
 const RETRIES = 3, WAIT_MS = 2000, MS = 1e6;
+// A healthy run sends less than one message in a millisecond. To play a flood on would block the page for minutes.
+const FLOOD_PER_MS = 5;
 
+const isFlooded = state => state.sent > FLOOD_PER_MS * state.now / MS;
 export const withoutLine = (scenario, place) => scenario.replace(/^primer$/m, "primer without " + place);
 export const designOf = place => place.startsWith("dispatch.c:") ? "dispatch" : "per-state";
 // A server that hangs or has crashed serves no client.
@@ -31,8 +34,10 @@ async function playOn(finish, begun, ended, client) {
   const call = ended.calls.findLast(each => each.client === client);
   const retries = ended.servers.map(({id}) => `async ${client}${id} ${call.command} via ${id}\n`).join("");
   let scenario = begun + `timers on\nrun ${WAIT_MS}ms\n`;
-  for (let round = 0; round <= RETRIES; round++, scenario += retries + `run ${WAIT_MS}ms\n`) {
-    const state = await finish(scenario), found = harmOf(state);
+  for (let round = 0, state = ended; round <= RETRIES; round++, scenario += retries + `run ${WAIT_MS}ms\n`) {
+    if (isFlooded(state)) return {found: "differs", scenario: begun, state: ended};
+    state = await finish(scenario);
+    const found = harmOf(state);
     if (found) return {found, scenario, state};
     const served = state.calls.find(each => each.client.startsWith(client) && each.sent >= call.sent && isServed(state, each));
     if (!served) continue;
