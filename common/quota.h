@@ -9,14 +9,13 @@
 #define MAILRAFT_COMMON_QUOTA_H
 
 #include "common/bytes.h"
+#include "common/eviction.h"
 #include "common/lua_record.h"
 
 /* Special values of maxmemory. Users write them as "auto" and "0". */
 #define MAXMEMORY_AUTO      ((u64)0)
 #define MAXMEMORY_UNLIMITED UINT64_MAX
 #define MAXMEMORY_SYNTAX    "maxmemory must be a size such as 512mb, 0 (no limit) or auto"
-#define MAXMEMORY_NO_EVICTION \
-    "maxmemory-policy must be noeviction: eviction would discard acknowledged writes and locks"
 
 /* What one server can hold. 0: unknown. */
 struct capacity {
@@ -24,6 +23,7 @@ struct capacity {
     u64 maxmemory;    /* from its configuration */
     u64 disk_bytes;   /* the largest state that its disk can carry */
     u32 lua_fingerprint;
+    struct eviction_rule eviction; /* from its configuration */
 };
 
 /* The payload of an ENTRY_QUOTA: these fields in order, little-endian. 0: none. */
@@ -33,9 +33,20 @@ struct quota {
     u64 disk_bytes;
     bool advisory; /* the state predates quotas, so derived_bytes and disk_bytes only warn */
     struct lua_record lua; /* from FEATURE_REFUSALS on; omitted if there is none */
+    /* What the voters' configurations agree on. From FEATURE_EVICTION on: u8 policy and u16 spared
+     * databases, omitted if both are 0. */
+    struct eviction_rule eviction;
 };
 
-enum { QUOTA_SIZE = 25, QUOTA_SIZE_MAX = QUOTA_SIZE + LUA_RECORD_SIZE };
+constexpr u32 QUOTA_SIZE = 25;
+constexpr u32 QUOTA_EVICTION_SIZE = 3;
+constexpr u32 QUOTA_SIZE_MAX = QUOTA_SIZE + LUA_RECORD_SIZE + QUOTA_EVICTION_SIZE;
+
+/* What eviction can do about a quota. All zeros: nothing. */
+struct evictable {
+    u64 bytes;      /* of the keys inside the rule */
+    u64 mark_bytes; /* the ceiling starts here if that is above the quota */
+};
 
 /* A state machine's report. All zeros: it does not support quotas. */
 struct quota_usage {
@@ -47,12 +58,39 @@ struct quota_usage {
     u64 deducted_bytes;        /* from a derived one, for the structures of the current keys */
     const char *memory_source; /* "command", "configuration", "derived" or "advisory" */
     u64 script_cluster; /* UUID of the last cluster that logged a script at level 9 or above */
+    struct evictable evictable;
+    u64 eviction_target;           /* the smaller quota, or UINT64_MAX; 0: nothing is evicted */
+    struct eviction_rule eviction; /* in force */
+    bool has_policy;               /* CONFIG SET has overridden the voters' maxmemory-policy */
+    bool has_databases;            /* the same for eviction-databases */
 };
 
-/* Whether the disk quota refuses growth of a state of this size. */
-static inline bool quota_lacks_disk(const struct quota *quota, u64 used_bytes)
+/* Whether a quota of `limit_bytes` refuses growth. Eviction makes room for the keys that it may
+ * remove, so those count only above a ceiling (server/kv/eviction/kv_eviction.h). */
+static inline bool quota_is_exceeded(u64 limit_bytes, u64 used_bytes, struct evictable evictable)
 {
-    return !quota->advisory && quota->disk_bytes != 0 && used_bytes > quota->disk_bytes;
+    if (used_bytes <= limit_bytes)
+        return false;
+    u64 base_bytes = u64_max(limit_bytes, evictable.mark_bytes);
+    return used_bytes - limit_bytes > evictable.bytes || used_bytes > base_bytes + (base_bytes / 8);
+}
+
+/* The disk quota as enforced; UINT64_MAX: none. */
+static inline u64 quota_disk_limit(const struct quota *quota)
+{
+    return !quota->advisory && quota->disk_bytes != 0 ? quota->disk_bytes : UINT64_MAX;
+}
+
+/* Whether the disk quota refuses growth of the state. */
+static inline bool quota_lacks_disk(const struct quota_usage *usage)
+{
+    return quota_is_exceeded(quota_disk_limit(&usage->quota), usage->used_bytes, usage->evictable);
+}
+
+/* Eviction works in steps of this size, so that one entry serves many writes. */
+static inline u64 quota_eviction_step(u64 target_bytes)
+{
+    return u64_min(target_bytes / 128, 64 * KIB);
 }
 
 /* Returns the size. */

@@ -47,7 +47,7 @@ static const struct {
     {"databases", "", "remove it: there are always 16 databases"},
     {"rename-command", "", "withdraw the command with an ACL rule, such as -flushall"},
     {"acllog-max-len", "", "remove it: ACL LOG keeps 128 entries"},
-    {"maxmemory-samples lfu-*", "", "remove it: keys are never evicted, so give them a TTL"},
+    {"maxmemory-samples lfu-*", "", "remove it: eviction is by LRU, and has no such tuning"},
     {"hz dynamic-hz io-threads* tcp-* lazyfree-* active* *-max-*list* set-max-* repl-*", "",
      "remove it: mailraft has no such tuning"},
     {"replicaof slaveof", "replicaof slaveof cluster|meet cluster|forget cluster|replicate",

@@ -186,6 +186,7 @@ struct kv_quota_view {
     _Atomic u64 used_bytes;
     _Atomic u64 maxmemory;   /* as enforced; 0: no limit */
     _Atomic u64 spare_bytes; /* the memory that the quota leaves the smallest voter; 0: unknown */
+    _Atomic u32 eviction;    /* the rule in force, as eviction_rule_pack gives it */
 };
 void kv_show_quota(struct machine *machine, struct kv_quota_view *view);
 
@@ -203,6 +204,7 @@ struct kv_view {
     _Atomic u64 hits;    /* keys that read-only commands have found, */
     _Atomic u64 misses;  /* and have not found */
     _Atomic u64 expired; /* keys, in entries after replayed_index */
+    _Atomic u64 evicted; /* likewise */
     /* Called at apply, for entries after replayed_index. Only `publish` may block. May be NULL. */
     void (*publish)(void *context, const struct kv_argument *channel,
                     const struct kv_argument *message, bool sharded, u64 index);

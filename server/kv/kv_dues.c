@@ -98,6 +98,11 @@ struct kv_item *kv_dues_first(const struct kv_dues *dues)
     return dues->count == 0 ? NULL : at(dues, 0)->item;
 }
 
+struct kv_item *kv_dues_at(const struct kv_dues *dues, u32 place)
+{
+    return at(dues, place)->item;
+}
+
 bool kv_dues_free(struct kv_dues *dues)
 {
     if (dues->chunk_count > 0) {

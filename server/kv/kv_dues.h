@@ -39,6 +39,8 @@ void kv_dues_change(struct kv_dues *dues, u32 place, struct kv_item *item);
 void kv_dues_remove(struct kv_dues *dues, u32 place);
 /* The one that ends next; NULL: there is none. */
 struct kv_item *kv_dues_first(const struct kv_dues *dues);
+/* The item at a place below `count`. */
+struct kv_item *kv_dues_at(const struct kv_dues *dues, u32 place);
 
 /* Frees a bounded piece of its memory, when it is not used any more. false: nothing is left. */
 bool kv_dues_free(struct kv_dues *dues);

@@ -21,6 +21,7 @@ enum kv_change_kind {
     KV_CHANGE_SET = 1,  /* the key has this value */
     KV_CHANGE_REMOVED,  /* it is gone */
     KV_CHANGE_ENDED,    /* the same; its time was over */
+    KV_CHANGE_EVICTED,  /* the same; it was evicted */
     KV_CHANGE_CLEARED,  /* all keys of the database are gone */
     KV_CHANGE_MODIFIED, /* its collection or paged string changed; `value` names the event */
     /* Of these there are none unless they are wanted: kv_history_mark_wanted and

@@ -43,6 +43,7 @@ static struct kv_item *create(const struct kv_argument *key, u64 more, u32 size,
     item->lives = lives;
     item->size = size & INT32_MAX;
     item->grows = false;
+    item->used = 0;
     if (lives)
         *kv_item_life(item) = (struct kv_life){.due_ms = 0};
     if (key->size > 0)
@@ -128,6 +129,7 @@ struct kv_item *kv_item_copy(const struct kv_item *item, bool lives)
     }
     copy->revision = item->revision;
     copy->trimmed = item->trimmed;
+    copy->used = item->used;
     copy->database = item->database;
     return copy;
 }
@@ -173,11 +175,20 @@ void kv_items_append(struct kv_items *items, struct kv_item *item)
     items->last = item;
 }
 
+/* Scripts can see this, so it is frozen, and leaves out the access time. */
+static u64 reported_memory(u64 key_size, u64 more)
+{
+    constexpr u64 HEAD_SIZE = 28;
+    constexpr u64 SIZE_MIN = 32;
+    u64 size = u64_max(HEAD_SIZE + key_size + more, SIZE_MIN) + MEMORY_KEPT;
+    return (size + MEMORY_STEP - 1) / MEMORY_STEP * MEMORY_STEP;
+}
+
 u64 kv_memory_usage(u32 key_size, u32 size)
 {
     u64 slot = sizeof(u64); /* in the table */
     if (size < KV_APART_MIN)
-        return slot + memory_of(key_size, size) + MEMORY_KEPT;
-    return slot + memory_of(key_size, sizeof(struct block *)) + MEMORY_KEPT + sizeof(struct block) +
-           size + MEMORY_KEPT;
+        return slot + reported_memory(key_size, size);
+    return slot + reported_memory(key_size, sizeof(struct block *)) + sizeof(struct block) + size +
+           MEMORY_KEPT;
 }

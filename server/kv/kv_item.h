@@ -35,6 +35,7 @@ struct kv_item {
     u32 lives : 1;     /* a struct kv_life stands in front of it */
     u32 size : 31;     /* of the value, bytes; of a block the first ones */
     u32 grows : 1;     /* the block has room behind it, and more (kv_grow.c) */
+    u32 used;          /* low half of the index at its last use; local (eviction/kv_recency.c) */
     u8 data[];         /* the key, then the value, or its block's address and hash */
 };
 

@@ -89,7 +89,8 @@
     .renews_scripts = true
 
 #define LEVEL_13 LEVEL_12, \
-    .draws_independently = true
+    .draws_independently = true, \
+    .has_eviction = true
 
 const struct kv_level kv_levels[] = {
     [FEATURE_NONE] = {LEVEL_0},

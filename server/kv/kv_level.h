@@ -59,6 +59,7 @@ struct kv_level {
     bool has_quotas;         /* they are enforced, and stored in snapshots */
     bool deducts_structures; /* a new derived quota shrinks with the number of keys */
     bool has_overdraft;      /* consumers and moves may exceed a quota */
+    bool has_eviction;       /* see eviction/kv_eviction.h */
 
     /* Limits */
     bool undoes_refusals;      /* a refusal aborts the whole entry (kv_refusal.h) */

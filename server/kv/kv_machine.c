@@ -1,5 +1,7 @@
 /* kv_machine.c - the key-value store as a machine (machine.h): commands in, answers out. */
 #include "common/value.h"
+#include "server/kv/eviction/kv_eviction.h"
+#include "server/kv/eviction/kv_eviction_entry.h"
 #include "server/kv/kv_budget.h"
 #include "server/kv/kv_clock.h"
 #include "server/kv/kv_key_counts.h"
@@ -66,6 +68,9 @@ static const struct machine_ops kv_ops = {.apply = kv_apply,
                                           .set_clock = kv_clock_set,
                                           .set_quota = kv_set_quota,
                                           .usage = kv_usage,
+                                          .evict = kv_choose_victims,
+                                          .take_hits = kv_take_hits,
+                                          .note_hits = kv_note_hits,
                                           .snapshot_begin = kv_snapshot_begin,
                                           .snapshot_next = kv_snapshot_next,
                                           .snapshot_end = kv_snapshot_end,
@@ -164,7 +169,7 @@ static void kv_applied(struct machine *machine, u64 index)
     if (kv->replay.active)
         end_replay(kv);
     kv_users_board_show(kv->board, kv->users);
-    kv_quota_publish(&kv->quota);
+    kv_quota_publish(kv);
     update_view(kv);
     kv_show_notify(kv, index);
     report_skipped_entries(kv, index);
@@ -207,6 +212,7 @@ static void free_shell(struct kv *kv)
     buffer_deinit(&kv->restoring.pending);
     buffer_deinit(&kv->restoring.record);
     buffer_deinit(&kv->gathered);
+    buffer_deinit(&kv->recency.hits);
     kv_sessions_deinit(&kv->sessions);
     kv_scripts_clear(&kv->scripts);
     buffer_deinit(&kv->journal.undo);
@@ -277,7 +283,7 @@ static void kv_set_quota(struct machine *machine, const struct machine_context *
 static struct quota_usage kv_usage(const struct machine *machine)
 {
     const struct kv *kv = kv_of_const(machine);
-    struct quota_usage usage = kv_quota_usage(&kv->quota);
+    struct quota_usage usage = kv_quota_usage(kv);
     usage.uncounted_bytes = kv_sections_estimate(kv);
     return usage;
 }
@@ -333,6 +339,11 @@ static void execute_entry(struct kv *kv, const u8 *data, size_t size, struct buf
     u32 count;
     /* It is committed, so every server meets it: all of them must say the same and go on. */
     if (!kv_decode(kv, data, size, &command, &count)) {
+        if (kv_eviction_is(data, size) && kv_level(kv)->has_eviction) {
+            kv_eviction_apply(kv, data, size);
+            value_ok(answer);
+            return;
+        }
         value_error(answer, "ERR the committed entry is not a valid command");
         return;
     }
@@ -597,7 +608,7 @@ static u64 kv_digest(const struct machine *machine)
     const struct kv *kv = kv_of_const(machine);
     u64 users = kv->users != NULL ? kv->users->digest : 0;
     return kv_hash_pair(kv->digest_sum + kv->sessions.digest + users + kv->scripts.digest +
-                            kv_quota_digest(&kv->quota) + kv->notify + kv->passed.date_ms,
+                            kv_quota_digest(kv) + kv->notify + kv->passed.date_ms,
                         kv->count);
 }
 

@@ -208,7 +208,8 @@
     X(RAFT_NOTIFY, 198, kv_execute_notify) \
     X(RAFT_SAVE, 199, kv_execute_save) \
     X(SORT, 200, kv_execute_sort) \
-    X(SORT_RO, 201, kv_execute_sort)
+    X(SORT_RO, 201, kv_execute_sort) \
+    X(RAFT_EVICTION, 202, kv_execute_eviction)
 
 #define X(NAME, opcode, handler) KV_##NAME = (opcode),
 enum kv_command { KV_NONE = 0, KV_OPCODES(X) KV_COMMAND_END };

@@ -11,6 +11,7 @@
  *     because a lowered quota or one large entry can leave the data anywhere above the margin.
  *
  * Thread: the state machine's. */
+#include "server/kv/eviction/kv_eviction.h"
 #include "server/kv/kv_execute.h"
 
 /* What the operator has chosen, or MAXMEMORY_AUTO. */
@@ -37,19 +38,41 @@ static u64 enforced_limit(const struct kv_quota *quota)
     return chosen == MAXMEMORY_UNLIMITED ? 0 : chosen;
 }
 
-static const char *error_at(const struct kv_quota *quota, u64 used_bytes)
+/* UINT64_MAX: none. */
+static u64 memory_limit(const struct kv_quota *quota)
 {
-    u64 memory_bytes = enforced_limit(quota);
-    if (memory_bytes != 0 && used_bytes > memory_bytes)
+    u64 limit = enforced_limit(quota);
+    return limit != 0 ? limit : UINT64_MAX;
+}
+
+u64 kv_quota_target(const struct kv_quota *quota)
+{
+    return u64_min(memory_limit(quota), quota_disk_limit(&quota->logged));
+}
+
+static struct evictable evictable_of(const struct kv *kv)
+{
+    return (struct evictable){kv_evictable_bytes(kv), kv->eviction.mark_bytes};
+}
+
+static const char *error_above_target(const struct kv *kv, u64 used_bytes)
+{
+    const struct evictable evictable = evictable_of(kv);
+    if (quota_is_exceeded(memory_limit(&kv->quota), used_bytes, evictable))
         return "OOM command not allowed when used memory > 'maxmemory'.";
-    if (quota_lacks_disk(&quota->logged, used_bytes))
+    if (quota_is_exceeded(quota_disk_limit(&kv->quota.logged), used_bytes, evictable))
         return KV_NO_SPACE;
     return NULL;
 }
 
-const char *kv_quota_error(const struct kv_quota *quota)
+static inline const char *error_at(const struct kv *kv, u64 used_bytes)
 {
-    return error_at(quota, quota->used_bytes);
+    return used_bytes > kv_quota_target(&kv->quota) ? error_above_target(kv, used_bytes) : NULL;
+}
+
+const char *kv_quota_error(const struct kv *kv)
+{
+    return error_at(kv, kv->quota.used_bytes);
 }
 
 void kv_quota_set(struct kv *kv, const struct quota *logged)
@@ -58,13 +81,16 @@ void kv_quota_set(struct kv *kv, const struct quota *logged)
     if (kv_level(kv)->deducts_structures && quota->logged.derived_bytes == 0)
         quota->deducts_structure = logged->derived_bytes != 0;
     quota->logged = *logged;
+    if (!kv_level(kv)->has_eviction)
+        quota->logged.eviction = (struct eviction_rule){};
+    kv_eviction_settle(kv);
 }
 
 /* ---- draining ---- */
 
-static const char *error_beyond_margin(const struct kv_quota *quota, u64 used_bytes)
+static const char *error_beyond_margin(const struct kv *kv, u64 used_bytes)
 {
-    return error_at(quota, used_bytes - used_bytes / 9);
+    return error_at(kv, used_bytes - used_bytes / 9);
 }
 
 static u64 overdraft_limit(u64 used_bytes)
@@ -72,19 +98,20 @@ static u64 overdraft_limit(u64 used_bytes)
     return MIB + used_bytes / 32;
 }
 
-const char *kv_quota_margin_error(const struct kv_quota *quota, u64 used_before, bool consumes)
+const char *kv_quota_margin_error(const struct kv *kv, u64 used_before, bool consumes)
 {
+    const struct kv_quota *quota = &kv->quota;
     if (consumes &&
         quota->overdraft_bytes + quota->used_bytes <= used_before + overdraft_limit(used_before))
         return NULL;
-    return error_beyond_margin(quota, used_before);
+    return error_beyond_margin(kv, used_before);
 }
 
 /* Returns the size at which the overdraft would be repaid. */
 u64 kv_quota_begin_entry(const struct kv *kv)
 {
     const struct kv_quota *quota = &kv->quota;
-    if (!kv_level(kv)->has_overdraft || error_beyond_margin(quota, quota->used_bytes) == NULL)
+    if (!kv_level(kv)->has_overdraft || error_beyond_margin(kv, quota->used_bytes) == NULL)
         return UINT64_MAX;
     return quota->used_bytes - u64_min(quota->used_bytes, quota->overdraft_bytes);
 }
@@ -96,10 +123,11 @@ void kv_quota_end_entry(struct kv *kv, u64 base_bytes)
 
 /* A move adds no element, but it can create a key. It has twice the overdraft, so that it still
  * works when scripts have used up theirs. */
-static bool allows_move(const struct kv_quota *quota)
+static bool allows_move(const struct kv *kv)
 {
+    const struct kv_quota *quota = &kv->quota;
     return quota->overdraft_bytes <= 2 * overdraft_limit(quota->used_bytes) ||
-           error_beyond_margin(quota, quota->used_bytes) == NULL;
+           error_beyond_margin(kv, quota->used_bytes) == NULL;
 }
 
 bool kv_quota_refuses(const struct kv *kv, const struct kv_command_info *info,
@@ -107,7 +135,7 @@ bool kv_quota_refuses(const struct kv *kv, const struct kv_command_info *info,
 {
     const struct kv_call call = kv_call_of(info, arguments, count);
     if (kv_level(kv)->has_overdraft && kv_call_has(&call, KV_MOVES))
-        return !allows_move(&kv->quota);
+        return !allows_move(kv);
     return kv_call_has(&call, KV_GROWS);
 }
 
@@ -116,19 +144,26 @@ bool kv_quota_refuses(const struct kv *kv, const struct kv_command_info *info,
 bool kv_admit(const struct kv *kv, enum kv_command command, const struct kv_argument *arguments,
               u32 count, struct buffer *answer)
 {
-    const char *error = kv_quota_error(&kv->quota);
+    const char *error = kv_quota_error(kv);
     if (error == NULL || !kv_quota_refuses(kv, kv_command_info(command), arguments, count))
         return true;
     value_error(answer, "%s", error);
     return false;
 }
 
-struct quota_usage kv_quota_usage(const struct kv_quota *quota)
+struct quota_usage kv_quota_usage(const struct kv *kv)
 {
+    const struct kv_quota *quota = &kv->quota;
     struct quota_usage usage = {.supported = true,
                                 .quota = quota->logged,
                                 .used_bytes = quota->used_bytes,
-                                .script_cluster = quota->script_cluster};
+                                .script_cluster = quota->script_cluster,
+                                .evictable = evictable_of(kv),
+                                .eviction = kv->eviction.rule,
+                                .has_policy = kv->eviction.has_policy,
+                                .has_databases = kv->eviction.has_databases};
+    if (kv->eviction.databases != 0)
+        usage.eviction_target = kv_quota_target(quota);
     if (chosen_limit(quota) == MAXMEMORY_AUTO) {
         usage.memory_bytes = derived_limit(quota);
         usage.deducted_bytes = quota->logged.derived_bytes - usage.memory_bytes;
@@ -152,17 +187,21 @@ static u64 spare_bytes(const struct kv_quota *quota)
     return 2 * half - u64_min(2 * half, u64_max(half, data));
 }
 
-void kv_quota_publish(const struct kv_quota *quota)
+void kv_quota_publish(const struct kv *kv)
 {
+    const struct kv_quota *quota = &kv->quota;
     if (quota->view == NULL)
         return;
     atomic_store_explicit(&quota->view->used_bytes, quota->used_bytes, memory_order_relaxed);
     atomic_store_explicit(&quota->view->maxmemory, enforced_limit(quota), memory_order_relaxed);
     atomic_store_explicit(&quota->view->spare_bytes, spare_bytes(quota), memory_order_relaxed);
+    atomic_store_explicit(&quota->view->eviction, eviction_rule_pack(kv->eviction.rule),
+                          memory_order_relaxed);
 }
 
-u64 kv_quota_digest(const struct kv_quota *quota)
+u64 kv_quota_digest(const struct kv *kv)
 {
+    const struct kv_quota *quota = &kv->quota;
     const struct quota *logged = &quota->logged;
     /* `advisory` is a local observation until the first quota entry overwrites it. */
     const u64 fields[] = {quota->maxmemory,
@@ -171,7 +210,12 @@ u64 kv_quota_digest(const struct kv_quota *quota)
                           logged->disk_bytes,
                           logged->advisory && logged->derived_bytes != 0,
                           quota->deducts_structure,
-                          quota->overdraft_bytes};
+                          quota->overdraft_bytes,
+                          eviction_rule_pack(logged->eviction),
+                          eviction_rule_pack(kv->eviction.chosen),
+                          kv->eviction.has_policy,
+                          kv->eviction.has_databases,
+                          kv->eviction.mark_bytes};
     u64 digest = 0;
     for (u32 i = 0; i < ARRAY_LENGTH(fields); i++)
         digest += fields[i] == 0 ? 0 : kv_hash_pair(i, fields[i]);
@@ -179,18 +223,25 @@ u64 kv_quota_digest(const struct kv_quota *quota)
 }
 
 /* Takes no units: the meaning of a log entry must not depend on the configuration parser. */
+bool kv_maxmemory_parse(const struct kv_argument *word, u64 *maxmemory)
+{
+    if (kv_word_is(word, "auto"))
+        *maxmemory = MAXMEMORY_AUTO;
+    else if (kv_word_is(word, "0"))
+        *maxmemory = MAXMEMORY_UNLIMITED;
+    else
+        return kv_positive_parse(word, maxmemory);
+    return true;
+}
+
 void kv_execute_maxmemory(struct execution *execution)
 {
-    struct kv_quota *quota = &execution->kv->quota;
-    const struct kv_argument *limit = &execution->arguments[0];
-    if (kv_word_is(limit, "auto")) {
-        quota->maxmemory = MAXMEMORY_AUTO;
-    } else if (kv_word_is(limit, "0")) {
-        quota->maxmemory = MAXMEMORY_UNLIMITED;
-    } else if (!kv_positive_parse(limit, &quota->maxmemory)) {
+    struct kv *kv = execution->kv;
+    if (!kv_maxmemory_parse(&execution->arguments[0], &kv->quota.maxmemory)) {
         value_error(execution->answer, "ERR RAFT.MAXMEMORY takes a number of bytes, 0 or auto");
         return;
     }
-    kv_quota_publish(quota);
+    kv_eviction_settle(kv);
+    kv_quota_publish(kv);
     value_ok(execution->answer);
 }

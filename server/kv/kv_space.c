@@ -1,6 +1,7 @@
 /* kv_space.c - the key space: which key has which item, and the digest of all of them.
  *
  * It is KV_TABLES small tables, so that the one that is made anew is always a small one. */
+#include "server/kv/eviction/kv_eviction.h"
 #include "server/kv/kv_field_schedule.h"
 #include "server/kv/kv_store.h"
 #include "server/kv/kv_xxh3.h"
@@ -81,6 +82,8 @@ struct kv_item *kv_find(struct kv *kv, const struct kv_argument *key, u64 hash)
         expire_if_writing(kv, item, hash);
         item = NULL;
     }
+    if (kv->eviction.databases != 0 && item != NULL && kv_evicts_in(kv, item->database))
+        kv_note_use(kv, item, hash);
     /* A handler may visit its keys twice; only the first pass counts. */
     if ((uintptr_t)key < (uintptr_t)kv->uncounted_end &&
         (uintptr_t)key >= (uintptr_t)kv->uncounted && kv->view != NULL) {
@@ -91,11 +94,6 @@ struct kv_item *kv_find(struct kv *kv, const struct kv_argument *key, u64 hash)
 }
 
 /* ---- items that come and go ---- */
-
-static u64 logical_size(const struct kv_item *item)
-{
-    return item == NULL ? 0 : (u64)item->key_size + kv_item_value_size(item) + KV_KEY_OVERHEAD;
-}
 
 static u64 structure_size(const struct kv_item *item)
 {
@@ -117,12 +115,29 @@ static void add_digest(struct kv *kv, u8 database, u64 digest)
     kv->databases[database].digest_sum += digest;
 }
 
+/* Counts bytes of a key with this due time, so that the size inside any eviction rule is known. */
+static void add_life_bytes(struct kv *kv, u8 database, u64 due_ms, u64 bytes)
+{
+    if (kv_due_is_bound(due_ms))
+        kv->databases[database].bound_bytes += bytes;
+    else if (due_ms != 0)
+        kv->databases[database].expiring_bytes += bytes;
+}
+
+/* The item has changed in place. */
+static void add_item_bytes(struct kv *kv, const struct kv_item *item, u64 bytes)
+{
+    add_bytes(kv, item->database, bytes);
+    if (item->lives)
+        add_life_bytes(kv, item->database, kv_item_due(item), bytes);
+}
+
 /* Counts `item` in the place of `old`. Either may be NULL. */
 static void count_item(struct kv *kv, u8 database, const struct kv_item *old,
                        const struct kv_item *item)
 {
     u64 structure = structure_size(item) - structure_size(old);
-    add_bytes(kv, database, logical_size(item) - logical_size(old));
+    add_bytes(kv, database, kv_logical_size(item) - kv_logical_size(old));
     kv->quota.structure_bytes += structure;
     kv->databases[database].structure_bytes += structure;
     const struct kv_item *hash = old != NULL && old->type == KV_TYPE_HASH ? old : item;
@@ -148,7 +163,7 @@ static void allocate_tables(struct kv *kv, u8 database)
 /* The value has changed in place. */
 static void resize_item(struct kv *kv, struct kv_item *item, u32 size)
 {
-    add_bytes(kv, item->database, (u64)size - item->size);
+    add_item_bytes(kv, item, (u64)size - item->size);
     item->size = size & INT32_MAX;
 }
 
@@ -246,6 +261,9 @@ static void live(struct kv *kv, const struct kv_item *old, struct kv_item *item,
     if (due_before == due_ms && (due_ms == 0 || old == item))
         return;
     ASSERT(item->lives || due_ms == 0);
+    if (due_before != 0)
+        add_life_bytes(kv, item->database, due_before, 0 - kv_logical_size(old));
+    add_life_bytes(kv, item->database, due_ms, kv_logical_size(item));
     if (item->lives)
         kv_item_life(item)->due_ms = due_ms;
     struct kv_dues *heap = heap_of(kv, item, due_ms);
@@ -329,6 +347,7 @@ static void note_written(struct kv *kv, const struct kv_item *old, struct kv_ite
     u64 digest_before = old == NULL ? 0 : old->digest;
     item->epoch = kv->epoch & KV_EPOCH_MASK;
     item->trimmed = kv->expiring_fields;
+    item->used = (u32)kv->now.id.index;
     if (item->lives)
         kv_item_life(item)->retimed = 0;
     item->revision = !kv_level(kv)->has_revisions ? KV_REVISION_OLD : kv->now.id.index;
@@ -343,7 +362,7 @@ static void note_written(struct kv *kv, const struct kv_item *old, struct kv_ite
     if (kv->journal.active) /* APPEND does not copy a large value */
         kv->journal.bytes += kv->executing == KV_APPEND && kv_item_is_apart(item)
                                  ? (u64)item->key_size + KV_KEY_OVERHEAD
-                                 : logical_size(item);
+                                 : kv_logical_size(item);
     if (kv->history != NULL)
         note_change(kv, KV_CHANGE_SET, item, old == NULL);
 }
@@ -589,7 +608,7 @@ void kv_update_collection(struct kv *kv, struct kv_item *item,
                           const char *event)
 {
     kv_item_set_roots(item, collection);
-    add_bytes(kv, item->database, kv_collection_size(collection) - size_before);
+    add_item_bytes(kv, item, kv_collection_size(collection) - size_before);
     note_written(kv, item, item, kv_collection_digest(collection));
     note_collection(kv, item, collection, false, event);
 }
@@ -629,6 +648,8 @@ u64 *kv_removal_of(struct kv *kv, const struct kv_item *item)
 static void unlink_item(struct kv *kv, struct kv_item *item, u64 hash)
 {
     forget_due(kv, item, kv_item_due(item));
+    if (item->lives)
+        add_life_bytes(kv, item->database, kv_item_due(item), 0 - kv_logical_size(item));
     if (kv_table_remove(table_of(kv, item->database, hash), hash, item))
         kv_snapshot_note_moved(kv, item->database, kv_table_of(hash));
     --*name_class_of(kv, item);
@@ -659,7 +680,7 @@ static void record_removal(struct kv *kv, const struct kv_item *item)
         kv_removals_add(&kv->removals, removal);
 }
 
-void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
+static void remove_item(struct kv *kv, struct kv_item *item, u64 hash, enum kv_change_kind kind)
 {
     bool is_kept = kv->journal.active && kv_journal_take(kv, item);
     wake_consumers(kv, item);
@@ -667,14 +688,25 @@ void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
         record_removal(kv, item);
     else if (kv_level(kv)->has_revisions)
         *kv_removal_of(kv, item) = kv->now.id.index;
-    bool expired = kv->executing == KV_NONE && !kv->expiring_fields;
-    if (expired && kv->view != NULL && kv->now.id.index > kv->view->replayed_index)
-        increment(&kv->view->expired);
+    if (kind != KV_CHANGE_REMOVED && kv->view != NULL &&
+        kv->now.id.index > kv->view->replayed_index)
+        increment(kind == KV_CHANGE_ENDED ? &kv->view->expired : &kv->view->evicted);
     if (kv->history != NULL)
-        note_change(kv, expired ? KV_CHANGE_ENDED : KV_CHANGE_REMOVED, item, false);
+        note_change(kv, kind, item, false);
     unlink_item(kv, item, hash);
     if (!is_kept)
         kv_retire_item(kv, item);
+}
+
+void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
+{
+    bool expired = kv->executing == KV_NONE && !kv->expiring_fields;
+    remove_item(kv, item, hash, expired ? KV_CHANGE_ENDED : KV_CHANGE_REMOVED);
+}
+
+void kv_remove_victim(struct kv *kv, struct kv_item *item, u64 hash)
+{
+    remove_item(kv, item, hash, kv_is_due(kv, item) ? KV_CHANGE_ENDED : KV_CHANGE_EVICTED);
 }
 
 /* Unbinds the keys of one database, or of all, from their sessions. */
@@ -774,9 +806,9 @@ bool kv_was_removed(const struct kv *kv, struct kv_removal_search *search,
            kv_removed_after(&kv->removals, search, kv_removal_name(kv->database, key), index);
 }
 
-u32 kv_next_filled_table(const struct kv *kv, u32 number)
+u32 kv_tables_next_filled(const struct kv_tables *tables, u32 number)
 {
-    const struct kv_table_group *groups = kv_selected(kv)->tables->groups;
+    const struct kv_table_group *groups = tables->groups;
     for (; number < KV_TABLES; number += KV_GROUP_TABLES - (number % KV_GROUP_TABLES)) {
         u64 filled = groups[number / KV_GROUP_TABLES].filled >> (number % KV_GROUP_TABLES);
         if (filled != 0)

@@ -104,6 +104,8 @@ struct kv_database {
     u64 digest_sum;
     u64 used_bytes;
     u64 structure_bytes;
+    u64 expiring_bytes; /* the part of used_bytes in keys with a TTL or an expiry date, */
+    u64 bound_bytes;    /* and in keys that are bound to a session */
     u64 flushed; /* index of the last FLUSHDB that removed a key; 0: none */
 };
 
@@ -215,6 +217,38 @@ struct kv_quota {
     struct kv_quota_view *view; /* borrowed; may be NULL */
 };
 
+/* The replicated state of eviction (eviction/kv_eviction.h). */
+struct kv_eviction {
+    struct eviction_rule chosen; /* by RAFT.EVICTION */
+    bool has_policy;             /* chosen.policy overrides the logged one; otherwise it is 0 */
+    bool has_databases;          /* likewise for chosen.spared */
+    u64 mark_bytes;              /* as in struct evictable */
+    /* Derived from those and the logged quota: */
+    struct eviction_rule rule; /* in force */
+    u16 databases;             /* a bit for each that evicts */
+};
+
+struct kv_sweep {
+    u32 table;
+    u32 place; /* in that table, or in the expiry heaps */
+};
+
+/* The leader's choice of victims. It is no part of the state: see eviction/kv_victims.c. */
+struct kv_chooser {
+    u64 term;        /* whose unapplied eviction entries are counted here: */
+    u64 named_keys;  /* their victims, */
+    u64 named_bytes; /* the logical size of those, */
+    u64 entry_bytes; /* and kv_growth_of the entries themselves */
+    struct kv_sweep cursors[KV_DATABASES];
+};
+
+/* No part of the state either: see eviction/kv_recency.c. */
+struct kv_recency {
+    bool reports;       /* another server chooses the victims */
+    u64 victim_age;     /* from the last eviction entry; 0: none was applied */
+    struct buffer hits; /* not reported yet */
+};
+
 /* What is due by these clocks no longer exists. Only commands and ticks advance them. The clocks of
  * a read are the leader's current ones, which its successor need not reach: a key that they hid
  * could come back. All zeros before FEATURE_DUE_KEYS. */
@@ -258,6 +292,9 @@ struct kv {
     u32 epoch; /* number of snapshots begun */
     struct kv_taking taking;
     struct kv_quota quota;
+    struct kv_eviction eviction;
+    struct kv_chooser chooser;
+    struct kv_recency recency;
     struct kv_restoring restoring;
     struct kv_replay replay;
     struct kv_scripts scripts;
@@ -431,6 +468,13 @@ void kv_set_life(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms, u64 
 void kv_note_due(struct kv *kv, const struct kv_argument *key, bool ends);
 /* Takes the item away. */
 void kv_remove(struct kv *kv, struct kv_item *item, u64 hash);
+/* The same as an eviction, unless the key is due. */
+void kv_remove_victim(struct kv *kv, struct kv_item *item, u64 hash);
+/* What the item counts towards the quotas; 0 for NULL. */
+static inline u64 kv_logical_size(const struct kv_item *item)
+{
+    return item == NULL ? 0 : (u64)item->key_size + kv_item_value_size(item) + KV_KEY_OVERHEAD;
+}
 /* Removes all keys, in a time that does not depend on how many there are. */
 void kv_clear(struct kv *kv);
 /* The same of the selected database. */
@@ -440,8 +484,13 @@ void kv_clear_selected(struct kv *kv);
 bool kv_was_removed(const struct kv *kv, struct kv_removal_search *search,
                     const struct kv_argument *key, u64 index);
 
-/* The first table of the selected database, from this one on, that has a key; else KV_TABLES. */
-u32 kv_next_filled_table(const struct kv *kv, u32 number);
+/* The first table, from this one on, that has a key; else KV_TABLES. */
+u32 kv_tables_next_filled(const struct kv_tables *tables, u32 number);
+/* The same in the selected database. */
+static inline u32 kv_next_filled_table(const struct kv *kv, u32 number)
+{
+    return kv_tables_next_filled(kv_selected(kv)->tables, number);
+}
 /* Calls `each` for all items of a table, including those that are due. */
 void kv_table_visit(const struct kv *kv, u32 table,
                     void (*each)(void *context, const struct kv_item *item), void *context);
@@ -497,11 +546,11 @@ void kv_scripting_end(struct kv *kv, const char *unit, struct buffer *answer);
     "NOSPACE the data exceeds the cluster's disk quota; delete keys or add disk space"
 
 /* The error for a write that can enlarge the state, or NULL if no quota is exceeded. */
-const char *kv_quota_error(const struct kv_quota *quota);
+const char *kv_quota_error(const struct kv *kv);
 
 /* The error for an entry that has enlarged the data from `used_before`, or is about to, although
  * it began by deleting or moving. `consumes`: it takes an element from a queue. */
-const char *kv_quota_margin_error(const struct kv_quota *quota, u64 used_before, bool consumes);
+const char *kv_quota_margin_error(const struct kv *kv, u64 used_before, bool consumes);
 
 /* Applies a quota entry. */
 void kv_quota_set(struct kv *kv, const struct quota *logged);
@@ -514,15 +563,21 @@ void kv_quota_end_entry(struct kv *kv, u64 base_bytes);
 bool kv_quota_refuses(const struct kv *kv, const struct kv_command_info *info,
                       const struct kv_argument *arguments, u32 count);
 
-struct quota_usage kv_quota_usage(const struct kv_quota *quota);
+struct quota_usage kv_quota_usage(const struct kv *kv);
+
+/* The smaller of the two quotas as enforced; UINT64_MAX: none. */
+u64 kv_quota_target(const struct kv_quota *quota);
+
+/* Reads "auto" or a number of bytes, where 0 is no limit. */
+bool kv_maxmemory_parse(const struct kv_argument *word, u64 *maxmemory);
 
 /* Updates the view. */
-void kv_quota_publish(const struct kv_quota *quota);
+void kv_quota_publish(const struct kv *kv);
 /* Updates view->notify, as of the entry with this index. */
 void kv_show_notify(const struct kv *kv, u64 index);
 
 /* The contribution to the state's digest; 0 until a quota is set. */
-u64 kv_quota_digest(const struct kv_quota *quota);
+u64 kv_quota_digest(const struct kv *kv);
 
 /* ---- garbage ---- */
 

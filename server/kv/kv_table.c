@@ -104,6 +104,22 @@ struct kv_item *kv_table_find(const struct kv_table *table, u64 hash, const stru
     }
 }
 
+struct kv_item *kv_table_match(const struct kv_table *table, u64 hash)
+{
+    static_assert(KV_TABLE_BITS + KV_TAG_BITS <= 32);
+    if (table->items == 0)
+        return nullptr;
+    u64 tag = tag_of(hash);
+    for (u32 bucket = home_of(table, tag);; bucket = behind(table, bucket)) {
+        const u64 *places = bucket_at(table, bucket);
+        u32 matches = matches_in(places, tag);
+        if (matches != 0)
+            return item_of(places[__builtin_ctz(matches)]);
+        if (has_blank(places))
+            return nullptr;
+    }
+}
+
 /* Where this item is. */
 static u64 *find_place(const struct kv_table *table, u64 hash, const struct kv_item *item)
 {

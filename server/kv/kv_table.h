@@ -38,6 +38,8 @@ static inline u32 kv_table_of(u64 hash)
 /* The item with this key, or NULL. */
 struct kv_item *kv_table_find(const struct kv_table *table, u64 hash,
                               const struct kv_argument *key);
+/* An item whose hash has the same high half, or NULL. */
+struct kv_item *kv_table_match(const struct kv_table *table, u64 hash);
 /* Puts in an item whose key is not there. Returns whether the table was made anew for that: then
  * every item may be at another place. */
 bool kv_table_add(struct kv_table *table, u64 hash, struct kv_item *item);

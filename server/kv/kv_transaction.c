@@ -585,7 +585,7 @@ static void execute_unless_changed(struct kv *kv, struct transaction *transactio
     /* An older server rejects the whole transaction if it cannot decode one part. */
     if (!kv_knows(kv, transaction->level, answer))
         return;
-    const char *error = kv_quota_error(&kv->quota);
+    const char *error = kv_quota_error(kv);
     if (error != NULL && is_refused_by_quota(kv, transaction->data, transaction->size)) {
         value_error(answer, "%s", error);
         return;

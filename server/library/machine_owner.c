@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/memory.h"
+#include "server/kv/eviction/kv_eviction_entry.h"
 #include "server/kv/kv_transaction.h"
 #include "server/storage/data_files.h"
 #include "server/storage/metadata.h"
@@ -123,6 +124,17 @@ static bool has_arguments(const struct kv_argument *encoded)
     return kv_command_decode(encoded->data, encoded->size, &command, &argument, 1) > 0;
 }
 
+static bool is_eviction(const struct kv_argument *payload)
+{
+    struct kv_victim victim;
+    size_t at = KV_EVICTION_HEAD_SIZE;
+    if (!kv_eviction_is(payload->data, payload->size))
+        return false;
+    while (kv_eviction_next(payload->data, payload->size, &at, &victim))
+        continue;
+    return at == payload->size;
+}
+
 static void classify_entry(void *context, const struct entry *entry, const u8 *record, u32 size)
 {
     struct commands_seen *seen = context;
@@ -133,6 +145,8 @@ static void classify_entry(void *context, const struct entry *entry, const u8 *r
     if (entry->type != ENTRY_COMMAND)
         return;
     seen->any = true;
+    if (is_eviction(&payload))
+        return;
     if (kv_transaction_is(payload.data, payload.size) && load_u32(payload.data) == KV_TRANSACTION) {
         size_t at = kv_transaction_first(payload.data, payload.size);
         while (kv_transaction_next(payload.data, payload.size, &at, &part))

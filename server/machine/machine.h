@@ -98,6 +98,23 @@ struct machine_command {
                         * (the first one's: from where the buffer ended) up to here */
 };
 
+/* What the leader has appended and not applied yet, for machine_ops.evict. */
+struct machine_backlog {
+    u64 applied_index;
+    struct entry_id next; /* of the entry that would be appended */
+    u64 bytes;            /* of the payloads between the two */
+    u64 new_commands;     /* appended since the last call, */
+    u64 new_bytes;        /* and their size */
+    u64 size_goal;        /* the entry should not be much larger, */
+    u64 size_max;         /* and must not be larger than this */
+};
+
+enum machine_eviction : u8 {
+    MACHINE_EVICTS_NOTHING,
+    MACHINE_EVICTS,
+    MACHINE_EVICTS_PART /* another entry should follow */
+};
+
 struct machine_ops {
     /* Executes a committed command. Appends its answer to `answer`; NULL when nobody here waits. */
     void (*apply)(struct machine *machine, const struct machine_context *context, const u8 *command,
@@ -165,6 +182,14 @@ struct machine_ops {
     void (*set_quota)(struct machine *machine, const struct machine_context *context,
                       const struct quota *quota);
     struct quota_usage (*usage)(const struct machine *machine);
+    /* These three are required if `usage` reports an eviction target. None changes replicated
+     * state. The first may write a command to the empty `entry`, which the leader must append. */
+    enum machine_eviction (*evict)(struct machine *machine, const struct machine_backlog *backlog,
+                                   struct buffer *entry);
+    /* On a follower: what its reads have used since the last call. The caller releases it. */
+    struct span (*take_hits)(struct machine *machine);
+    /* On the leader: takes such a report. Any bytes will do. */
+    void (*note_hits)(struct machine *machine, u64 applied_index, const u8 *data, size_t size);
 
     /* From here to snapshot_end the machine keeps the state of this moment readable, while commands
      * go on changing it. At most one at a time. Costs nothing by itself. */

@@ -145,6 +145,7 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .maxmemory = reply->capacity.maxmemory,
         .disk_bytes = reply->capacity.disk_bytes,
         .lua_fingerprint = reply->capacity.lua_fingerprint,
+        .eviction = eviction_rule_pack(reply->capacity.eviction),
         .machine_version = reply->version.state.running,
         .version_index = reply->version.state.logged_index,
         .digest_paused = reply->version.state.paused,
@@ -384,7 +385,8 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
                     .repaired = wire->repaired},
         .repairing = wire->repairing,
         .last_acked = id_from_wire(&wire->last_acked),
-        .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes, wire->lua_fingerprint},
+        .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes, wire->lua_fingerprint,
+                     eviction_rule_unpack(wire->eviction)},
         .date_ms = wire->date_ms,
         .sync_ns = wire->sync_ns,
         .priority = priority_from_wire(wire->priority,
@@ -557,6 +559,7 @@ static enum error_code message_from_wire(const mailraft_Message *wire,
     if (wire->which_body != body_tag(message->kind))
         return refuse(error, message, "body does not match the message kind");
     if (parts->payload_size > 0 && wire->which_body != mailraft_Message_append_request_tag &&
+        wire->which_body != mailraft_Message_append_reply_tag &&
         wire->which_body != mailraft_Message_forward_request_tag &&
         wire->which_body != mailraft_Message_forward_reply_tag &&
         wire->which_body != mailraft_Message_install_request_tag)

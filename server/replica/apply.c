@@ -348,17 +348,30 @@ static u32 apply_row(struct server *server, struct leader_pending *lead, struct 
     return count;
 }
 
+static void report_eviction(const struct server *server, struct eviction_rule rule)
+{
+    struct buffer databases = {};
+    eviction_databases_format(rule.spared, &databases);
+    REPORT(server->world.report, REPORT_INFO, "server",
+           "maxmemory-policy is %s (databases: %.*s) event=setting",
+           eviction_policy_name(rule.policy), (int)databases.size, (const char *)databases.data);
+    buffer_deinit(&databases);
+}
+
 static void note_usage(struct server *server)
 {
     struct quota_usage *usage = &server->raft.usage;
     u64 before = usage->memory_bytes + usage->deducted_bytes;
     const struct lua_record lua_before = usage->quota.lua;
+    const struct eviction_rule eviction_before = usage->eviction;
     *usage = server->machine->ops->usage(server->machine);
     lua_build_follow(server, &lua_before);
     if (usage->memory_bytes + usage->deducted_bytes != before)
         REPORT(server->world.report, REPORT_INFO, "server",
                "maxmemory is %llu bytes (source: %s) event=setting",
                (unsigned long long)usage->memory_bytes, usage->memory_source);
+    if (!eviction_rules_are_equal(usage->eviction, eviction_before))
+        report_eviction(server, usage->eviction);
 }
 
 static void note_times(struct server *server)

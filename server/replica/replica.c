@@ -45,6 +45,7 @@ void server_apply_options(struct server *server)
     raft->counts_outages = server->options.ttl_counts_outages && !raft->paper_only;
     raft->capacity.memory_bytes = server->options.memory_bytes;
     raft->capacity.maxmemory = server->options.maxmemory;
+    raft->capacity.eviction = server->options.eviction;
     raft->message_entries_max = server->options.message_entries_max;
     raft->message_bytes_max = server->options.message_bytes_max;
     raft->window_bytes_max = server->options.window_bytes_max;

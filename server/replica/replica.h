@@ -63,6 +63,7 @@ struct server_options {
     u64 heartbeat_ns;
     u64 memory_bytes; /* as in struct capacity */
     u64 maxmemory;
+    struct eviction_rule eviction;
     u64 read_lease_ns;         /* reads without a round (rules/requests/read_lease.h); 0: none */
     u64 leader_wait_ns;        /* how long a command waits for a leader to be known */
     u64 forward_timeout_ns;    /* how long a forwarded command waits for its answer */

@@ -3,6 +3,7 @@
 #include "server/replica/reporting/news.h"
 
 #include "common/clock.h"
+#include "server/replica/commands/evict.h"
 #include "server/replica/commands/logged_reads.h"
 #include "server/replica/elections.h"
 #include "server/replica/reporting/events.h"
@@ -99,6 +100,7 @@ void server_open_mail(struct server *server, struct mail *mail)
     if (mail_is_message(mail) && !mail->opened) {
         events_received(&server->events, &mail->as.message);
         elections_log_message(server, &mail->as.message);
+        evict_exchange_hits(server, &mail->as.message);
     }
     if (mail->kind == MAIL_COMMANDS && !mail->opened)
         number_commands(server, &mail->as.commands);

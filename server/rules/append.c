@@ -175,6 +175,13 @@ static void describe_self(const struct raft *raft, u64 now_ns, struct append_rep
     answer->readmitted = raft->trust.own.readmitted;
 }
 
+static void attach_hits(struct raft *raft, struct message *reply)
+{
+    if (raft->hits.size > 0)
+        reply->spans[reply->span_count++] = raft->hits;
+    raft->hits = (struct span){};
+}
+
 bool append_entries(struct raft *raft, const struct message *request, u64 room_bytes, u64 now_ns,
                     struct message *reply, const char **why)
 {
@@ -240,6 +247,7 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     answer->match_index = append->prev.index + append->count;
     if (plan.new_bytes > 0 && answer->match_index >= append->leader_commit)
         note_clock(raft, now_ns);
+    attach_hits(raft, reply);
     /* "Index of last new entry" is the end of the verified prefix. */
     u64 committed = u64_min(append->leader_commit, answer->match_index);
     if (committed > raft->commit_index) {

@@ -96,7 +96,8 @@ enum append_result {
 /* Why a log cannot continue after its current segment. The numbers are on the wire. */
 enum log_shortage { SHORTAGE_NONE = 0, SHORTAGE_SPACE = 1, SHORTAGE_DESCRIPTORS = 2 };
 
-/* APPEND_ENTRIES_REPLY. */
+/* APPEND_ENTRIES_REPLY. While the state machine evicts, which needs FEATURE_EVICTION, the spans may
+ * hold its report of hits (machine_ops.take_hits). */
 struct append_reply {
     enum append_result result;
     u64 match_index; /* accepted: prev.index + count of the request, or as much of that as is

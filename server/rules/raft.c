@@ -31,6 +31,7 @@ void raft_init(struct raft *raft, server_id self, u64 log_memory_bytes_max)
 void raft_deinit(struct raft *raft)
 {
     log_deinit(&raft->log);
+    span_release(&raft->hits);
     memory_free(raft->lineage.earlier);
 }
 

@@ -138,6 +138,7 @@ struct raft {
 
     struct capacity capacity;         /* this server's (quota.h) */
     struct quota_usage usage;         /* the state machine's, as of last_applied */
+    struct span hits;                 /* its report for the next append reply (machine.h) */
     bool follows_commits;             /* clients here wait for what others write */
     u64 due_date_ms;                  /* the state machine's next expiry date (ticks.h); 0: none */
     bool keeps_dates;                 /* the state machine can store expiry dates */

@@ -186,7 +186,8 @@ static u32 config_get(void *context, const char *pattern, struct buffer *to)
         const struct config_key *key = &settings_table()->keys[i];
         if (!has_value(key) || !kv_glob_match_word(&wanted, key->name))
             continue;
-        if (strcmp(key->name, "maxmemory") == 0)
+        if (strcmp(key->name, "maxmemory") == 0 || strcmp(key->name, "maxmemory-policy") == 0 ||
+            strcmp(key->name, "eviction-databases") == 0)
             continue; /* the client port reports the replicated value */
         buffer_clear(&text);
         if (strcmp(key->name, "notify-keyspace-events") != 0 || settings->clients == NULL ||

@@ -226,19 +226,35 @@ const struct config_syntax settings_maxmemory_syntax = {take_maxmemory, format_m
 
 static enum error_code take_policy(void *field, const struct config_line *line, struct error *error)
 {
-    (void)field;
-    if (line->count != 2 || strcasecmp(line->words[1], "noeviction") != 0)
-        return error_set(error, ERROR_CONFIG, MAXMEMORY_NO_EVICTION);
-    return ERROR_NONE;
+    const char *why = eviction_policy_parse(line->count == 2 ? line->words[1] : "", field);
+    return why == NULL ? ERROR_NONE : error_set(error, ERROR_CONFIG, "%s", why);
 }
 
 static void format_policy(const void *field, struct buffer *text)
 {
-    (void)field;
-    buffer_append_string(text, "noeviction");
+    buffer_append_string(text, eviction_policy_name(*(const enum eviction_policy *)field));
 }
 
 const struct config_syntax settings_policy_syntax = {take_policy, format_policy};
+
+static enum error_code take_databases(void *field, const struct config_line *line,
+                                      struct error *error)
+{
+    struct buffer text = {};
+    for (size_t i = 1; i < line->count; i++)
+        buffer_append_format(&text, i > 1 ? " %s" : "%s", line->words[i]);
+    buffer_append(&text, "", 1);
+    const char *why = eviction_databases_parse((const char *)text.data, field);
+    buffer_deinit(&text);
+    return why == NULL ? ERROR_NONE : error_set(error, ERROR_CONFIG, "%s", why);
+}
+
+static void format_databases(const void *field, struct buffer *text)
+{
+    eviction_databases_format(*(const u16 *)field, text);
+}
+
+const struct config_syntax settings_databases_syntax = {take_databases, format_databases};
 
 static bool parse_priority(const char *word, u32 *priority)
 {

@@ -10,6 +10,7 @@ extern const struct config_syntax settings_dial_syntax;
 extern const struct config_syntax settings_fault_syntax;
 extern const struct config_syntax settings_maxmemory_syntax;
 extern const struct config_syntax settings_policy_syntax;
+extern const struct config_syntax settings_databases_syntax;
 extern const struct config_syntax settings_keyspace_syntax;
 extern const struct config_syntax settings_priority_syntax;
 extern const struct config_syntax settings_slow_syntax;

@@ -201,6 +201,17 @@ static void judge_expiry(const struct server_status *status, struct health *heal
                  of_ms(status->raft_expiry_hold_ms, lasts));
 }
 
+/* A full cache is healthy, so quotas are judged by the keys that cannot be evicted. */
+static u64 kept_bytes(const struct server_status *status)
+{
+    return status->raft_state_bytes - status->raft_evictable_bytes;
+}
+
+static const char *kept_subject(const struct server_status *status)
+{
+    return status->raft_evictable_bytes != 0 ? "keys that cannot be evicted use" : "the data uses";
+}
+
 /* The log's next file is made long before it is needed, so there is time left to make room. */
 static void judge_room(const struct server_status *status, const struct health_world *world,
                        struct health *health)
@@ -214,11 +225,11 @@ static void judge_room(const struct server_status *status, const struct health_w
         COMPLAIN(health, HEALTH_ROOM, "%s", HEALTH_NO_DESCRIPTORS);
     else if (status->raft_writes_blocked)
         COMPLAIN(health, HEALTH_ROOM, "writes are refused: too few voters can extend their logs");
-    else if (quota != 0 && status->raft_state_bytes > quota - quota / 5)
+    else if (quota != 0 && kept_bytes(status) > quota - quota / 5)
         say(health, HEALTH_ROOM, HEALTH_IS_WARN,
-            "the data uses %" PRIu64 " bytes, and the disk quota is %" PRIu64
+            "%s %" PRIu64 " bytes, and the disk quota is %" PRIu64
             ": delete keys or add disk space",
-            status->raft_state_bytes, quota);
+            kept_subject(status), kept_bytes(status), quota);
     else if (world->free_bytes < world->log_file_bytes)
         say(health, HEALTH_ROOM, HEALTH_IS_WARN,
             "the disk has %s left, and the next log segment needs %s: it will be full soon",
@@ -230,7 +241,7 @@ static void judge_room(const struct server_status *status, const struct health_w
 static void judge_memory(const struct server_status *status, struct health *health)
 {
     u64 quota = status->raft_memory_quota_bytes;
-    u64 used = status->raft_state_bytes;
+    u64 used = kept_bytes(status);
     const char *advice = "delete keys or raise maxmemory";
     if (quota == 0 || used < quota - quota / 5)
         return;
@@ -238,9 +249,17 @@ static void judge_memory(const struct server_status *status, struct health *heal
         advice = "an upgraded cluster does not enforce it; set maxmemory";
     else if (used > quota)
         advice = "writes that add data get -OOM; delete keys or raise maxmemory";
-    COMPLAIN(health, HEALTH_MEMORY,
-             "the data uses %" PRIu64 "%% of the memory quota of %" PRIu64 " bytes: %s",
-             used * 100 / quota, quota, advice);
+    COMPLAIN(health, HEALTH_MEMORY, "%s %" PRIu64 "%% of the memory quota of %" PRIu64 " bytes: %s",
+             kept_subject(status), used * 100 / quota, quota, advice);
+}
+
+static void judge_eviction(const struct server_status *status, struct health *health)
+{
+    if (status->eviction_conflict != nullptr)
+        COMPLAIN(health, HEALTH_MEMORY,
+                 "this server's %s is not in force: give all voters the same line and finish any "
+                 "upgrade, or use CONFIG SET",
+                 status->eviction_conflict);
 }
 
 static void judge_quota_size(const struct server_status *status, const struct health_world *world,
@@ -426,6 +445,7 @@ void health_judge(const struct server_status *status, const struct health_world 
         judge_applied(status, health);
         judge_expiry(status, health);
         judge_room(status, world, health);
+        judge_eviction(status, health);
         judge_memory(status, health);
         judge_quota_size(status, world, health);
         judge_resident(world, health);

@@ -95,7 +95,12 @@ void command_run_memory(struct call *call);
 /* ---- quota_commands.c ---- */
 /* The enforced memory quota; 0: none. */
 u64 quota_maxmemory(const struct clients *clients);
-/* Handles a CONFIG SET whose name-value pairs include maxmemory. Returns false for any other. */
+/* The eviction rule in force. */
+struct eviction_rule quota_eviction(const struct clients *clients);
+/* Appends the replicated memory settings that match the pattern, and returns how many. */
+u32 quota_config_get(const struct clients *clients, const struct kv_argument *pattern,
+                     struct reply *to);
+/* Handles a CONFIG SET whose name-value pairs include one of those. Returns false for any other. */
 bool quota_config_set(struct call *call);
 
 /* ---- slow_commands.c ---- */

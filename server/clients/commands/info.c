@@ -235,7 +235,8 @@ static void write_memory(struct clients *clients, const struct server_status *st
     put_percent(to, "used_memory_dataset_perc", dataset, resident);
     put_number(to, "used_memory_overhead", resident - u64_min(resident, dataset));
     put_bytes(to, "maxmemory", quota_maxmemory(clients));
-    buffer_append_string(to, "maxmemory_policy:noeviction\r\n");
+    buffer_append_format(to, "maxmemory_policy:%s\r\n",
+                         eviction_policy_name(quota_eviction(clients).policy));
     put_bytes(to, "used_memory_peak", peak);
     put_percent(to, "used_memory_peak_perc", resident, peak);
     put_bytes(to, "total_system_memory", (u64)sysconf(_SC_PHYS_PAGES) * (u64)sysconf(_SC_PAGESIZE));

@@ -409,12 +409,7 @@ static u32 get_redis_parameters(const struct clients *clients, const char *patte
                                 struct reply *to)
 {
     struct kv_argument wanted = {(const u8 *)pattern, (u32)strlen(pattern)};
-    u32 count = 0;
-    if (kv_glob_match_word(&wanted, "maxmemory")) {
-        reply_string(to, "maxmemory");
-        reply_format(to, "%llu", (unsigned long long)quota_maxmemory(clients));
-        count++;
-    }
+    u32 count = quota_config_get(clients, &wanted, to);
     if (kv_glob_match_word(&wanted, memory_parameter)) {
         reply_string(to, memory_parameter);
         reply_format(to, "%llu", (unsigned long long)clients->account.memory_max);
@@ -556,6 +551,7 @@ static void config_reset_statistics(struct call *call)
         call->clients->counters.hits_before = store->hits;
         call->clients->counters.misses_before = store->misses;
         call->clients->counters.expired_before = store->expired;
+        call->clients->counters.evicted_before = store->evicted;
     }
     call_submit(call, (struct submission){.class = COMMAND_RESET_STATISTICS});
 }

@@ -102,6 +102,9 @@ static void tell_change(struct keyspace *keyspace, const struct kv_change *chang
     case KV_CHANGE_ENDED:
         tell_event(keyspace, wanted, CLASS_EXPIRED, "expired", &change->key);
         return;
+    case KV_CHANGE_EVICTED:
+        tell_event(keyspace, wanted, CLASS_EVICTED, "evicted", &change->key);
+        return;
     case KV_CHANGE_EXPIRES:
         tell_event(keyspace, wanted, CLASS_GENERIC, "expire", &change->key);
         return;

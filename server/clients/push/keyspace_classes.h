@@ -13,6 +13,7 @@ enum {
     CLASS_HASH = 1 << 4,
     CLASS_ZSET = 1 << 5,
     CLASS_EXPIRED = 1 << 6,
+    CLASS_EVICTED = 1 << 7,
     CLASS_STREAM = 1 << 8,
     CLASS_ALL = (1 << 10) - 1, /* A */
     CLASS_NEW = 1 << 10,

@@ -197,11 +197,10 @@ static bool is_wanted(const struct watch *watch, const struct kv_change *change)
 
 static void write_change(const struct kv_change *change, struct reply *reply)
 {
-    static const char *const words[] = {[KV_CHANGE_SET] = "set",
-                                        [KV_CHANGE_REMOVED] = "del",
-                                        [KV_CHANGE_ENDED] = "expired",
-                                        [KV_CHANGE_CLEARED] = "flushall",
-                                        [KV_CHANGE_MODIFIED] = "modified"};
+    static const char *const words[] = {
+        [KV_CHANGE_SET] = "set",          [KV_CHANGE_REMOVED] = "del",
+        [KV_CHANGE_ENDED] = "expired",    [KV_CHANGE_EVICTED] = "del",
+        [KV_CHANGE_CLEARED] = "flushall", [KV_CHANGE_MODIFIED] = "modified"};
     reply_array(reply, change->kind == KV_CHANGE_SET || change->kind == KV_CHANGE_MODIFIED ? 3
                        : change->kind == KV_CHANGE_CLEARED                                 ? 1
                                                                                            : 2);

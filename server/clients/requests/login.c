@@ -80,6 +80,8 @@ static bool is_config_set(const struct kv_argument *arguments, u32 count, const 
 static bool is_replicated_setting(const struct kv_argument *arguments, u32 count)
 {
     return is_config_set(arguments, count, "maxmemory") ||
+           is_config_set(arguments, count, "maxmemory-policy") ||
+           is_config_set(arguments, count, "eviction-databases") ||
            is_config_set(arguments, count, "notify-keyspace-events");
 }
 

@@ -22,6 +22,7 @@ struct clients_counters {
     u64 hits_before; /* the store's counts at the last CONFIG RESETSTAT */
     u64 misses_before;
     u64 expired_before;
+    u64 evicted_before;
     u64 rate;         /* commands a second, over the last full second that had any event */
     u64 rate_from_ns; /* where the measured second began, and how many commands there were then */
     u64 rate_commands;

@@ -44,8 +44,7 @@ void kv_reply_draft(const struct execution *execution)
 const char *kv_delivery_quota_error(const struct kv_handle *stream, const struct kv_group *group,
                                     const struct kv_argument *consumer, bool adds_pending)
 {
-    const struct kv_quota *quota = &stream->kv->quota;
-    const char *error = kv_quota_margin_error(quota, quota->used_bytes, true);
+    const char *error = kv_quota_margin_error(stream->kv, stream->kv->quota.used_bytes, true);
     struct kv_consumer found;
     if (error == NULL || !kv_consumer_find(&stream->value, group->number, consumer, &found))
         return error;

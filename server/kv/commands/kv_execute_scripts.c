@@ -16,7 +16,7 @@ void kv_scripting_begin(struct kv *kv, const struct kv_script_limits *limits,
                                                      .heap_bytes = limits->memory_bytes},
                                           .answer_start = answer != NULL ? answer->size : 0,
                                           .used_before = kv->quota.used_bytes,
-                                          .quota_error = kv_quota_error(&kv->quota)};
+                                          .quota_error = kv_quota_error(kv)};
     kv->scripting.budget.progress = kv->now.progress;
     kv_journal_begin(kv);
 }
@@ -27,8 +27,7 @@ static const char *growth_error(const struct kv *kv)
 {
     u64 before = kv->scripting.used_before;
     bool consumes = kv->scripting.consumed && kv_level(kv)->has_overdraft;
-    return kv->quota.used_bytes > before ? kv_quota_margin_error(&kv->quota, before, consumes)
-                                         : NULL;
+    return kv->quota.used_bytes > before ? kv_quota_margin_error(kv, before, consumes) : NULL;
 }
 
 static void refuse_for_limit(struct kv *kv, struct buffer *answer)

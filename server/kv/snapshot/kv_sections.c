@@ -20,9 +20,13 @@
  *  13 from FEATURE_VOLUME on: the three u64 of struct machine_save
  *  14 from FEATURE_DUE_KEYS on, while anything is due: the two u64 of struct kv_passed
  *  15 from FEATURE_DUE_KEYS on: for each removal in section 8, u64 index of the key's last change
+ *  16 from FEATURE_EVICTION on, unless all is 0: u8 policy and u16 spared databases of
+ *     RAFT.EVICTION, u8 whether it has set the first, u8 the same for the second, u64 mark
  *
  * A kind that is not known makes the state one that cannot be read: it would be lost. */
 #include "server/kv/snapshot/kv_snapshot.h"
+
+#include "server/kv/eviction/kv_eviction.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -58,7 +62,8 @@ enum section_kind {
     SECTION_ANCHOR = 12,
     SECTION_SAVE = 13,
     SECTION_PASSED = 14,
-    SECTION_WRITTEN = 15
+    SECTION_WRITTEN = 15,
+    SECTION_EVICTION = 16
 };
 
 struct section {
@@ -232,6 +237,32 @@ static bool read_quota_state(struct kv *kv, const u8 *data, size_t size)
     return kv->quota.overdraft_bytes != 0 || kv->quota.deducts_structure;
 }
 
+static bool has_eviction_state(const struct kv_eviction *eviction)
+{
+    return eviction->has_policy || eviction->has_databases || eviction->mark_bytes != 0;
+}
+
+static void write_eviction(const struct kv *kv, struct buffer *to)
+{
+    const struct kv_eviction *eviction = &kv->eviction;
+    u8 bytes[13] = {eviction->chosen.policy, [3] = eviction->has_policy, eviction->has_databases};
+    store_u16(bytes + 1, eviction->chosen.spared);
+    store_u64(bytes + 5, eviction->mark_bytes);
+    if (has_eviction_state(eviction))
+        buffer_append(to, bytes, sizeof(bytes));
+}
+
+static bool read_eviction(struct kv *kv, const u8 *data, size_t size)
+{
+    if (size != 13 || data[0] >= EVICTION_POLICIES || data[3] > 1 || data[4] > 1)
+        return false;
+    kv->eviction = (struct kv_eviction){.chosen = {data[0], load_u16(data + 1)},
+                                        .has_policy = data[3] != 0,
+                                        .has_databases = data[4] != 0,
+                                        .mark_bytes = load_u64(data + 5)};
+    return has_eviction_state(&kv->eviction);
+}
+
 /* ---- dates ---- */
 
 static void write_anchor(const struct kv *kv, struct buffer *to)
@@ -371,7 +402,8 @@ static const struct section sections[] = {
     {SECTION_ANCHOR, write_anchor, read_anchor},
     {SECTION_SAVE, write_save, read_save},
     {SECTION_PASSED, write_passed, read_passed},
-    {SECTION_WRITTEN, write_written, read_written}};
+    {SECTION_WRITTEN, write_written, read_written},
+    {SECTION_EVICTION, write_eviction, read_eviction}};
 
 static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
               "a state that reaches all its limits at once must fit in a snapshot");
@@ -421,6 +453,7 @@ bool kv_sections_read(struct kv *kv, const u8 *data, size_t size)
         data += section_size;
         size -= SECTION_HEAD_SIZE + section_size;
     }
+    kv_eviction_derive(kv);
     return true;
 }
 

@@ -5,6 +5,7 @@
 #include "server/replica/batch.h"
 #include "server/replica/commands/answers.h"
 #include "server/replica/commands/barrier.h"
+#include "server/replica/commands/evict.h"
 #include "server/replica/commands/hold.h"
 #include "server/replica/commands/local.h"
 #include "server/replica/commands/own_writes.h"
@@ -100,6 +101,13 @@ static void note_appended(struct server *server, const struct leader_pending *le
         events_appended(&server->events, index);
 }
 
+static void evict(struct server *server, struct leader_pending *lead)
+{
+    u64 index = evict_append(server, lead);
+    if (index != 0)
+        note_appended(server, lead, index);
+}
+
 static void take_write(struct server *server, struct leader_pending *lead, struct command *command)
 {
     enum command_failure why;
@@ -108,6 +116,8 @@ static void take_write(struct server *server, struct leader_pending *lead, struc
     switch (pending_take_write(&server->raft, lead, command, &why)) {
     case PENDING_APPENDED:
         note_appended(server, lead, command->wait_index);
+        if (evict_note_write(&server->raft, lead))
+            evict(server, lead);
         return;
     case PENDING_HELD:
         return;
@@ -345,6 +355,7 @@ void lead_look_for_room(struct server *server, struct leader_pending *lead, u64 
     report_long_hold(server, lead);
     time_out_commands(server, lead, now_ns);
     readmit_reply_check(server, lead, now_ns);
+    evict(server, lead);
     if (!lead->awaits_room)
         return;
     lead_begin_pile(server, lead);

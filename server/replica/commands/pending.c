@@ -36,6 +36,7 @@ void pending_open(struct raft *raft, struct leader_pending *lead)
     lead->room_retry_ns = UINT64_MAX;
     lead->deadlines_checked_ns = 0;
     lead->long_hold_ms = 0;
+    lead->eviction = (struct lead_eviction){};
 }
 
 static struct serve_answer ask(struct raft *raft, struct leader_pending *lead,
@@ -117,6 +118,14 @@ static u64 append(struct raft *raft, struct leader_pending *lead, struct command
     return index;
 }
 
+u64 pending_append_own(struct raft *raft, struct leader_pending *lead, const u8 *command, u32 size)
+{
+    const struct serve_request request = {.kind = SERVE_APPEND, .command = command, .size = size};
+    ASSERT(RECORD_HEADER_SIZE + (u64)size <= lead->room_bytes);
+    lead->room_bytes -= RECORD_HEADER_SIZE + (u64)size;
+    return ask(raft, lead, &request, 0).index;
+}
+
 /* This leader's start is about to be registered: its clients' writes wait for that, so that none is
  * without a session. While that cannot be committed, neither could they. */
 static bool awaits_session(const struct raft *raft, const struct command *command)
@@ -144,8 +153,7 @@ static bool is_rationed(const struct raft *raft, const struct leader_pending *le
     if (!grows || !pending_lacks_space(raft, lead, size, true, why))
         return false;
     /* Deletes still fit, and any other leader would refuse this write too. */
-    if (quota_lacks_disk(&raft->usage.quota, raft->usage.used_bytes) &&
-        reserve_limits_every_quorum(raft, &lead->leadership))
+    if (quota_lacks_disk(&raft->usage) && reserve_limits_every_quorum(raft, &lead->leadership))
         *why = COMMAND_OVER_QUOTA;
     return true;
 }
@@ -307,6 +315,10 @@ void pending_take_out_copies(struct leader_pending *lead, struct command_list *c
 
 u64 pending_next_ns(const struct raft *raft, const struct leader_pending *lead)
 {
+    const struct quota_usage *usage = &raft->usage;
+    if (usage->eviction_target != 0 && usage->used_bytes > usage->eviction_target &&
+        lead->eviction.applied_index != raft->last_applied)
+        return 0;
     u64 next_ns = serve_next_ns(raft, &lead->leadership, &lead->transfer);
     if (lead->awaits_session)
         return raft_awaits_session(raft) || transfer_goes_on(&lead->transfer) ? next_ns : 0;

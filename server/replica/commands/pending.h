@@ -18,6 +18,13 @@
 /* How long a leader whose log has no place for what it holds waits before it looks again. */
 #define PENDING_ROOM_RETRY_NS (5 * NS_PER_MS)
 
+/* See evict.h. */
+struct lead_eviction {
+    u64 applied_index; /* when the state machine was last asked */
+    u64 new_commands;  /* appended since then, */
+    u64 new_bytes;     /* and their size */
+};
+
 struct leader_pending {
     struct leadership leadership;
     /* Asks Raft on behalf of a client, in place of serve_client(); NULL: serve_client() itself is
@@ -48,6 +55,7 @@ struct leader_pending {
     u64 deadlines_checked_ns; /* when overdue commands were last looked for; 0: never */
     bool short_of_room;       /* a write found no room since the last look */
     u64 long_hold_ms;         /* so far, of an expiry hold that was logged; 0: there is none */
+    struct lead_eviction eviction;
 };
 
 /* Begins the leadership that the won election gave; nobody waits yet. */
@@ -65,6 +73,9 @@ enum pending_verdict {
 WARN_UNUSED enum pending_verdict pending_take_write(struct raft *raft, struct leader_pending *lead,
                                                     struct command *command,
                                                     enum command_failure *why);
+
+/* Appends a command that has no client, and fits lead->room_bytes. Returns its index. */
+u64 pending_append_own(struct raft *raft, struct leader_pending *lead, const u8 *command, u32 size);
 
 /* Whether the disks leave no space for a write of `size` bytes; `*why` is then the error. */
 bool pending_lacks_space(const struct raft *raft, const struct leader_pending *lead, u64 size,

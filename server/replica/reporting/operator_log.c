@@ -73,10 +73,11 @@ static void log_configuration(struct server *server)
 
 static const char *refusal_of(const struct quota_usage *usage)
 {
-    if (usage->memory_bytes != 0 && usage->used_bytes > usage->memory_bytes &&
+    if (usage->memory_bytes != 0 &&
+        quota_is_exceeded(usage->memory_bytes, usage->used_bytes, usage->evictable) &&
         strcmp(usage->memory_source, "advisory") != 0)
         return HEALTH_MEMORY_QUOTA;
-    return quota_lacks_disk(&usage->quota, usage->used_bytes) ? HEALTH_DISK_QUOTA : NULL;
+    return quota_lacks_disk(usage) ? HEALTH_DISK_QUOTA : NULL;
 }
 
 static void log_quotas(struct server *server)

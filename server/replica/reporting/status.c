@@ -22,6 +22,19 @@
 
 /* ---- the server itself ---- */
 
+/* The eviction setting whose value in this server's file is not in force, or NULL. */
+static const char *eviction_conflict(const struct raft *raft)
+{
+    const struct quota_usage *usage = &raft->usage;
+    const struct eviction_rule own = raft->capacity.eviction;
+    if (!usage->supported || raft->last_applied == 0)
+        return nullptr;
+    if (!usage->has_policy && own.policy != usage->eviction.policy)
+        return "maxmemory-policy";
+    bool differs = !usage->has_databases && own.spared != usage->eviction.spared;
+    return differs && usage->eviction.policy != EVICTION_NONE ? "eviction-databases" : nullptr;
+}
+
 static void take_server(const struct server *server, struct server_status *status)
 {
     const struct raft *raft = &server->raft;
@@ -55,6 +68,8 @@ static void take_server(const struct server *server, struct server_status *statu
     status->machine_keys = machine->items != NULL ? machine->items(server->machine) : 0;
     const struct quota_usage *usage = &server->raft.usage;
     status->raft_state_bytes = usage->used_bytes;
+    status->raft_evictable_bytes = usage->evictable.bytes;
+    status->eviction_conflict = eviction_conflict(raft);
     status->raft_memory_quota_bytes = usage->memory_bytes;
     status->raft_memory_quota_source = usage->supported ? usage->memory_source : "none";
     status->raft_disk_quota_bytes = usage->quota.disk_bytes;
@@ -141,9 +156,7 @@ static void take_log(const struct server *server, struct server_status *status)
     status->raft_disk_bytes = storage.disk_bytes + raft->snapshot.size;
     status->raft_out_of_descriptors = raft->shortage == SHORTAGE_DESCRIPTORS;
     status->raft_full = server_disk_is_full(server);
-    status->leader_lacks_space =
-        server->raft.leader_lacks_space ||
-        quota_lacks_disk(&server->raft.usage.quota, server->raft.usage.used_bytes);
+    status->leader_lacks_space = raft->leader_lacks_space || quota_lacks_disk(&raft->usage);
     status->raft_log_deleted = server->observed.log_deleted;
     status->raft_snapshot_deleted = server->observed.snapshot_deleted;
     take_repair(raft, status);

@@ -30,7 +30,8 @@ static struct quota quota_of(const struct capacity *capacity)
 {
     return (struct quota){.derived_bytes = derive(capacity->memory_bytes),
                           .configured_bytes = capacity->maxmemory,
-                          .disk_bytes = capacity->disk_bytes};
+                          .disk_bytes = capacity->disk_bytes,
+                          .eviction = capacity->eviction};
 }
 
 void quota_tighten(struct quota *quota, const struct raft *raft, const struct capacity *capacity)
@@ -65,6 +66,18 @@ static u64 disk_quota(const struct raft *raft, const struct leadership *leadersh
     return bytes != UINT64_MAX ? bytes : 0;
 }
 
+/* A voter that has not reported keeps the logged rule. A key may be evicted only if every voter's
+ * configuration allows it, so two lists of databases give those that both name. */
+static void agree_on_eviction(struct eviction_rule *rule, const struct raft *raft,
+                              const struct progress *peer)
+{
+    const struct eviction_rule other =
+        peer->capacity_known ? peer->capacity.eviction : raft->usage.quota.eviction;
+    if (other.policy != rule->policy)
+        rule->policy = EVICTION_NONE;
+    rule->spared |= other.spared;
+}
+
 static struct quota wanted_quota(const struct raft *raft, const struct leadership *leadership)
 {
     const struct configuration *members = &raft->configuration;
@@ -73,9 +86,13 @@ static struct quota wanted_quota(const struct raft *raft, const struct leadershi
     member_set voters = members->voters | members->voters_old;
     for (u32 p = 0; p < members->count; p++) {
         const struct progress *peer = &leadership->peers[p];
-        if (peer->id != raft->self && (voters >> p & 1) != 0)
-            quota_tighten(&wanted, raft, peer->capacity_known ? &peer->capacity : NULL);
+        if (peer->id == raft->self || (voters >> p & 1) == 0)
+            continue;
+        quota_tighten(&wanted, raft, peer->capacity_known ? &peer->capacity : NULL);
+        agree_on_eviction(&wanted.eviction, raft, peer);
     }
+    if (lineage_at(raft, raft->last_applied)->feature < FEATURE_EVICTION)
+        wanted.eviction = (struct eviction_rule){};
     wanted.disk_bytes = disk_quota(raft, leadership);
     wanted.lua = lua_agreement_wanted(raft, leadership);
     return wanted;
@@ -97,6 +114,7 @@ bool quota_is_due(const struct raft *raft, const struct leadership *leadership)
     const struct quota *logged = &raft->usage.quota;
     const struct quota wanted = wanted_quota(raft, leadership);
     return logged->configured_bytes != wanted.configured_bytes ||
+           !eviction_rules_are_equal(logged->eviction, wanted.eviction) ||
            logged->lua.cluster != wanted.lua.cluster ||
            logged->lua.fingerprint != wanted.lua.fingerprint ||
            quota_has_drifted(logged->derived_bytes, wanted.derived_bytes) ||

@@ -47,7 +47,7 @@ static u64 election_bytes(const struct raft *raft)
 static u64 bytes_needed(const struct raft *raft, u64 size, bool grows)
 {
     u64 reserve = raft->room_bytes_min;
-    if (grows && quota_lacks_disk(&raft->usage.quota, raft->usage.used_bytes))
+    if (grows && quota_lacks_disk(&raft->usage))
         return UINT64_MAX / 2; /* it would use log space only to be refused at apply */
     /* The last growing write may cross the threshold, so that the disk is then reported as full. */
     return grows ? u64_max(reserve, size + reserve_floor_bytes(raft)) : size + election_bytes(raft);

@@ -70,6 +70,15 @@ class AlertRules(Case):
     def test_servers_that_were_never_reached(self) -> None:
         self.assert_firing(never_seen(PROD) + scraped(STAGING, "b"), ("ClusterDown", PROD))
 
+    def test_a_full_cache_is_quiet(self) -> None:
+        sizes = {"cache": {"state": 100, "evictable": 30}, "full": {"state": 100, "evictable": 10},
+                 "older": {"state": 90}}
+        series = [{"series": f'mailraft_{name}_bytes{{{JOB},instance="{server}"}}', "values": f"{value}x20"}
+                  for server, own in sizes.items()
+                  for name, value in {"maxmemory": 100, "disk_quota": 100, **own}.items()]
+        self.assert_firing(series, *[(alert, f'{JOB},instance="{server}"') for server in ("full", "older")
+                                     for alert in ("MemoryQuota", "DiskQuota")], among='instance!=""')
+
     def test_two_clusters_that_meet(self) -> None:
         series = [{"series": f'mailraft_check{{{JOB},instance="{name}",check="clusters"}}', "values": values}
                   for name, values in (("old", "0x4 1x15"), ("new", "0x4 1x15"), ("fenced", "1x4 0x15"))]

@@ -77,8 +77,8 @@ class Maxmemory(Case):
             client.set("k", "x" * (used - 81))
             self.assertIn("memory:" + verdict, client.execute_command("RAFT.HEALTH"))
             self.assertEqual(client.info("memory")["used_memory_dataset"], used)
-        for words, error in ((("maxmemory-policy", "allkeys-lru"), "discard acknowledged writes"),
-                             (("maxmemory", 5, "maxmemory-policy", "allkeys-lru"), "must be noeviction"),
+        for words, error in ((("maxmemory-policy", "allkeys-lfu"), "nearest is allkeys-lru"),
+                             (("maxmemory", 5, "maxmemory-policy", "lru"), "must be noeviction"),
                              (("maxmemory", "lots"), "must be a size"),
                              (("heartbeat", "10ms", "maxmemory", 5), "separate command")):
             self.assertRaisesRegex(redis.ResponseError, error, client.execute_command, "CONFIG", "SET", *words)

@@ -98,6 +98,7 @@ static const struct use {
     {&little, FEW, "raft.do", "2 N setrange kN 100000 x"},
     {&little, FEW, "raft.user", "delete nobody"},
     {&little, FEW, "raft.maxmemory", "0"},
+    {&little, FEW, "raft.eviction", "keep keep keep"},
     {&little, FEW, "raft.notify", "0"},
     {&little, FEW, "script", "load return~N"},
     {&little, FEW, "eval eval_ro", "return~('x'):rep(20000):len() 0"},

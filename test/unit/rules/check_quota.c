@@ -53,6 +53,35 @@ START_TEST(quota__follows_the_smallest_voter)
 }
 END_TEST
 
+static void report_rule(server_id id, enum eviction_policy policy, u16 spared)
+{
+    struct capacity capacity = raft.capacity;
+    capacity.eviction = (struct eviction_rule){policy, spared};
+    report(id, capacity);
+}
+
+START_TEST(eviction__needs_every_voter_and_the_level)
+{
+    lead_at(FEATURE_DUE_KEYS);
+    raft.capacity.eviction = (struct eviction_rule){EVICTION_ALL_KEYS, 1};
+    report_rule(2, EVICTION_ALL_KEYS, 1);
+    report_rule(3, EVICTION_ALL_KEYS, 1);
+    ck_assert_uint_eq(eviction_rule_pack(settle().eviction), 0);
+    raft.configuration.feature = FEATURE_EVICTION;
+    peer(3)->capacity_known = false;
+    ck_assert_uint_eq(settle().eviction.policy, EVICTION_NONE);
+    report_rule(3, EVICTION_ALL_KEYS, 2);
+    const struct eviction_rule agreed = settle().eviction;
+    ck_assert_uint_eq(agreed.policy, EVICTION_ALL_KEYS);
+    ck_assert_uint_eq(agreed.spared, 3);
+    peer(3)->capacity_known = false; /* as after a failover */
+    ck_assert(!quota_is_due(&raft, &leadership));
+    report_rule(2, EVICTION_VOLATILE, 1);
+    ck_assert_uint_eq(settle().eviction.policy, EVICTION_NONE);
+    release();
+}
+END_TEST
+
 START_TEST(disk_quota__follows_a_live_quorum)
 {
     lead_at(FEATURE_QUOTAS);

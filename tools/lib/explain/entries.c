@@ -6,6 +6,7 @@
 #include "common/memory.h"
 #include "common/quota.h"
 #include "server/kv/acl/kv_users.h"
+#include "server/kv/eviction/kv_eviction_entry.h"
 #include "server/kv/kv_transaction.h"
 #include "server/rules/time/outages.h"
 #include "tools/lib/explain/json.h"
@@ -119,10 +120,37 @@ static void describe_one(const u8 *data, size_t size, char *to, size_t to_size)
         memory_free(all);
 }
 
+/* evict up to 2 keys: "a" "b" in db 1. `to` has COMMAND_TEXT_SIZE. */
+static void describe_eviction(const u8 *data, size_t size, char *to)
+{
+    struct kv_victim victim;
+    u32 count = 0;
+    for (size_t at = KV_EVICTION_HEAD_SIZE; kv_eviction_next(data, size, &at, &victim);)
+        count++;
+    size_t used = (size_t)snprintf(to, COMMAND_TEXT_SIZE, "evict up to %u keys", count);
+    size_t at = KV_EVICTION_HEAD_SIZE;
+    for (u32 i = 0; i < SHOWN_COMMANDS && kv_eviction_next(data, size, &at, &victim); i++) {
+        char safe[(SHOWN_BYTES * TEXT_ESCAPE_FACTOR) + 1];
+        used +=
+            (size_t)snprintf(to + used, COMMAND_TEXT_SIZE - used, "%s \"%s\"%s", i == 0 ? ":" : ",",
+                             escaped(victim.key.data, victim.key.size, safe, sizeof(safe)),
+                             victim.key.size > SHOWN_BYTES ? "..." : "");
+        if (victim.database != 0)
+            used +=
+                (size_t)snprintf(to + used, COMMAND_TEXT_SIZE - used, " in db %u", victim.database);
+    }
+    if (count > SHOWN_COMMANDS)
+        (void)snprintf(to + used, COMMAND_TEXT_SIZE - used, ", ...");
+}
+
 /* The same of several as one: multi 3: set "a" "1"; incr "b"; ping. `to` has COMMAND_TEXT_SIZE. */
 static void describe_command(const u8 *data, size_t size, char *to)
 {
     static char one[COMMAND_TEXT_SIZE];
+    if (kv_eviction_is(data, size)) {
+        describe_eviction(data, size, to);
+        return;
+    }
     if (!kv_transaction_is(data, size)) {
         describe_one(data, size, to, COMMAND_TEXT_SIZE);
         return;
@@ -167,16 +195,24 @@ static void describe_quota(const struct entry *entry, char what[COMMAND_TEXT_SIZ
 {
     struct quota quota;
     char lua[32] = "";
+    struct buffer eviction = {};
     if (!quota_decode(entry->payload, entry->payload_size, &quota))
         return;
     if (quota.lua.fingerprint != 0)
         (void)snprintf(lua, sizeof(lua), ", Lua %08" PRIx32, quota.lua.fingerprint);
     else if (quota.lua.cluster != 0)
         (void)snprintf(lua, sizeof(lua), ", Lua builds differ");
+    if (eviction_rule_pack(quota.eviction) != 0) {
+        buffer_append_format(&eviction, ", %s in databases ",
+                             eviction_policy_name(quota.eviction.policy));
+        eviction_databases_format(quota.eviction.spared, &eviction);
+    }
+    buffer_append(&eviction, "", 1);
     (void)snprintf(what, COMMAND_TEXT_SIZE,
-                   "%s %" PRIu64 ", configured %" PRIu64 ", disk %" PRIu64 "%s",
+                   "%s %" PRIu64 ", configured %" PRIu64 ", disk %" PRIu64 "%s%s",
                    quota.advisory ? "advisory" : "derived", quota.derived_bytes,
-                   quota.configured_bytes, quota.disk_bytes, lua);
+                   quota.configured_bytes, quota.disk_bytes, lua, (const char *)eviction.data);
+    buffer_deinit(&eviction);
 }
 
 static void describe_configuration(const struct entry *entry, char *to, size_t to_size)

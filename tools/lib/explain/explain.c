@@ -534,6 +534,8 @@ static void explain_quotas(const struct target *leader, struct reasons *reasons)
 {
     char source[WORD_SIZE];
     u64 used = info_number(leader, "raft_state_bytes");
+    if (info_number(leader, "raft_quota_exceeded") == 0) /* eviction makes room */
+        used -= info_number(leader, "raft_evictable_bytes");
     u64 memory = info_number(leader, "raft_memory_quota_bytes");
     u64 disk = info_number(leader, "raft_disk_quota_bytes");
     if (memory != 0 && used > memory &&

@@ -38,7 +38,9 @@ void voter_quotas_explain_smallest(const struct target *leader, bool always,
     char source[WORD_SIZE];
     server_id id = (server_id)info_number(leader, "raft_memory_quota_server");
     u64 bytes = info_number(leader, "raft_memory_quota_bytes");
-    bool is_tight = info_number(leader, "raft_state_bytes") >= bytes - bytes / 5;
+    u64 kept =
+        info_number(leader, "raft_state_bytes") - info_number(leader, "raft_evictable_bytes");
+    bool is_tight = kept >= bytes - bytes / 5;
     struct member_quota quota = voter_quotas_of(leader, id);
     bool lowers = strstr(quota.drop, "memory") != NULL;
     if (id == SERVER_NONE || bytes == 0 || !(always || is_tight || lowers))

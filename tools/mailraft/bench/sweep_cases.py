@@ -211,8 +211,8 @@ UNTIMED = {
                     "reads or writes the data directory"),
     **dict.fromkeys(("raft.transfer", "raft.member"), "changes the leader or the members"),
     **dict.fromkeys(("acl|load", "acl|save", "config|rewrite"), "needs a file"),
-    **dict.fromkeys(("raft.maxmemory", "raft.notify", "raft.publish", "raft.save", "raft.spublish", "raft.time",
-                     "raft.usage", "raft.user", "raft.xready"), "the internal form of another command"),
+    **dict.fromkeys(("raft.eviction", "raft.maxmemory", "raft.notify", "raft.publish", "raft.save", "raft.spublish",
+                     "raft.time", "raft.usage", "raft.user", "raft.xready"), "the internal form of another command"),
     **{f"cluster|{word}": "needs redis-mode cluster"
        for word in ("help", "info", "keyslot", "myid", "nodes", "shards", "slots")},
     **{f"sentinel|{word}": "needs the Sentinel port" for word in (

@@ -80,21 +80,25 @@ groups:
           description: "Free disk space; the server resumes automatically. Writes fail while a majority is full."
 
       - alert: MailraftMemoryQuota
-        expr: mailraft_state_bytes / (mailraft_maxmemory_bytes > 0) >= 0.8
+        expr: >-
+          (mailraft_state_bytes - mailraft_evictable_bytes or mailraft_state_bytes)
+          / (mailraft_maxmemory_bytes > 0) >= 0.8
         for: 1m
         labels: {severity: warning}
         annotations:
           runbook: "runbooks.md#memory-is-full"
-          summary: "The data on {{ $labels.instance }} uses at least 80% of maxmemory"
+          summary: "Data on {{ $labels.instance }} that cannot be evicted uses at least 80% of maxmemory"
           description: "Delete keys or raise maxmemory. Above the quota, writes that add data fail with -OOM."
 
       - alert: MailraftDiskQuota
-        expr: mailraft_state_bytes / (mailraft_disk_quota_bytes > 0) >= 0.8
+        expr: >-
+          (mailraft_state_bytes - mailraft_evictable_bytes or mailraft_state_bytes)
+          / (mailraft_disk_quota_bytes > 0) >= 0.8
         for: 1m
         labels: {severity: warning}
         annotations:
           runbook: "runbooks.md#a-disk-is-full"
-          summary: "The data on {{ $labels.instance }} uses at least 80% of the disk quota"
+          summary: "Data on {{ $labels.instance }} that cannot be evicted uses at least 80% of the disk quota"
           description: "Delete keys or add disk space. Above the quota, writes that add data fail with -NOSPACE."
 
       - alert: MailraftWritesRefused
@@ -138,9 +142,11 @@ groups:
         expr: |
           mailraft_check{check=~"clients|address|promotion"} == 1
           or (mailraft_check{check="memory"} == 1
-            unless ignoring (check) mailraft_state_bytes / (mailraft_maxmemory_bytes > 0) >= 0.8)
+            unless ignoring (check) (mailraft_state_bytes - mailraft_evictable_bytes or mailraft_state_bytes)
+              / (mailraft_maxmemory_bytes > 0) >= 0.8)
           or (mailraft_check{check="room"} == 1
-            unless ignoring (check) mailraft_state_bytes / (mailraft_disk_quota_bytes > 0) >= 0.8)
+            unless ignoring (check) (mailraft_state_bytes - mailraft_evictable_bytes or mailraft_state_bytes)
+              / (mailraft_disk_quota_bytes > 0) >= 0.8)
         for: 5m
         labels: {severity: warning}
         annotations:

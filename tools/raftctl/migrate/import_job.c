@@ -146,7 +146,8 @@ static enum error_code take_destination(struct import *import, const struct answ
                                         (u32)survey_number(info, "max_value_bytes"), UINT32_MAX};
     import->destination = (struct destination){
         .level = survey_number(info, "raft_feature_level"),
-        .used_bytes = survey_number(info, "raft_state_bytes"),
+        .used_bytes =
+            survey_number(info, "raft_state_bytes") - survey_number(info, "raft_evictable_bytes"),
         .maxmemory = survey_number(info, "maxmemory"),
         .is_quota_derived = strncmp(quota, "derived", 7) == 0,
         .disk_quota_bytes =

@@ -48,11 +48,10 @@ static void warn_of_eviction(const struct answer *info)
     bool has_limit = survey_number(info, "maxmemory") > 0;
     if (evicted == 0 && !(has_limit && strncmp(policy, "allkeys-", 8) == 0))
         return;
-    printf(
-        "warning: the source relies on eviction: it has evicted %" PRIu64
-        " keys, and its maxmemory-policy is %.*s. mailraft never evicts, and refuses writes with "
-        "-OOM when it is full: give cached keys a TTL, or leave the cache on Redis\n",
-        evicted, (int)strspn(policy, "abcdefghijklmnopqrstuvwxyz-"), policy);
+    printf("warning: the source relies on eviction: it has evicted %" PRIu64
+           " keys, and its maxmemory-policy is %.*s. Settings are not imported: set "
+           "maxmemory-policy on the cluster afterwards, or writes get -OOM when it is full\n",
+           evicted, (int)strspn(policy, "abcdefghijklmnopqrstuvwxyz-"), policy);
 }
 
 void import_plan_print_source(const struct import *import, const struct answer *info)

@@ -1,6 +1,7 @@
 /* later_writes.c - see later_writes.h. */
 #include "tools/raftctl/undelete/later_writes.h"
 
+#include "server/kv/eviction/kv_eviction_entry.h"
 #include "tools/raftctl/backup/logged_write.h"
 #include "tools/raftctl/undelete/restorer.h"
 
@@ -61,6 +62,13 @@ static void take_write(void *context, const struct logged_write *write)
     }
 }
 
+static void take_eviction(struct later_writes *later, const u8 *data, size_t size)
+{
+    struct kv_victim victim;
+    for (size_t at = KV_EVICTION_HEAD_SIZE; kv_eviction_next(data, size, &at, &victim);)
+        (void)name_set_add(&later->databases[victim.database].evicted, victim.key);
+}
+
 void later_writes_note_gap(struct later_writes *later, u64 index)
 {
     if (later->missing_index == 0)
@@ -74,6 +82,8 @@ void later_writes_take(struct later_writes *later, const struct entry *entry)
         later_writes_note_gap(later, later->last.index + 1);
     later->last = entry->id;
     later->last_time_ns = entry->time_ns;
+    if (entry->type == ENTRY_COMMAND && kv_eviction_is(entry->payload, entry->payload_size))
+        take_eviction(later, entry->payload, entry->payload_size);
     logged_writes_visit(entry, take_write, later);
 }
 
@@ -112,8 +122,14 @@ void later_writes_deinit(struct later_writes *later)
         name_set_clear(&later->databases[i].lost);
         name_set_clear(&later->databases[i].written);
         name_set_clear(&later->databases[i].settled);
+        name_set_clear(&later->databases[i].evicted);
         name_set_clear(&later->databases[i].restored);
     }
+}
+
+bool later_writes_evicted(const struct later_writes *later, u32 database, struct kv_argument name)
+{
+    return name_set_has(&later->databases[database].evicted, name);
 }
 
 const char *later_writes_conflict(const struct later_writes *later, u32 database,

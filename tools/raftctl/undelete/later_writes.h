@@ -30,6 +30,7 @@ struct later_writes {
         struct name_set written;  /* by any write but the mistake */
         struct name_set settled;  /* deleted by the application */
         struct name_set restored; /* since the last flush */
+        struct name_set evicted;  /* named as victims */
     } databases[KV_DATABASES];
 };
 
@@ -45,6 +46,9 @@ WARN_UNUSED enum error_code later_writes_read_across_gaps(struct later_writes *l
                                                           struct log_source *source, u64 last,
                                                           struct error *error);
 void later_writes_deinit(struct later_writes *later);
+
+/* Whether a leader has chosen the key for eviction since the earlier state. */
+bool later_writes_evicted(const struct later_writes *later, u32 database, struct kv_argument name);
 
 /* Why restoring this described, missing key could undo a later write, or NULL. A lost collection
  * without a TTL, such as a queue, is restored although workers have used it. */

@@ -109,6 +109,9 @@ static enum error_code classify(struct import *import, void *context, struct err
         } else if (batch->live[i].type != KEY_MISSING) {
             item->outcome = RESTORE_UNCHANGED;
             batch->live[existing++] = *key;
+        } else if (!restorer->restores_all_missing &&
+                   later_writes_evicted(&restorer->later, import->database, key->name)) {
+            item->outcome = RESTORE_EVICTED;
         } else if (!restorer->restores_all_missing) {
             const char *reason = later_writes_conflict(&restorer->later, import->database, key);
             if (reason != NULL)

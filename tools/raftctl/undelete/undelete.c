@@ -300,6 +300,9 @@ static void print_summary(const struct undelete *undelete)
                " of the restored keys, so removed elements may return. \"raftctl writes --key\" "
                "lists those writes, and --exclude skips a key.\n",
                undelete->restorer.named_later);
+    if (counts[RESTORE_EVICTED] > 0)
+        printf("left out %" PRIu64 " keys that were evicted; --all-missing restores them\n",
+               counts[RESTORE_EVICTED]);
     if (undelete->bound_keys > 0)
         printf("left out %" PRIu64 " keys that were bound to sessions\n", undelete->bound_keys);
     if (counts[RESTORE_CONFLICT] > 0 && options.suffix == NULL)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/crc32c.h"
+#include "server/kv/eviction/kv_eviction_entry.h"
 #include "server/kv/kv.h"
 #include "server/kv/kv_clock.h"
 #include "server/rules/membership/lineage.h"
@@ -189,7 +190,8 @@ static void see(struct sim_server *server, const struct machine *machine,
         return;
     if (id.index > acknowledged->last) {
         extend(server, context, command, size);
-        note_applied(server, id.index, line_at(acknowledged, id.index)->crc);
+        if (server->cluster->config.guest != NULL || !kv_eviction_is(command, size))
+            note_applied(server, id.index, line_at(acknowledged, id.index)->crc);
     } else {
         compare(server, line_at(acknowledged, id.index), id, command, size);
     }

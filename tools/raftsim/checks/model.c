@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "common/value.h"
+#include "server/kv/eviction/kv_eviction_entry.h"
 #include "server/kv/kv_origin.h"
 #include "server/kv/kv_transaction.h"
 #include "tools/raftsim/checks/model_scripts.h"
@@ -19,14 +20,9 @@ enum { WATCH_EXISTED = 8, WATCH_KEY_SIZE = 9, WATCH_KEY = 13 };
 /* Simulated clients store too little to notice what a derived quota deducts for each key. */
 struct model_answer model_quota_error(const struct model *model)
 {
-    u64 used_bytes = model->used_bytes + model->port_bytes;
-    const struct quota *quota = &model->quota;
-    u64 limit = model->maxmemory != MAXMEMORY_AUTO ? model->maxmemory : quota->configured_bytes;
-    if (limit == MAXMEMORY_AUTO && !quota->advisory)
-        limit = quota->derived_bytes;
-    if (limit != 0 && used_bytes > limit)
+    if (model_exceeds(model, model_memory_quota(model)))
         return model_error("OOM");
-    if (!quota->advisory && quota->disk_bytes != 0 && used_bytes > quota->disk_bytes)
+    if (model_exceeds(model, model_disk_quota(model)))
         return model_error("NOSPACE");
     return model_number(MODEL_OK);
 }
@@ -55,6 +51,7 @@ static struct model_answer raft_maxmemory(struct model *model, const struct mode
         return model_error("ERR");
     bool automatic = kv_word_is(&call->arguments[0], "auto");
     model->maxmemory = automatic ? MAXMEMORY_AUTO : model_argument(call, 0);
+    model_settle_eviction(model);
     return model_number(MODEL_OK);
 }
 
@@ -314,6 +311,8 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
         return model_user_command(model, &call);
     if (call.code == KV_RAFT_MAXMEMORY)
         return raft_maxmemory(model, &call);
+    if (call.code == KV_RAFT_EVICTION)
+        return model_set_eviction(model, &call);
     if (call.code == KV_RAFT_SAVE || call.code == KV_RAFT_NOTIFY)
         return model_is_too_new(model, call.code) ? model_error("ERR") : model_number(MODEL_OK);
     return model_key_command(model, &call);
@@ -328,6 +327,8 @@ static bool is_too_new(const struct model *model, const u8 *command)
 
 struct model_answer model_apply(struct model *model, const u8 *command, size_t size)
 {
+    if (kv_eviction_is(command, size))
+        return model_evict(model, command, size);
     if (!kv_transaction_is(command, size)) {
         if (is_too_new(model, command))
             return model_error("ERR");

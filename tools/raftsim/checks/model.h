@@ -42,6 +42,7 @@ struct model_item {
     u64 end_ns;                   /* expiry in log time; 0: none */
     u64 date_ms;                  /* expiry date; 0: none */
     u64 session;                  /* that the key is bound to; 0: none */
+    bool was_evicted;             /* it is absent for that reason, or was */
 };
 
 struct model_reply {
@@ -65,6 +66,13 @@ struct model_user {
     bool has_redis_categories;
 };
 
+struct model_eviction {
+    struct eviction_rule rule; /* set by RAFT.EVICTION, */
+    bool has_policy;           /* if these say so */
+    bool has_databases;
+    u64 mark_bytes; /* the ceiling is an eighth above this, or above the quota */
+};
+
 /* All zeros is the empty store. */
 struct model {
     struct model_item *items; /* hash table, a power of two; removed keys keep their slots */
@@ -79,6 +87,8 @@ struct model {
     u64 used_bytes;     /* logical size of all keys */
     u64 maxmemory;      /* set by RAFT.MAXMEMORY */
     struct quota quota; /* logged by the leader; the caller sets it */
+    u64 quota_index;    /* of its entry */
+    struct model_eviction eviction;
 
     /* Before FEATURE_LIBRARIES, a removal aborts a WATCH on any missing key of its group. Later
      * ones do so only after MODEL_NAMED_REMOVALS more (server/kv/kv_removals.h). */
@@ -114,6 +124,13 @@ struct model_answer model_apply(struct model *model, const u8 *command, size_t s
 /* Executes a read between entries. */
 struct model_answer model_read(struct model *model, const struct machine_context *context,
                                const u8 *command, size_t size);
+
+/* Call this after a quota has changed. */
+void model_settle_eviction(struct model *model);
+/* The smaller quota; UINT64_MAX: none. */
+u64 model_eviction_target(const struct model *model);
+/* Whether any key may be evicted. */
+bool model_has_victim(const struct model *model);
 
 /* The reply to a read of a whole collection, with scores for a sorted set. */
 struct model_answer model_contents(const struct model *model, const struct model_item *item);

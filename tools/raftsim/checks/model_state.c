@@ -106,7 +106,7 @@ static void note_change(struct model *model, const struct model_item *item)
     model->changes += model_change(model->now.id.index, &key, is_string ? &value : NULL);
 }
 
-static u64 logical_size(const struct model_item *item)
+u64 model_logical_size(const struct model_item *item)
 {
     u64 value_bytes = item->type == KV_TYPE_STRING ? item->value_size : item->collection_bytes;
     return item->value != NULL ? item->key_size + value_bytes + KEY_OVERHEAD_BYTES : 0;
@@ -116,19 +116,19 @@ static void store(struct model *model, struct model_item *item, u32 offset,
                   const struct kv_argument *data, enum kv_type type, u64 collection_bytes)
 {
     model->present += item->value == NULL;
-    model->used_bytes -= logical_size(item);
+    model->used_bytes -= model_logical_size(item);
     item->type = type;
     item->collection_bytes = collection_bytes;
     item->value_size = offset + data->size;
     item->value = sim_resize(item->value, item->value_size + 1);
     memcpy(item->value + offset, data->data, data->size);
-    model->used_bytes += logical_size(item);
+    model->used_bytes += model_logical_size(item);
 }
 
 void model_touch(struct model *model, struct model_item *item)
 {
     item->revision = model->now.level >= FEATURE_LIVES ? model->now.id.index : 1;
-    item->modified = model->now.id.index;
+    item->modified = item->revision;
     note_change(model, item);
 }
 
@@ -171,7 +171,7 @@ void model_set_expiry(struct model *model, struct model_item *item, u64 end_ns, 
 static void drop_value(struct model *model, struct model_item *item)
 {
     model->present--;
-    model->used_bytes -= logical_size(item);
+    model->used_bytes -= model_logical_size(item);
     sim_free(item->value);
     sim_free(item->group);
     *item = (struct model_item){

@@ -31,6 +31,17 @@ static inline struct model_answer model_error(const char *code)
 /* The error for a command that needs space, or OK. */
 struct model_answer model_quota_error(const struct model *model);
 
+/* These are in model_eviction.c. The quotas are UINT64_MAX if there is none. */
+u64 model_memory_quota(const struct model *model);
+u64 model_disk_quota(const struct model *model);
+/* Whether this quota refuses growth. */
+bool model_exceeds(const struct model *model, u64 quota_bytes);
+/* Execute RAFT.EVICTION and an eviction entry. */
+struct model_answer model_set_eviction(struct model *model, const struct model_call *call);
+struct model_answer model_evict(struct model *model, const u8 *command, size_t size);
+
+u64 model_logical_size(const struct model_item *item);
+
 /* Accepts only the canonical decimal form. */
 bool model_parse(const struct kv_argument *text, i64 *number);
 /* The argument at `position`, which must be a number. */

@@ -1,6 +1,7 @@
 /* oracle.c - see oracle.h. */
 #include "tools/raftsim/checks/oracle.h"
 
+#include "server/kv/eviction/kv_eviction_entry.h"
 #include "tools/raftsim/checks/checks_see.h"
 #include "tools/raftsim/checks/model_state.h"
 #include "tools/raftsim/checks/overdue.h"
@@ -43,6 +44,8 @@ static void report(struct sim_server *server, enum ledger_verdict verdict, u32 i
 /* Returns 0 for a command that no simulated client sent, such as a checker's own read. */
 static u32 operation_of(const struct oracle *oracle, const u8 *command, size_t size)
 {
+    if (kv_eviction_is(command, size))
+        return 0;
     u32 id = size >= KV_ENCODING_HEADER_SIZE ? load_u32(command + 4) - ORACLE_LIMIT_BASE : 0;
     return id <= oracle->ledger.count ? id : 0;
 }
@@ -51,6 +54,9 @@ static struct model_answer replay(const struct oracle *oracle, const struct orac
                                   struct model *model)
 {
     model->quota = entry->quota;
+    if (model->quota_index != entry->quota_index)
+        model_settle_eviction(model);
+    model->quota_index = entry->quota_index;
     model->port_bytes = entry->port_bytes;
     model_pass_time(model, &entry->context, entry->size == 0);
     if (entry->size == 0)
@@ -68,9 +74,13 @@ struct model_answer oracle_apply(struct sim_server *server, const struct machine
     oracle->entries = sim_grow(oracle->entries, &oracle->entry_capacity, oracle->entry_count,
                                sizeof(*oracle->entries));
     struct oracle_entry *entry = &oracle->entries[oracle->entry_count++];
-    *entry =
-        (struct oracle_entry){*context, oracle->quota,      oracle->commands_size,         size,
-                              0,        oracle->port_bytes, server->witness.is_over_budget};
+    *entry = (struct oracle_entry){.context = *context,
+                                   .quota = oracle->quota,
+                                   .quota_index = oracle->quota_index,
+                                   .offset = oracle->commands_size,
+                                   .size = size,
+                                   .port_bytes = oracle->port_bytes,
+                                   .is_over_budget = server->witness.is_over_budget};
     oracle->commands_size += size;
     oracle->commands =
         sim_grow(oracle->commands, &oracle->commands_capacity, oracle->commands_size, 1);

@@ -17,6 +17,7 @@ enum { ORACLE_LIMIT_BASE = 1024 * 1024 };
 struct oracle_entry {
     struct machine_context context;
     struct quota quota;  /* in force */
+    u64 quota_index;     /* of its entry */
     u64 offset;          /* of its command in oracle.commands */
     u64 size;            /* 0: no command */
     u64 changes;         /* model.changes after the entry */

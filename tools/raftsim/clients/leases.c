@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "tools/raftsim/checks/checks_see.h"
+#include "tools/raftsim/checks/model_state.h"
 
 /* Once a clock has been wrong, a key may expire earlier by the outages that the log has skipped. */
 static u64 ttl_clock_ns(const struct cluster *cluster)
@@ -52,6 +53,14 @@ static void look(struct lease_holder *holder, struct client *client)
     client_send(client, &request);
 }
 
+static bool was_evicted(struct cluster *cluster, const char *name)
+{
+    struct model *model = &cluster->checks.acknowledged.model;
+    const struct kv_argument key = {(const u8 *)name, (u32)strlen(name)};
+    model_reserve(model);
+    return model_stored_item(model, &key)->was_evicted;
+}
+
 static void lease_answered(void *observer, const struct flight *flight)
 {
     const struct client *client = flight->client;
@@ -66,7 +75,7 @@ static void lease_answered(void *observer, const struct flight *flight)
         return;
     u64 passed_ns = ttl_clock_ns(cluster) - holder->sent_ns;
     holder->over = true;
-    if (passed_ns < holder->life_ms * NS_PER_MS &&
+    if (passed_ns < holder->life_ms * NS_PER_MS && !was_evicted(cluster, holder->key) &&
         holder->flushes == checks->acknowledged.model.flushes)
         cluster_fail(cluster, "no early expiry", 0,
                      "\"%s\" had a TTL of " U64 " ms, but expired after " U64, holder->key,

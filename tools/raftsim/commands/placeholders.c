@@ -270,6 +270,8 @@ static const struct placeholder {
     {"consumer", .choices = "C D"},
     {"name", .choices = "ada bob"},
     {"word", .choices = "on off ~* +@all"},
+    {"policy", .choices = "noeviction allkeys-lru volatile-lru"},
+    {"databases", .choices = "1 2 65535"},
     {"bytes", .draw = quota, .is_fixed = true},
     {"command", .draw = nested_call, .is_fixed = true},
     {"script", .draw = script},

@@ -126,7 +126,7 @@ static void send_bulk(struct chaos_fault *fault, enum client_op op)
     const struct client_request request = {
         .op = op, .via = chaos_one(fault), .key = key, .value = value};
     const struct quota *quota = &fault->cluster->checks.acknowledged.model.quota;
-    bool unguarded = chaos_has_sized_disks(fault->cluster) && !quota_lacks_disk(quota, UINT64_MAX);
+    bool unguarded = chaos_has_sized_disks(fault->cluster) && quota_disk_limit(quota) == UINT64_MAX;
     if ((!client_is_idle(client) || unguarded) && op == CLIENT_SET)
         return;
     /* Further rounds of deletes add nothing, and would outlast the time that a run has to settle.

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "tools/raftsim/clients/archiver.h"
+#include "tools/raftsim/clients/cache.h"
 #include "tools/raftsim/commands/command_log.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 #include "tools/raftsim/faults/flip.h"
@@ -248,6 +249,13 @@ static void load_with_scripts(const struct chaos_options *options, struct cluste
         subscriber_start(cluster, options->duration_ns + 2 * NS_PER_S);
 }
 
+/* A fifth of the runs without the client port evict keys. */
+static bool has_cache(const struct chaos_options *options, const struct cluster *cluster)
+{
+    return cluster->ports == NULL && options->guest == NULL && !cluster->config.plain_machine &&
+           options->seed % 5 == 3;
+}
+
 static void settle_and_check(const struct chaos_options *options, struct cluster *cluster)
 {
     if (!cluster->failed)
@@ -256,6 +264,8 @@ static void settle_and_check(const struct chaos_options *options, struct cluster
         port_workload_finish(cluster);
     if (!cluster->failed)
         demand_progress(cluster);
+    if (has_cache(options, cluster))
+        sim_cache_finish(cluster);
     cluster_finish(cluster);
 }
 
@@ -326,9 +336,11 @@ static u64 run_workloads(struct cluster *cluster, const struct chaos_options *op
         load_with_backlogs(options, cluster);
         load_with_scripts(options, cluster);
     }
+    if (has_cache(options, cluster))
+        sim_cache_start(cluster, load_of(options), options->duration_ns);
     sim_archiver_start(cluster, options->duration_ns + 2 * NS_PER_S);
     cluster->checks.healthy.enabled = true;
-    cluster->skips_search = options->seed % SEARCHED_ONE_IN != 0;
+    cluster->skips_search = options->seed % SEARCHED_ONE_IN != 0 || has_cache(options, cluster);
     if (chaos_plan_end_ns(plan) > options->duration_ns) /* a trickle outlasts the long fault */
         cluster_load(cluster, 4, chaos_plan_end_ns(plan) + 2 * NS_PER_S, 2, KEYS);
     struct chaos_backup backup;
