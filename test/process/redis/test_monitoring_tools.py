@@ -151,7 +151,8 @@ class Exporter(Case):
         return lambda: wait_until("the exporter replies", scrape)
 
     def test_metrics_have_true_values(self):
-        cluster = self.cluster(settings=CALM + "redis-mode cluster\nmax-clients 123\nslowlog-log-slower-than 0\n").start()
+        settings = "redis-mode cluster\nmax-clients 123\nslowlog-log-slower-than 0\n"
+        cluster = self.cluster(settings=CALM + settings).start()
         leader = cluster.wait_for_leader()
         follower, other = cluster.others(leader)
         wire, began = Wire(self, leader), int(time.time())

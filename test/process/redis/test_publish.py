@@ -279,8 +279,8 @@ class ScriptCounts(Publishing):
             Wire(self, server).pipeline(*[(verb, f"user:{name}") for name in names])
         wire = Wire(self, follower)
         wait_until("all are known", lambda: (len(wire("PUBSUB CHANNELS")), wire("PUBSUB NUMPAT")) == (3001, 21))
-        cases = [(0, "", 1), (1, "", 2), (2, "", 2), (2999, "", 1), (3000, "", 0), ("x" * 300, "", 1), ("y" * 300, "", 0),
-                 ("7axe", "", 1), ("7bye", "", 0), (20, "shard", 1), (2, "shard", 0)]
+        cases = [(0, "", 1), (1, "", 2), (2, "", 2), (2999, "", 1), (3000, "", 0), ("x" * 300, "", 1),
+                 ("y" * 300, "", 0), ("7axe", "", 1), ("7bye", "", 0), (20, "shard", 1), (2, "shard", 0)]
         expected = [count for *_, count in cases]
         sha = Wire(self, leader)("SCRIPT", "LOAD", self.COUNT)
         for script in ("EVALSHA", sha), ("EVAL", self.COUNT):
