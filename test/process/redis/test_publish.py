@@ -98,6 +98,16 @@ class Direct(Publishing):
                 for wire in subscribers:
                     self.assertEqual([wire.read()[-1] for _ in range(4)], [effect, "second"] * 2)
 
+    def test_a_message_follows_a_write_that_its_server_has_only_relayed(self):
+        """A follower without subscribers learns late of a commit, so only the leader's reply names the entry."""
+        leader, follower, slow = self.start()
+        subscriber, wire = self.subscribe(slow), Wire(self, follower)
+        self.set_fault(leader, f"{slow.number} delay=30ms")
+        for number in range(0, 30, 2):
+            wire("EVAL", SCRIPT, 0, "news", number)
+            wire("PUBLISH", "news", number + 1)
+        self.expect(subscriber, range(30))
+
     def test_a_server_that_cannot_apply_delays_messages_only_once(self):
         leader, sender, cut_off = self.start("leader-wait 60s\n")
         subscriber, wire = self.subscribe(cut_off), Wire(self, sender)
