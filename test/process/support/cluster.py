@@ -50,6 +50,9 @@ WAITS = "leader-wait %ds\nforward-timeout %ds\n" % (2 * SLOW, 5 * SLOW)
 # For tests of a server thread that syncs by itself: a busy host can make any disk look slow.
 INLINE = "background-sync 0ms\n"
 
+with open(os.path.join(os.path.dirname(__file__), os.pardir, "keeps-clients")) as listed:
+    TESTS_THAT_KEEP_CLIENTS = set(listed.read().splitlines())
+
 # What any client must be ready to hear while leadership moves.
 NOT_EXECUTED = re.compile(r"^(CLUSTERDOWN|BUSY)\b")
 UNKNOWN = re.compile(r"^TIMEOUT\b")
@@ -125,13 +128,28 @@ keep_error_codes()
 class PatientClient(redis.Redis):
     """Tries again what was surely not executed, and what may be executed twice, until the leadership
     of the cluster has settled: as any client must, whose machine is busy."""
+    server = None
+
+    def was_shed(self, process):
+        """Whether a close can have replaced a -CLUSTERDOWN, which the server then still counts."""
+        if process is None or process.poll() is not None:
+            return False
+        try:
+            with self.server.client(patient=False) as client:
+                return "errorstat_CLUSTERDOWN" in client.info("errorstats")
+        except redis.RedisError:
+            return False
 
     def execute_command(self, *words, **options):
         deadline = time.monotonic() + PATIENCE
         plain = words[0] in REPEATABLE and not {"NX", "XX", "GET"} & set(words[3:])
         while True:
+            process = self.server and self.server.process
             try:
                 return super().execute_command(*words, **options)
+            except redis.ConnectionError as error:
+                if "closed by server" not in str(error) or not self.was_shed(process) or time.monotonic() > deadline:
+                    raise
             except redis.ResponseError as error:
                 again = NOT_EXECUTED.match(str(error)) or (plain and UNKNOWN.match(str(error)))
                 if not again or time.monotonic() > deadline:
@@ -200,8 +218,11 @@ class Server(launcher.Server):
         options.setdefault("password", self.cluster.password)
         options.setdefault("socket_timeout", PATIENCE)
         options.setdefault("retry", Retry(NoBackoff(), 0))  # redis-py 6 resends by default
-        made = PatientClient if patient else redis.Redis
-        return made(self.host, self.port, **options)
+        if not patient:
+            return redis.Redis(self.host, self.port, **options)
+        client = PatientClient(self.host, self.port, **options)
+        client.server = self
+        return client
 
     @property
     def sentinel(self):
@@ -320,7 +341,7 @@ class Cluster(launcher.Cluster):
 class Case(unittest.TestCase):
     """A test with a directory of its own; afterwards nothing runs, and no server has complained of
     itself."""
-    KEEPS_CLIENTS = True  # most tests read an outage's errors on one connection
+    KEEPS_CLIENTS = False  # True sets `shed-clients no`, so that a test can read an outage's errors on one connection
 
     def setUp(self):
         self.directory = tempfile.mkdtemp(prefix="mailraft-")
@@ -339,7 +360,8 @@ class Case(unittest.TestCase):
                 self.assertIsNone(bad, bad and log[bad.start():][:20000])
 
     def cluster(self, count=3, settings="", name="cluster", cluster_id="test"):
-        if self.KEEPS_CLIENTS and "shed-clients" not in settings.lower():
+        is_listed = f"{type(self).__module__.rpartition('.')[2]}.{self._testMethodName}" in TESTS_THAT_KEEP_CLIENTS
+        if (self.KEEPS_CLIENTS or is_listed) and "shed-clients" not in settings.lower():
             settings += "\nshed-clients no\n"
         cluster = Cluster(os.path.join(self.directory, name), count, settings, cluster_id)
         self.clusters.append(cluster)
