@@ -72,8 +72,6 @@ static struct port_verdict drain(const struct service *service,
 /* A read can end between two commands of a pipeline, so only a pause shows its end. */
 static struct port_verdict hold(const struct service *service, const struct connection_facts *facts)
 {
-    if (facts->phase == PHASE_HELD && !holds(service, facts))
-        return (struct port_verdict){ACTION_DROP, END_NONE};
     return facts->phase == PHASE_OPEN && service->hold == HOLD_PIPELINE_ENDS &&
                    facts->effect != EFFECT_NONE && facts->is_paused && is_between_commands(facts)
                ? HOLD
@@ -83,6 +81,9 @@ static struct port_verdict hold(const struct service *service, const struct conn
 static struct port_verdict sweep(const struct service *service,
                                  const struct connection_facts *facts)
 {
+    /* First, since no further sweep may follow the end of a hold. */
+    if (facts->phase == PHASE_HELD && !holds(service, facts))
+        return (struct port_verdict){ACTION_DROP, END_NONE};
     struct port_verdict verdict = give_up(facts);
     if (facts->phase == PHASE_REFUSING && facts->effect != EFFECT_DONE &&
         facts->backlog == BACKLOG_NONE)

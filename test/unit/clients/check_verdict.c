@@ -149,10 +149,11 @@ static const char *judge_progress(const struct example *example)
         facts->context == CONTEXT_NONE && verdict.action != ACTION_CLOSE)
         return "an idle client is shed";
     if (sweeps && !service->sheds && service->extended_period == PERIOD_LAST &&
-        facts->phase < PHASE_LINGERING && verdict.action != ACTION_CLOSE)
+        facts->phase < PHASE_LINGERING && verdict.action != ACTION_CLOSE &&
+        verdict.action != ACTION_DROP)
         return "a stop ends";
     if (sweeps && facts->phase == PHASE_HELD && service->hold == HOLD_NOBODY &&
-        verdict.action == ACTION_RUN)
+        verdict.action != ACTION_DROP)
         return "a hold ends";
     if (example->occasion == AT_REFUSAL && service->closes_refused && facts->uses_cluster &&
         !facts->is_new && facts->effect != EFFECT_DONE && verdict.why == END_NONE)
