@@ -17,8 +17,6 @@ from upgrading import IS_TOO_OLD, PREVIOUS
 @unittest.skipUnless(PREVIOUS, "make rolling builds the version before, and runs this")
 @pytest.mark.separate
 class RollingIdentity(Case):
-    KEEPS_CLIENTS = False  # older releases lack the setting
-
     def setUp(self):
         super().setUp()
         self.servers = self.cluster()

@@ -362,7 +362,8 @@ class Case(unittest.TestCase):
     def cluster(self, count=3, settings="", name="cluster", cluster_id="test"):
         is_listed = f"{type(self).__module__.rpartition('.')[2]}.{self._testMethodName}" in TESTS_THAT_KEEP_CLIENTS
         if (self.KEEPS_CLIENTS or is_listed) and "shed-clients" not in settings.lower():
-            settings += "\nshed-clients no\n"
+            settings += "\nshed-clients no"
+        settings += "\n"  # tests append lines to the file
         cluster = Cluster(os.path.join(self.directory, name), count, settings, cluster_id)
         self.clusters.append(cluster)
         return cluster

@@ -59,8 +59,6 @@ def free_space(server, *delete):
 @unittest.skipUnless(PREVIOUS, "make rolling builds the earlier releases, and runs this")
 @pytest.mark.separate
 class Upgrading(SmallDisks):
-    KEEPS_CLIENTS = False  # older releases lack the setting
-
     def old_cluster(self, settings=CALM, cluster=None):
         """All on the build before, which has made the directories."""
         cluster = cluster or self.cluster(settings=settings)
