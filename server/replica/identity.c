@@ -201,6 +201,28 @@ static void end_relocation(struct server *server)
     save_own(server, "save that the logged addresses are current");
 }
 
+const char *identity_client_address(const struct server *server, const struct member *member)
+{
+    const struct raft *raft = &server->raft;
+    const struct address_book book = {raft->self, server->world.initial_members,
+                                      &raft->configuration, server->world.roams};
+    if (book.lines == nullptr || addresses_may_dial_logged(&book, &raft->trust.own.origin))
+        return member->client_address;
+    const struct member *line = configuration_member(book.lines, member->id);
+    bool differs = line != nullptr && strcmp(line->peer_address, member->peer_address) != 0;
+    return differs ? line->client_address : member->client_address;
+}
+
+static void show_members(const struct server *server)
+{
+    const struct configuration *logged = &server->raft.configuration;
+    struct configuration shown = *logged;
+    for (u32 p = 0; p < logged->count; p++)
+        memcpy(shown.members[p].client_address,
+               identity_client_address(server, &logged->members[p]), ADDRESS_SIZE);
+    server->world.follow_members(server->world.follow_context, &shown);
+}
+
 void identity_show(struct server *server)
 {
     const struct raft *raft = &server->raft;
@@ -218,7 +240,7 @@ void identity_show(struct server *server)
     if (server->transport->ops->identify != NULL)
         server->transport->ops->identify(server->transport, &raft->trust.own, &raft->configuration);
     if (server->world.follow_members != NULL && raft->configuration.count > 0)
-        server->world.follow_members(server->world.follow_context, &raft->configuration);
+        show_members(server);
 }
 
 void identity_settle(struct server *server)

@@ -39,6 +39,10 @@ void identity_save_own(struct server *server, enum own_standing standing);
 /* And the end of it: connections show what is saved by now. */
 void identity_show(struct server *server);
 
+/* Where clients and tools are sent for this member of the log. The logged address may be that of a
+ * copy's original, so a server that does not dial it names the one in its line. Never blocks. */
+const char *identity_client_address(const struct server *server, const struct member *member);
+
 /* Says that this server is one that may not vote, if it is, or that it belongs to no cluster yet.
  */
 void identity_log(const struct server *server);

@@ -8,6 +8,7 @@
 #include "server/replica/apply.h"
 #include "server/replica/founding.h"
 #include "server/replica/freshness.h"
+#include "server/replica/identity.h"
 #include "server/replica/reporting/operator_log.h"
 #include "server/replica/reporting/tolerance.h"
 #include "server/replica/snapshots/snapshot.h"
@@ -322,8 +323,9 @@ static const char *const end_words[] = {[CHANGE_NONE] = "none",
                                         [CHANGE_TOO_SLOW] = "too-slow",
                                         [CHANGE_CANCELLED] = "cancelled"};
 
-static void take_members(const struct configuration *configuration, struct server_status *status)
+static void take_members(const struct server *server, struct server_status *status)
 {
+    const struct configuration *configuration = &server->raft.configuration;
     status->raft_members = configuration->count;
     status->raft_highest_id = configuration->highest_id;
     status->raft_change_joint = configuration->joint;
@@ -341,7 +343,7 @@ static void take_members(const struct configuration *configuration, struct serve
                                      .change = member->plan.change,
                                      .becomes = goal_words[member->plan.goal]};
         memcpy(to->peer, member->peer_address, sizeof(to->peer));
-        memcpy(to->client, member->client_address, sizeof(to->client));
+        memcpy(to->client, identity_client_address(server, member), sizeof(to->client));
         text_mask_controls(to->peer);
         text_mask_controls(to->client);
     }
@@ -532,7 +534,7 @@ void server_take_status(struct server *server, const struct leader_pending *lead
     take_transitions(&server->transitions, status);
     take_outlets(&server->world, status);
     take_snapshots(server, status);
-    take_members(&server->raft.configuration, status);
+    take_members(server, status);
     take_quota_drops(&server->raft, lead != NULL ? &lead->leadership : NULL, status);
     take_trust(&server->raft, status);
     take_votes(&server->votes_given, status);

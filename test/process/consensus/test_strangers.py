@@ -187,6 +187,22 @@ class SameName(Case):
         for server in self.other.running():
             self.assert_never_dials_production(server.log())
 
+    def test_copies_send_no_client_or_tool_to_production(self):
+        with open(self.other.config, "a") as config:
+            config.write("redis-mode cluster\n")
+        self.start_drill(1, 2)
+        for server in self.production.servers:
+            server.start()
+        self.production.wait_for_leader()
+        with self.other[1].client() as client:
+            ports = {int(node.split(":")[1]) for node in client.execute_command("CLUSTER NODES")}
+        self.assertEqual(ports, {server.port for server in self.other.servers})
+        address = "127.0.0.1:%d" % self.other[1].port
+        self.assertNotIn("127.0.0.1:%d " % self.production[3].port, run(RAFTCTL, "-s", address, "status")[1])
+        code, text = run(RAFTCTL, "-s", address, "member", "remove", "3")
+        self.assertEqual(code, 0, text)
+        self.assertEqual([server.info()["raft_members"] for server in self.production.servers], [3, 3, 3])
+
     def test_a_move_of_all_addresses_forgets_the_old_ones(self):
         self.start_drill(1, 2, 3)
         wait_until("its log matches its lines", lambda: RECORDED in self.other[1].log())
