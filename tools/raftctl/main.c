@@ -124,6 +124,31 @@ static void accept_help_spellings(int argc, char **argv)
     }
 }
 
+static ssize_t write_masked(void *stream, const char *bytes, size_t size)
+{
+    struct buffer text = {};
+    buffer_append(&text, bytes, size);
+    buffer_append(&text, "", 1);
+    url_mask((char *)text.data);
+    (void)fputs((const char *)text.data, stream);
+    buffer_deinit(&text);
+    return (ssize_t)size;
+}
+
+/* getopt and the parsers quote a wrong argument on stderr, and that can be a URL. */
+static void parse_masked(const struct argp *argp, int argc, char **argv, unsigned flags,
+                         void *input)
+{
+    FILE *plain = stderr;
+    FILE *masked = fopencookie(plain, "w", (cookie_io_functions_t){.write = write_masked});
+    ASSERT(masked != nullptr);
+    setlinebuf(masked);
+    stderr = masked;
+    (void)argp_parse(argp, argc, argv, flags, nullptr, input);
+    stderr = plain;
+    (void)fclose(masked);
+}
+
 static void parse_arguments(int argc, char **argv, struct choice *choice)
 {
     static const struct argp argp = {
@@ -147,12 +172,12 @@ static void parse_arguments(int argc, char **argv, struct choice *choice)
         NULL};
     argp_err_exit_status = error_exit_code(ERROR_USAGE);
     accept_help_spellings(argc, argv);
-    (void)argp_parse(&argp, argc, argv, ARGP_IN_ORDER, NULL, choice);
+    parse_masked(&argp, argc, argv, ARGP_IN_ORDER, choice);
     static char name[64]; /* argp keeps it, for its messages */
     (void)snprintf(name, sizeof(name), "raftctl %s", choice->command->name);
     argv[choice->first] = name;
-    (void)argp_parse(&choice->command->argp, argc - choice->first, argv + choice->first, 0, NULL,
-                     choice->raftctl);
+    parse_masked(&choice->command->argp, argc - choice->first, argv + choice->first, 0,
+                 choice->raftctl);
 }
 
 int main(int argc, char **argv)
@@ -177,6 +202,7 @@ int main(int argc, char **argv)
         !target_is_valid(&raftctl.targets[0]))
         locate_explain_failure(&error);
     (void)fflush(stdout);
+    url_mask(error.text);
     if (code != ERROR_NONE && error.text[0] != '\0')
         error_print("raftctl", &error);
     targets_forget(&raftctl);

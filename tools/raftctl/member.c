@@ -532,6 +532,8 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
                        "%s: expected list, add, remove, promote, demote, replace, move, set "
                        "or readmit",
                        value);
+        if (strpbrk(value, "@/") != NULL) /* the log would keep its password */
+            argp_error(state, "a member's address is HOST:PORT, not a URL");
         argument_add_words(options.words, &options.word_count, value, state);
         return 0;
     case ARGP_KEY_END:

@@ -166,6 +166,26 @@ enum error_code url_parse(const char *given, const struct url_use *use, struct s
     return code;
 }
 
+static void cut(char *from, const char *end)
+{
+    memmove(from, end, strlen(end) + 1);
+}
+
+void url_mask(char *text)
+{
+    while ((text = strstr(text, "://")) != nullptr) {
+        text += strlen("://");
+        if (strncmp(text, "[[", 2) == 0)
+            continue; /* URL_FORM */
+        char *password = strcasestr(text, "password=");
+        if (password != nullptr && password < text + strcspn(text, " \n"))
+            cut(password + strlen("password="), password + strcspn(password, "& \n"));
+        const char *at = memrchr(text, '@', strcspn(text, " \n"));
+        if (at != nullptr)
+            cut(text, at + 1);
+    }
+}
+
 bool url_is_meant(const char *text)
 {
     return strpbrk(text, "@,") != nullptr || strstr(text, "://") != nullptr;

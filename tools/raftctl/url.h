@@ -30,6 +30,9 @@ struct url_use {
 WARN_UNUSED enum error_code url_parse(const char *given, const struct url_use *use,
                                       struct server_url *url, struct error *error);
 
+/* Removes the user and password from every URL in a message. */
+void url_mask(char *text);
+
 /* Whether the text is more than a name or HOST:PORT, and so must not be quoted. */
 bool url_is_meant(const char *text);
 

@@ -35,8 +35,12 @@ class Urls(Case):
         url = f"redis://app:{SECRET}@127.0.0.1:1"
         for words in (["-s", url + "x", "status"], ["-s", url[8:], "status"], ["-s", "http" + url[5:], "status"],
                       ["-s", f"127.0.0.1:1,password={SECRET}", "status"], [url, "status"], ["-c", url, "status"],
-                      ["-s", url, "-s", url.replace("app", "other"), "status"]):
-            self.raftctl(64, *words)
+                      ["-s", url, "-s", url.replace("app", "other"), "status"], ["--uri=" + url, "status"],
+                      ["status", f"--url=redis://127.0.0.1:1?password={SECRET}"], ["transfer", url], ["why", url],
+                      ["-t", url, "status"], ["-s", url, "member", "add", url]):
+            self.assertIn("raftctl", self.raftctl(64, *words))
+        self.raftctl(66, "-s", url, "undelete", url)
+        self.assertIn("://[[USER]:PASSWORD@]HOST", self.raftctl(64, "-s", url + "x", "status"))
         code, text = run(RAFTD, "--init", "--join", url, cwd=self.directory)
         self.assertEqual(code, 64, text)
         self.assertNotIn(SECRET, text)
