@@ -51,6 +51,16 @@ enum error_code text_file_check(const char *name, const char *text, size_t size,
     return ERROR_NONE;
 }
 
+/* Binary OpenPGP begins with a session key packet: its tag, its length and its version. */
+static bool is_openpgp(const u8 *bytes)
+{
+    bool has_long_length = bytes[0] == 0x85 || (bytes[0] == 0xc1 && bytes[1] >= 0xc0);
+    bool is_packet = has_long_length || bytes[0] == 0x84 || bytes[0] == 0xc1 || /* a public key */
+                     bytes[0] == 0x8c || (bytes[0] == 0xc3 && bytes[1] < 0x80); /* a passphrase */
+    u8 version = bytes[has_long_length ? 3 : 2];
+    return is_packet && version >= 3 && version <= 6;
+}
+
 /* What the file is, if its first line shows that a tool has replaced the content. Otherwise NULL.
  */
 static const char *foreign_content(const char text[FIRST_LINE_SIZE])
@@ -83,7 +93,9 @@ static const char *foreign_content(const char text[FIRST_LINE_SIZE])
         return conflict;
     /* SOPS writes JSON, or one encrypted value on each line. */
     bool is_sops = (size == 1 && start[0] == '{') || strstr(start, "ENC[AES256_GCM,") != NULL;
-    return is_sops || memcmp(text, git_crypt, sizeof(git_crypt)) == 0 ? encrypted : NULL;
+    bool is_binary =
+        memcmp(text, git_crypt, sizeof(git_crypt)) == 0 || is_openpgp((const u8 *)text);
+    return is_sops || is_binary ? encrypted : NULL;
 }
 
 enum error_code text_file_first_line(const char *path, char *line, size_t line_size,

@@ -1,4 +1,6 @@
 """Values of settings as users type them, and as tools send them back."""
+from pathlib import Path
+
 import redis
 
 from cluster import RAFTD, Case, run
@@ -23,6 +25,17 @@ class SettingValues(Case):
         settings = {"leader-priority": "1=10 3=0", "dial": "8 a:1 9 b:2"}
         client = self.cluster(1, "".join(f'{name} "{value}"\n' for name, value in settings.items())).start()[1].client()
         self.assertEqual(client.config_get(*settings), settings)
+
+    def test_a_binary_gpg_file_is_no_password(self):
+        secret = Path(self.directory, "secret")
+        server = self.cluster(1, f"requirepass-file {secret}\n")[1]
+        for header in "8c0d04090302", "845e03", "85018c03", "c30d0409", "c1c04c03":
+            secret.write_bytes(bytes.fromhex(header) + b"ciphertext")
+            code, text = run(RAFTD, *server.words("--init")[1:])
+            self.assertEqual((code, "is encrypted" in text), (78, True), text)
+        secret.write_text("\u00e9t\u00e9\n", encoding="utf-8")
+        code, text = run(RAFTD, *server.words("--init")[1:])
+        self.assertEqual(code, 0, text)
 
     def test_a_quote_inside_a_user_rule_is_refused(self):
         for number, rules in enumerate((">'s3cret' ~*", '>"s3cret two" ~*', '>s3cret %R~"app:*"', '>s3"cret" ~*')):
