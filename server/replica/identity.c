@@ -201,7 +201,8 @@ static void end_relocation(struct server *server)
     save_own(server, "save that the logged addresses are current");
 }
 
-const char *identity_client_address(const struct server *server, const struct member *member)
+const char *identity_client_address(const struct server *server, const struct member *member,
+                                    const char *unknown)
 {
     const struct raft *raft = &server->raft;
     const struct address_book book = {raft->self, server->world.initial_members,
@@ -209,7 +210,9 @@ const char *identity_client_address(const struct server *server, const struct me
     if (book.lines == nullptr || addresses_may_dial_logged(&book, &raft->trust.own.origin))
         return member->client_address;
     const struct member *line = configuration_member(book.lines, member->id);
-    bool differs = line != nullptr && strcmp(line->peer_address, member->peer_address) != 0;
+    if (line == nullptr)
+        return unknown;
+    bool differs = strcmp(line->peer_address, member->peer_address) != 0;
     return differs ? line->client_address : member->client_address;
 }
 
@@ -217,9 +220,12 @@ static void show_members(const struct server *server)
 {
     const struct configuration *logged = &server->raft.configuration;
     struct configuration shown = *logged;
-    for (u32 p = 0; p < logged->count; p++)
+    for (u32 p = 0; p < logged->count; p++) {
+        /* A member without a line may lead later, and redirects then need its address. */
+        const struct member *member = &logged->members[p];
         memcpy(shown.members[p].client_address,
-               identity_client_address(server, &logged->members[p]), ADDRESS_SIZE);
+               identity_client_address(server, member, member->client_address), ADDRESS_SIZE);
+    }
     server->world.follow_members(server->world.follow_context, &shown);
 }
 

@@ -2,6 +2,7 @@
 #include "server/replica/reporting/status.h"
 
 #include <stddef.h>
+#include <stdio.h>
 
 #include "common/clock.h"
 #include "common/text.h"
@@ -343,7 +344,9 @@ static void take_members(const struct server *server, struct server_status *stat
                                      .change = member->plan.change,
                                      .becomes = goal_words[member->plan.goal]};
         memcpy(to->peer, member->peer_address, sizeof(to->peer));
-        memcpy(to->client, identity_client_address(server, member), sizeof(to->client));
+        const char *unknown = member->id == status->raft_leader_id ? member->client_address : "";
+        (void)snprintf(to->client, sizeof(to->client), "%s",
+                       identity_client_address(server, member, unknown));
         text_mask_controls(to->peer);
         text_mask_controls(to->client);
     }

@@ -199,6 +199,11 @@ class SameName(Case):
         self.assertEqual(ports, {server.port for server in self.other.servers})
         address = "127.0.0.1:%d" % self.other[1].port
         self.assertNotIn("127.0.0.1:%d " % self.production[3].port, run(RAFTCTL, "-s", address, "status")[1])
+        edit(self.other.config, self.other[3].config_line(), "")
+        self.other[1].kill()
+        self.other[1].start()
+        self.other.wait_for_leader()
+        self.assertNotIn("127.0.0.1:%d " % self.production[3].port, run(RAFTCTL, "-s", address, "status")[1])
         code, text = run(RAFTCTL, "-s", address, "member", "remove", "3")
         self.assertEqual(code, 0, text)
         self.assertEqual([server.info()["raft_members"] for server in self.production.servers], [3, 3, 3])
