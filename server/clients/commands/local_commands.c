@@ -461,14 +461,15 @@ static enum error_code check_classes(const char *key, const char *value, struct 
                : error_set(error, ERROR_CONFIG, "%s", KEYSPACE_LETTERS_ERROR);
 }
 
-/* The only value of a parameter in `redis_parameters`, or NULL for any other. */
-static const char *fixed_value_of(const char *name)
+/* Whether the pair repeats one of `redis_parameters`. For any other value, the settings give
+ * advice. */
+static bool confirms_redis_parameter(const char *name, const char *value)
 {
     for (size_t i = 0; i < ARRAY_LENGTH(redis_parameters); i++) {
         if (strcasecmp(name, redis_parameters[i][0]) == 0)
-            return redis_parameters[i][1];
+            return strcasecmp(value, redis_parameters[i][1]) == 0;
     }
-    return NULL;
+    return false;
 }
 
 /* Puts the pairs, and who sends them, into the body of the command to be. `*key` is the one that
@@ -493,10 +494,7 @@ static enum error_code take_pairs(struct call *call, struct buffer *change, char
         }
         if (check_classes(key, value, error) != ERROR_NONE)
             return error->code;
-        const char *fixed = fixed_value_of(key);
-        if (fixed != NULL && strcasecmp(value, fixed) != 0)
-            return error_set(error, ERROR_CONFIG, "mailraft supports only the value \"%s\"", fixed);
-        if (fixed != NULL)
+        if (confirms_redis_parameter(key, value))
             continue;
         buffer_append(change, key, strlen(key) + 1);
         buffer_append(change, value, strlen(value) + 1);

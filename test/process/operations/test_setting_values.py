@@ -15,7 +15,7 @@ class SettingValues(Case):
             self.assertTrue(client.config_set(name, value))
         self.assertEqual(client.config_get("*"), before)
         self.assertTrue(client.config_set("APPENDONLY", "YES", "slowlog-max-len", 7))
-        for name, value, cause in (("appendonly", "no", 'only the value "yes"'), ("save", "900 1", "only the value"),
+        for name, value, cause in (("appendonly", "no", "before the reply"), ("save", "900 1", "raftctl backup"),
                                    ("segment-bytes", "128MiB", "cannot be changed")):
             with self.assertRaisesRegex(redis.ResponseError, cause):
                 client.config_set("slowlog-max-len", 8, name, value)

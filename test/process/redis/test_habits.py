@@ -123,7 +123,7 @@ class OneServer(Case):
         code, text = run(RAFTD, "--save", "60", "1", "--appendonly=yes", "--requirepass", "--dir")
         self.assertEqual(code, 64)
         self.assertRegex(text.strip(), "^raftd: --save .*raftctl backup\nraftd: --appendonly .*before the reply$")
-        self.assertIn("before the reply", self.root("CONFIG SET AppendOnly yes"))
+        self.assertIn("before the reply", self.root("CONFIG SET AppendOnly no"))
         self.assertRegex(self.root("CLUSTER FAILOVER"), "^-ERR unknown subcommand .*raftctl transfer")
         code, text = run("redis-cli", "-p", str(self.server.port), "--rdb", os.path.join(self.directory, "dump.rdb"))
         self.assertNotEqual(code, 0)
