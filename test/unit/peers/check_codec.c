@@ -62,7 +62,8 @@ START_TEST(message_encode__payloads_of_all_sizes)
     static const u32 sizes[] = {1, 127, 128, 16383, 16384, 2097151, 2097152};
     for (size_t i = 0; i < ARRAY_LENGTH(sizes); i++) {
         struct message sent = message_of(MESSAGE_FORWARD);
-        sent.as.forward_request = (struct forward_request){.start = 1, .serial = 1, .count = 1};
+        sent.as.forward_request =
+            (struct forward_request){.start = 1, .serial = 1, .count = 1, .attempt = 1};
         struct block *payload = block_create(sizes[i]);
         memset(payload->data, 'x', sizes[i]);
         sent.spans[0] = (struct span){.block = payload, .data = payload->data, .size = sizes[i]};
