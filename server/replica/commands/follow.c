@@ -43,6 +43,15 @@ static struct forwarding_outcome outcome_of(struct server *server)
     return (struct forwarding_outcome){outcome_answer, outcome_fail, server, &server->parked};
 }
 
+/* Below level 13, the leader may be of a release that cannot decode this order. */
+static bool is_only_for_the_leader(const struct server *server, const struct command *command)
+{
+    struct membership_order order;
+    return command->class == COMMAND_TRANSFER &&
+           server->raft.configuration.feature < FEATURE_EVICTION &&
+           command_member_order(command, &order) && order.settles_dispute;
+}
+
 void follow_take_command(struct server *server, struct command *command)
 {
     bool concluded = command->class == COMMAND_TRANSFER && !hold_waits_for_leader(server, command);
@@ -50,6 +59,8 @@ void follow_take_command(struct server *server, struct command *command)
         hold_command(server, command);
     else if (own_writes_end_passed(server, command) || own_writes_end_abandoned(server, command))
         return;
+    else if (is_only_for_the_leader(server, command))
+        server_fail_order(server, command, TRANSFER_NOT_LEADER, server->raft.leader);
     else if (command->may_redirect && !command->again)
         server_redirect(server, command);
     else if (!command->is_probe || !probe_reply_early(server, NULL, command))

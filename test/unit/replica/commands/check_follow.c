@@ -135,6 +135,22 @@ START_TEST(follow_take_command__waits_for_a_leader_to_be_known)
 }
 END_TEST
 
+START_TEST(follow_take_command__sends_no_settlement_to_a_leader_that_may_not_know_it)
+{
+    const struct membership_order order = {
+        .kind = MEMBERSHIP_REMOVE, .server = 2, .settles_dispute = true};
+    begin_following(3);
+    server->raft.configuration.feature = FEATURE_EVICTION - 1;
+    struct command *command = numbered(command_of('A', COMMAND_TRANSFER, 1, "x"));
+    span_release(&command->body);
+    command->body = command_member_body(&order);
+    follow_take_command(server, command);
+    forward(T_MS);
+    CK_TAPE("answer A1:-ERR this server is not the leader: send the request to server 3");
+    end_following();
+}
+END_TEST
+
 /* The pile begins without a leader, and ends with one: what came first goes first. */
 START_TEST(follow_forward__who_waited_goes_before_who_came_later)
 {
