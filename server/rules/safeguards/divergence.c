@@ -260,7 +260,8 @@ static bool would_win(const struct raft *raft, const struct leadership *leadersh
         loses_member |= position < 0;
         if (position < 0 || slot < 0 || known->verdict < DIGEST_DISPUTED)
             continue;
-        if (known->samples[slot].digest != sample_of(leadership, candidate, (u32)slot)->digest)
+        if (known->samples[slot].digest !=
+            leadership->peers[candidate].digests.samples[slot].digest)
             is_opposed = true;
         else if (!known->copied)
             witnesses |= (member_set)1 << position;
