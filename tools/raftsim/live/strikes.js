@@ -56,7 +56,8 @@ async function borrowRun(place, wanted) {
   const results = await trialsOf(place), harmful = results.filter(({found}) => found === "outage" ? wanted === found : Object.hasOwn(OUTCOMES, found));
   const result = harmful.find(each => each.found === wanted) ?? harmful.find(each => bearsOut(each.found, wanted)) ?? results[0];
   const {run, found, at, failure} = result, [question, ending] = GENERAL_RUN.steps;
-  const look = found === "stop" ? {view: "change", panels: ["code", "ring"]} : {view: "", panels: ["ring", "logs"]};
+  // The logs come first, because they list every command. The ring has only each client's last, so a correct read can look stale there.
+  const look = found === "stop" ? {view: "change", panels: ["code", "ring"]} : {view: "", panels: ["logs", "ring"]};
   const last = found ? {at, server: +failure?.match(/^S(\d)/)?.[1] || run.steps.at(-1).server, text: captionOf(result), ...look} : ending;
   return {...GENERAL_RUN, scenario: run.scenario, struck: result.scenario, shows: result === results[0] ? undefined : found,
     restored: "Every client that reaches a majority gets the right reply.", outcome: harmful.includes(result) ? found : "",
