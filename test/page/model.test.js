@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import {test} from "node:test";
 
 import {read} from "../../tools/page/read.js";
-import {stateOf, termAt} from "../../tools/page/servers.js";
+import {entryOfEarlierTerm, stateOf, termAt} from "../../tools/page/servers.js";
 
 function event(id, ms, name, {role = "follower", term = 2, commit = 0, log = 0, ...more} = {}) {
   return JSON.stringify({name, nid: String(id), t: ms * 1e6, role, state: {term, vote: "0", commit}, log, durable: log, ...more});
@@ -83,4 +83,14 @@ test("a learner and a removed server have their own states", () => {
   const run = runOf(start(1, 0, {member: "learner"}), event(1, 1, "StateChanged", {member: "voter"}),
     event(1, 2, "Stop", {role: "stopped", member: "removed"}));
   assert.deepEqual(statesOf(run, 1), ["learner", "follower", "removed"]);
+});
+
+test("an entry that was committed before a restart is not said to be at risk", () => {
+  const stored = {log: 1, base: 0, terms: [[1, 2]]};
+  const atRisk = commit => {
+    const run = runOf(start(1, 0, {...stored, commit}), start(2, 0, stored), start(1, 10, stored), start(2, 10, stored),
+      event(2, 20, "BecomeLeader", {role: "leader", term: 3, log: 1}));
+    return entryOfEarlierTerm([...run.lanes.values()].map(lane => lane.facts.at(-1)))?.index;
+  };
+  assert.deepEqual([atRisk(0), atRisk(1)], [1, undefined]);
 });

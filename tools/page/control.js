@@ -1,7 +1,7 @@
 // Moves the cursor and the view, by mouse, finger and keyboard.
 import {lower} from "./axis.js";
 import {by} from "./dom.js";
-import {AXIS, canvas, lineOf, markY, wake} from "./draw.js";
+import {AXIS, DIAMOND_RADIUS, canvas, lineOf, markY, wake} from "./draw.js";
 import {stepWalk} from "./flow.js";
 import {STEP_ROW} from "./labels.js";
 import {isSent} from "./messages.js";
@@ -10,7 +10,8 @@ import {SIDE, placeOf, runOf, runs, shown, view, wholeScale, x} from "./view.js"
 
 export function moveTo(place, keep) {
   view.cursor = Math.min(view.last, Math.max(view.first, place));
-  if (!keep && (x(view.cursor) < SIDE + 20 || x(view.cursor) > view.width - 40)) view.left = view.cursor - (view.width - SIDE) / view.scale / 3;
+  const isAllInView = x(view.first) >= SIDE - 1 && x(view.last) <= view.width;
+  if (!keep && !isAllInView && (x(view.cursor) < SIDE + 20 || x(view.cursor) > view.width - 40)) view.left = view.cursor - (view.width - SIDE) / view.scale / 3;
   wake();
 }
 function zoom(factor, around = view.cursor) {
@@ -75,7 +76,9 @@ function pick(px, py) {
     for (let i = lower(list, place - reach, "x"); i < list.length && list[i].x <= place + reach; i++) {
       const y = kind === "steps" ? view.head - AXIS : markY(run, list[i]);
       const far = Math.hypot(x(list[i].x) - px, Math.max(0, Math.abs(y - py) - run.thick / 2));
-      if (far < least) { least = far; best = list[i]; }
+      // A diamond covers the smaller marks of its instant.
+      const score = kind === "overwrite" && far <= DIAMOND_RADIUS ? far - DIAMOND_RADIUS - 1 : far;
+      if (score < least) { least = score; best = list[i]; }
     }
   }
   return [run, best];

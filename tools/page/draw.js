@@ -12,7 +12,7 @@ export const STATES = ["follower", "candidate", "leader", "learner", "down", "re
 export const isRunning = state => !["down", "removed", "unknown"].includes(state);
 // The run is drawn into a picture of its own, so that moving the cursor alone costs next to nothing.
 export const canvas = by("canvas"), screen2d = canvas.getContext("2d"), picture = document.createElement("canvas"), pen = picture.getContext("2d");
-export const AXIS = 22, BAND = 14, TITLE = 18, AT_ONCE = 250;
+export const AXIS = 22, BAND = 14, TITLE = 18, AT_ONCE = 250, DIAMOND_RADIUS = 5;
 export const colours = {};
 let due = false;
 
@@ -22,9 +22,10 @@ export function wake() { if (!due) { due = true; requestAnimationFrame(draw); } 
 export function fit() {
   const stage = by("stage"), ratio = devicePixelRatio || 1;
   const count = runs.reduce((sum, run) => sum + run.servers.length, 0), titles = runs.length > 1 ? runs.length : 0;
-  const lanes = (titles ? titles * TITLE : BAND) + count * (document.body.classList.contains("flows") ? 20 : 34);
+  const hasFlows = document.body.classList.contains("flows"), lanes = (titles ? titles * TITLE : BAND) + count * (hasFlows ? 20 : 34);
+  const leastRows = titles && !hasFlows ? 3 : 1; // several runs are scrolled anyway
   view.width = stage.clientWidth; pen.font = "12px system-ui, sans-serif";
-  view.stepRows = countStepRows(Math.max(1, Math.min(STEP_ROWS_MAX, Math.floor((stage.clientHeight - lanes - AXIS) / STEP_ROW))));
+  view.stepRows = countStepRows(Math.max(leastRows, Math.min(STEP_ROWS_MAX, Math.floor((stage.clientHeight - lanes - AXIS) / STEP_ROW))));
   view.head = view.stepRows * STEP_ROW + AXIS; view.height = Math.max(stage.clientHeight, view.head + lanes);
   canvas.style.height = view.height + "px";
   for (const one of [canvas, picture]) { one.width = view.width * ratio; one.height = view.height * ratio; }
@@ -139,15 +140,17 @@ function drawMarks(run, from, to) {
   for (const [kind, list] of Object.entries(run.marks)) {
     if (!shown[kind] || kind === "steps") continue;
     const begin = lower(list, from, "x"), end = lower(list, to, "x"), every = Math.ceil((end - begin) / AT_ONCE);
-    pen.fillStyle = kind === "fault" || kind === "overwrite" ? colours.mark : colours.text;
+    pen.fillStyle = pen.strokeStyle = kind === "fault" || kind === "overwrite" ? colours.mark : colours.text;
+    pen.lineWidth = 1;
     for (let i = begin; i < end; i += every) {
       const event = list[i], px = x(event.x), y = markY(run, event);
       if (!event.id) run.taken.push([px - 5, px + 5]);
-      else if (kind !== "fault") run.lanes.get(event.id).taken.push(kind === "overwrite" ? [px - 5, px + 5] : [px - 2, px + 2]);
+      else if (kind !== "fault") run.lanes.get(event.id).taken.push(kind === "overwrite" ? [px - DIAMOND_RADIUS, px + DIAMOND_RADIUS] : [px - 2, px + 2]);
       pen.beginPath();
       if (kind === "save") pen.rect(px - 1, y - run.thick / 2, 2, 5);
+      else if (kind === "entry") pen.strokeRect(px - 2.5, y - 3.5, 5, 5);
       else if (kind === "commit") pen.arc(px, y + run.thick / 2 - 6, 2, 0, 7);
-      else if (kind === "overwrite") for (const [dx, dy] of [[0, -6], [5, 0], [0, 6], [-5, 0]]) pen.lineTo(px + dx, y + dy);
+      else if (kind === "overwrite") for (const [dx, dy] of [[0, -6], [DIAMOND_RADIUS, 0], [0, 6], [-DIAMOND_RADIUS, 0]]) pen.lineTo(px + dx, y + dy);
       else { pen.moveTo(px - 5, y - run.thick / 2 - 8); pen.lineTo(px + 5, y - run.thick / 2 - 8); pen.lineTo(px, y - run.thick / 2); }
       pen.fill();
     }

@@ -40,7 +40,7 @@ export function logTable(run) {
     make("th", id + " " + stateOf(fact), row).scope = "row";
     for (let index = begin; index <= fact.last; index++) addEntry(row, fact, index);
   }
-  if (runs.length === 1) addRemarks(box, facts);
+  if (runs.length === 1 || run === runs[0] && !flows[run.design]) addRemarks(box, facts);
   return box;
 }
 

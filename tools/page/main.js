@@ -10,7 +10,7 @@ import {stateOf} from "./servers.js";
 import {tell} from "./tell.js";
 import {KINDS, runs, shown, view} from "./view.js";
 
-const SIGNS = {save: "╹", commit: "●", overwrite: "◆", fault: "▼"};
+const SIGNS = {save: "╹", entry: "□", commit: "●", overwrite: "◆", fault: "▼"};
 export function addKind(words, sign, colour, checked, change) {
   const label = make("label", "", by("kinds")), box = make("input", "", label);
   box.type = "checkbox"; box.checked = checked; box.onchange = () => { change(box.checked); view.logsAt = null; wake(); };

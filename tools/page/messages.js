@@ -17,7 +17,8 @@ export function kindOf(event) {
   if (event.name === "Persist") return "save";
   if (event.name === "Overwrite") return "overwrite";
   if (event.name === "ProcessStarted" && event.at === 0) return "state";
-  if (["Commit", "Apply", "Replicate", "LogChanged"].includes(event.name)) return "commit";
+  if (event.name === "Commit" || event.name === "Apply") return "commit";
+  if (event.name === "Replicate" || event.name === "LogChanged") return "entry";
   return event.name.startsWith("Become") || event.name === "InitState" ? "state" : "fault";
 }
 

@@ -1,6 +1,6 @@
 // Each server's role, term, log and commit index over time. It takes only what the trace states, and infers no log from messages.
 //
-// A lane's `facts` are {at, sequence, role, member, term, commit, last, durable, base, terms}, each valid until the next.
+// A lane's `facts` are {at, sequence, role, member, term, commit, highestCommit, last, durable, base, terms}, each valid until the next.
 // `role` is Raft's, "down" or "unknown". `terms` has the runs of the log after `base`: [[first index, term], ...].
 export const UNKNOWN_TERM = "?";
 
@@ -56,6 +56,7 @@ function nextFact(lane, before, event) {
   if (event.log === undefined) return fact;
   fact.last = event.log;
   fact.commit = event.state.commit;
+  fact.highestCommit = Math.max(before.highestCommit ?? 0, fact.commit); // a restart lowers the commit index, but uncommits nothing
   fact.durable = Math.max(event.durable ?? event.log, event.name === "Persist" ? event.index : 0);
   fact.base = event.base ?? (isStart ? 0 : fact.base);
   fact.terms = event.terms ?? (lane.statesTerms ? fact.terms : termsOfOldTrace(fact, event));
@@ -115,7 +116,7 @@ export function followServers({events, design, isSimulated}) {
 export function entryOfEarlierTerm(facts) {
   const voters = facts.filter(fact => (fact.member ?? "voter") === "voter");
   const leader = voters.find(fact => fact.role === "leader" && facts.every(other => other.term <= fact.term));
-  const committed = Math.max(...facts.map(fact => fact.commit));
+  const committed = Math.max(...facts.map(fact => fact.highestCommit ?? 0));
   for (let index = Math.min(leader?.last ?? 0, committed + 1000); index > committed; index--) {
     const term = termAt(leader.terms, index);
     const holders = voters.filter(fact => index <= fact.durable && termAt(fact.terms, index) === term).length;

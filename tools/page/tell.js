@@ -2,7 +2,7 @@
 import {whyDiffers} from "./compare.js";
 import {by, clock, duration, make} from "./dom.js";
 import {isSent} from "./messages.js";
-import {termAt} from "./servers.js";
+import {factAt, termAt} from "./servers.js";
 import {view} from "./view.js";
 
 // Figure 2, in the paper's words. Where each stands in the sources is found by its tag.
@@ -40,7 +40,8 @@ const EVENTS = {
   LogChanged: "changes its log", Overwrite: "overwrites entries of its log",
   PowerLost: "lost power", ProcessKilled: "was killed", ProcessPaused: "is paused", ProcessResumed: "continues", ProcessStarted: "is started",
   ProcessStopped: "has exited", StopAsked: "is asked to stop", ConnectionEnded: "has lost a connection", ConnectionsReset: "has lost its connections",
-  NetworkCut: "is cut off", NetworkHealed: "the network is healed", NetworkJoined: "is connected again"};
+  NetworkCut: "network links are cut", NetworkHealed: "the network is healed", NetworkJoined: "network links are restored"};
+const ENTRIES = {command: "a client's command", noop: "a no-op: a new leader appends one, so that it has an entry of its own term to commit (§8)"};
 const FIELDS = {term: "term", index: "prevLogIndex", logTerm: "prevLogTerm", commit: "leaderCommit", entries: "entries", round: "heartbeat round",
   hintIndex: "retry from index", hintTerm: "conflicting term", transfer: "leadership transfer", commands: "commands", offset: "offset", bytes: "bytes",
   size: "snapshot's size", next: "next offset", serial: "first sequence number"};
@@ -65,7 +66,8 @@ export function whereIs(tag) {
 function rulesOf(event) {
   const msg = event.msg, reply = event.message && event.message.reply;
   if (!msg) {
-    return {BecomeCandidate: ["Followers 2, §5.2", "Candidates 1, §5.2"], BecomeLeader: ["Candidates 2, §5.2"], Replicate: ["Leaders 2, §5.3"],
+    return {BecomeCandidate: ["Followers 2, §5.2", "Candidates 1, §5.2"], BecomeLeader: ["Candidates 2, §5.2"],
+      Replicate: (event.entry ?? "command") === "command" ? ["Leaders 2, §5.3"] : [],
       Overwrite: ["AppendEntries 3, §5.3"],
       Commit: event.role === "leader" ? ["Leaders 4, §5.3, §5.4.2"] : ["AppendEntries 5, §5.3"],
       BecomeFollower: /newer term/.test(event.why) ? ["All Servers 2, §5.1"] : []}[event.name] || [];
@@ -131,10 +133,11 @@ export function handledBy(run, event) {
   return found;
 }
 
-// Of a change of state: the line that gives its reason.
+// Of a change of state: the line that gives its reason. Several states can give the same reason, so the file of the former state comes first.
 export function decidedBy(run, event) {
-  const folder = "server/" + folderOf(run.lanes.get(event.id).design) + "/";
-  for (const [path, lines] of sources) {
+  const lane = run.lanes.get(event.id), folder = "server/" + folderOf(lane.design) + "/";
+  const own = folder + factAt(lane, event.sequence - 1, "sequence")?.role + ".c";
+  for (const [path, lines] of [...sources].sort(([one], [other]) => (other === own) - (one === own))) {
     const at = (path.startsWith(folder) || path.startsWith("server/rules/extensions.")) && event.why ? lines.findIndex(text => text.includes('"' + event.why + '"')) : -1;
     if (at < 0) continue;
     if (lines[at].startsWith("#define")) return [[path, at, at]];
@@ -202,7 +205,10 @@ export function tell(run, event) {
   if (event.msg) tellMessage(run, event, row);
   if (event.why) row("reason", event.reason ?? event.why);
   if (event.index !== undefined) row(event.before ? "from index" : "index", event.index);
+  if (event.name === "Replicate" && event.entry) row("entry", ENTRIES[event.entry] ?? event.entry);
   if (event.before) tellOverwrite(event, row);
+  const previous = run.events[event.order - 1];
+  if (event.name.startsWith("Network") && previous?.name === "Scenario" && previous.at === event.at) row("scenario step", previous.text);
   row("time", clock(event.at));
   if (event.state) row("server " + event.id, event.role + " in term " + event.state.term + (event.log === undefined ? "" : ", log through " + event.log + ", committed through " + event.state.commit));
   const rules = make("ul", "", about);

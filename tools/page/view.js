@@ -1,6 +1,6 @@
 // What the page shows, and where. A *place* is a position on the axis, which shortens idle time; see axis.js.
 export const KINDS = {votes: "votes", append: "entries", heartbeat: "heartbeats", snapshot: "snapshots", forward: "forwarded commands",
-  save: "disk syncs", commit: "commits", overwrite: "overwritten entries", fault: "faults", steps: "scenario"};
+  save: "disk syncs", entry: "new entries", commit: "commits", overwrite: "overwritten entries", fault: "faults", steps: "scenario"};
 export const SIDE = 66; // pixels left of the lanes
 
 export const runs = [];

@@ -41,6 +41,16 @@ CONTROLS = LEADER + """
   told.colours = new Set(pen.getImageData(0, 0, canvas.width, canvas.height).data).size;
   told.tags = Object.keys(FIGURE_2).filter(tag => !whereIs(tag));
 """
+MARKS = HANDS + """
+  const [run] = runs, about = wanted => (tell(run, run.events.find(wanted)), by("about").textContent);
+  told.commits = [...new Set(run.marks.commit.map(event => event.name))].filter(name => name !== "Apply");
+  told.diamonds = run.marks.overwrite.map(event => click(x(event.x), run.lanes.get(event.id).y)).sort();
+  told.cut = about(event => event.name === "NetworkCut");
+  for (const entry of ["noop", "command"]) told[entry] = about(event => event.entry === entry);
+  told.adopts = about(event => event.id === 2 && /newer term/.test(event.why));
+  moveTo(run.events.findLast(event => event.name === "PowerLost").x - 1e-6); draw(); told.logs = by("logs").textContent;
+  press("End"); told.stays = view.left === view.first;
+"""
 # Every received message, and every change of state, has lines in the design's sources.
 LINES = """
   told.without = []; told.looked = 0; told.designs = runs.map(run => run.design);
@@ -144,6 +154,18 @@ class Page(Case):
             self.assertNotEqual(told["hidden"], told["clicked"])
             self.assertGreater(told["colours"], 20)
             self.assertEqual(told["tags"], [])
+
+    def test_marks_say_what_happened(self):
+        told = self.look(self.play("17-figure-8.scn", "--design", "all"), MARKS)
+        self.assertEqual(told["commits"], ["Commit"])
+        self.assertEqual(told["diamonds"], [f"server {number} overwrites entries of its log" for number in (1, 2, 3)])
+        self.assertIn("cut 1 -> 3,4,5", told["cut"])
+        self.assertIn("a no-op", told["noop"])
+        self.assertNotIn("received from client", told["noop"])
+        self.assertIn("received from client", told["command"])
+        self.assertIn("server/per_state/follower.c", told["adopts"])
+        self.assertIn("Entry 3 is on 3 of 5 servers", told["logs"])
+        self.assertTrue(told["stays"], "End scrolls a run that is all in view")
 
     def test_labels_can_be_read(self):
         path = self.play("17-figure-8.scn", "--design", "per-state", "--paper")
