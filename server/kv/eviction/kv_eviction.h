@@ -14,9 +14,9 @@
  * Writes never wait for eviction. Above a quota, apply admits them while the keys outside the rule
  * fit, up to a ceiling an eighth above the quota (quota_is_exceeded). The ceiling starts at the
  * *mark* instead while that is higher. The mark is the size at which a lowered quota found the
- * data, and follows it down. It rises only by the bytes of writes for which no victim was left,
- * because more was in flight than the cache holds. A ceiling that followed the size would let small
- * commands such as COPY outgrow eviction without limit.
+ * data, and follows it down. It rises only by the bytes of writes that victims may not cover,
+ * because so much was in flight that the victims run out or change. A ceiling that followed the
+ * size would let small commands such as COPY outgrow eviction without limit.
  *
  * Access times are local, and affect only the choice (kv_recency.c).
  *

@@ -5,7 +5,7 @@
  *    0  u8   KV_EVICTION
  *    1  u32  entries for which the victims had been unused, on average
  *    5  u64  bytes that the leader expects it to free
- *   13  u64  bytes of recent writes for which the leader found no victims
+ *   13  u64  bytes of recent writes that the victims may not cover
  *   21       the victims, each as: u8 database, u64 kv_item_modified, u32 size of the key, the key
  *
  * Only the last two affect the result (kv_eviction.h). Thread: any. */

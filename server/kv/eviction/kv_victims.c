@@ -19,6 +19,8 @@ constexpr u32 ENTRY_VICTIMS_MAX = 1024;
 constexpr u32 CATCH_UP_KEYS = 4096;
 /* Writes allow further victims, of so many times their estimate: MSET adds more than it seems. */
 constexpr u32 CATCH_UP_FACTOR = 8;
+/* A backlog below this share of the target stays well under the ceiling, whatever is spared. */
+constexpr u32 BACKLOG_SHARE = 16;
 /* A prime above any heap's size. Neighbours in a heap have similar ages. */
 constexpr u64 HEAP_STRIDE = 4294967311;
 
@@ -216,13 +218,29 @@ static bool choose(struct kv *kv, const struct machine_backlog *backlog, struct 
     return true;
 }
 
-/* The bytes to name now. The estimate of growth is exact for SETs of new keys. */
-static u64 wanted_bytes(const struct kv *kv, const struct machine_backlog *backlog)
+/* What the writes in flight add. The estimate is exact for SETs of new keys. */
+static u64 growth_in_flight(const struct kv *kv, const struct machine_backlog *backlog)
 {
-    const struct kv_chooser *chooser = &kv->chooser;
     u64 commands = backlog->next.index - 1 - backlog->applied_index;
     u64 growth = kv_growth_of(commands, backlog->bytes);
-    growth -= u64_min(growth, chooser->entry_bytes);
+    return growth - u64_min(growth, kv->chooser.entry_bytes);
+}
+
+/* Apply spares a victim that a write in flight changes, so a backlog that could take the data to
+ * the ceiling cannot rely on its victims. This ends once the excess is as large as the backlog,
+ * which limits how far commands such as COPY can raise the mark. */
+static bool outweighs_victims(const struct kv *kv, u64 growth)
+{
+    u64 target = kv_quota_target(&kv->quota);
+    u64 used = kv->quota.used_bytes;
+    return growth > target / BACKLOG_SHARE &&
+           growth > (used > target ? used - target : target - used);
+}
+
+/* The bytes to name now. */
+static u64 wanted_bytes(const struct kv *kv, u64 growth)
+{
+    const struct kv_chooser *chooser = &kv->chooser;
     u64 size = kv->quota.used_bytes + growth;
     size -= u64_min(size, chooser->named_bytes);
     u64 target = kv_quota_target(&kv->quota);
@@ -242,16 +260,20 @@ enum machine_eviction kv_choose_victims(struct machine *machine,
         chooser->term = backlog->next.term;
         chooser->named_bytes = chooser->named_keys = chooser->entry_bytes = 0;
     }
-    struct choice choice = {.entry = entry, .wanted_bytes = wanted_bytes(kv, backlog)};
-    if (choice.wanted_bytes == 0 || kv->eviction.databases == 0)
+    u64 growth = growth_in_flight(kv, backlog);
+    bool is_uncertain = outweighs_victims(kv, growth);
+    struct choice choice = {.entry = entry, .wanted_bytes = wanted_bytes(kv, growth)};
+    if ((choice.wanted_bytes == 0 && !is_uncertain) || kv->eviction.databases == 0)
         return MACHINE_EVICTS_NOTHING;
     (void)buffer_reserve(entry, KV_EVICTION_HEAD_SIZE);
     entry->size = KV_EVICTION_HEAD_SIZE;
     bool has_run_out = !choose(kv, backlog, &choice);
+    bool is_last = has_run_out || choice.bytes >= choice.wanted_bytes;
     struct kv_eviction_head head = {.age = (u32)(choice.ages / u64_max(choice.victims, 1)),
                                     .expected_bytes = choice.bytes};
     /* If the keys outside the rule exceed the quota, writes are refused whatever the mark is. */
-    if (has_run_out && kv->quota.used_bytes - kv_evictable_bytes(kv) <= kv_quota_target(&kv->quota))
+    if ((has_run_out || (is_uncertain && is_last)) &&
+        kv->quota.used_bytes - kv_evictable_bytes(kv) <= kv_quota_target(&kv->quota))
         head.uncovered_bytes = kv_growth_of(backlog->new_commands, backlog->new_bytes);
     if (choice.victims == 0 && head.uncovered_bytes == 0)
         return MACHINE_EVICTS_NOTHING;
@@ -259,6 +281,5 @@ enum machine_eviction kv_choose_victims(struct machine *machine,
     chooser->named_bytes += choice.bytes;
     chooser->named_keys += choice.victims;
     chooser->entry_bytes += kv_growth_of(1, entry->size);
-    return has_run_out || choice.bytes >= choice.wanted_bytes ? MACHINE_EVICTS
-                                                              : MACHINE_EVICTS_PART;
+    return is_last ? MACHINE_EVICTS : MACHINE_EVICTS_PART;
 }

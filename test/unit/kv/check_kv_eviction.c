@@ -315,6 +315,25 @@ START_TEST(admission__covers_more_writes_than_the_cache_holds)
 }
 END_TEST
 
+START_TEST(admission__covers_a_backlog_that_changes_its_victims)
+{
+    open_store(FEATURE_EVICTION);
+    set_rule("allkeys-lru", 1000 * KEY_BYTES);
+    set_keys(0, 1000, "");
+    ck_assert_uint_eq(choose(500), MACHINE_EVICTS);
+    set_keys(1000, 1100, "");
+    set_keys(0, 1000, ""); /* every victim is spared */
+    apply_entry();
+    expect("dbsize", ":1100");
+    set_keys(1100, 1200, "");
+
+    /* The ceiling rises no further than the backlog explains. */
+    ck_assert_uint_eq(choose(150), MACHINE_EVICTS);
+    ck_assert_uint_eq(kv_eviction_head_of(entry.data).uncovered_bytes, 0);
+    finish();
+}
+END_TEST
+
 static void add_evictable(void *total, const struct kv_item *item)
 {
     *(u64 *)total += kv_is_evictable(kv_of(store), item) ? kv_logical_size(item) : 0;
