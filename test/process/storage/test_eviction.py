@@ -188,7 +188,7 @@ class Eviction(Caches):
         wire("FLUSHALL")
         code, text = run(RAFTCTL, "undelete", backup, "--match", "*", "-c", servers.config)
         self.assertEqual(code, 0, text)
-        self.assertRegex(text, r"left out \d+ keys that were evicted")
+        self.assertRegex(text, r"left out \d+ keys that were chosen for eviction")
         restored = set(wire("KEYS *"))
         self.assertLessEqual(restored, kept)
         self.assertGreater(len(restored), len(kept) - 20)  # the leader may name a few keys that apply spares

@@ -301,7 +301,8 @@ static void print_summary(const struct undelete *undelete)
                "lists those writes, and --exclude skips a key.\n",
                undelete->restorer.named_later);
     if (counts[RESTORE_EVICTED] > 0)
-        printf("left out %" PRIu64 " keys that were evicted; --all-missing restores them\n",
+        printf("left out %" PRIu64
+               " keys that were chosen for eviction; --all-missing restores them\n",
                counts[RESTORE_EVICTED]);
     if (undelete->bound_keys > 0)
         printf("left out %" PRIu64 " keys that were bound to sessions\n", undelete->bound_keys);
