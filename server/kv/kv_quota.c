@@ -158,12 +158,14 @@ struct quota_usage kv_quota_usage(const struct kv *kv)
                                 .quota = quota->logged,
                                 .used_bytes = quota->used_bytes,
                                 .script_cluster = quota->script_cluster,
-                                .evictable = evictable_of(kv),
                                 .eviction = kv->eviction.rule,
                                 .has_policy = kv->eviction.has_policy,
                                 .has_databases = kv->eviction.has_databases};
     if (kv->eviction.databases != 0)
         usage.eviction_target = kv_quota_target(quota);
+    /* Without an enforced quota nothing is evicted, so warnings must count all keys. */
+    if (usage.eviction_target != UINT64_MAX)
+        usage.evictable = evictable_of(kv);
     if (chosen_limit(quota) == MAXMEMORY_AUTO) {
         usage.memory_bytes = derived_limit(quota);
         usage.deducted_bytes = quota->logged.derived_bytes - usage.memory_bytes;

@@ -363,7 +363,7 @@ START_TEST(usage__counts_the_keys_inside_the_rule)
     for (u32 all = 0; all < 2; all++) {
         open_store(FEATURE_EVICTION);
         expect("raft.session open", ":2");
-        set_rule(all ? "allkeys-lru" : "volatile-lru", 0);
+        set_rule(all ? "allkeys-lru" : "volatile-lru", 1024 * MIB);
         for (u32 i = 0; i < ARRAY_LENGTH(steps); i++) {
             u64 total = 0;
             expect(steps[i], strstr(steps[i], "setrange") != nullptr ? "-" : "");
@@ -375,6 +375,21 @@ START_TEST(usage__counts_the_keys_inside_the_rule)
         }
         finish();
     }
+}
+END_TEST
+
+START_TEST(usage__counts_no_key_while_the_quotas_only_warn)
+{
+    open_store(FEATURE_EVICTION);
+    const struct quota quota = {
+        .derived_bytes = 1, .disk_bytes = 1, .advisory = true, .eviction = {EVICTION_ALL_KEYS}};
+    store->ops->set_quota(store, &context, &quota);
+    set_keys(0, 10, "");
+    ck_assert_uint_eq(choose(0), MACHINE_EVICTS_NOTHING);
+    ck_assert_uint_eq(usage().evictable.bytes, 0);
+    set_rule("keep", MIB);
+    ck_assert_uint_eq(usage().evictable.bytes, 10 * KEY_BYTES);
+    finish();
 }
 END_TEST
 
