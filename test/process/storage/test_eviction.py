@@ -228,6 +228,10 @@ class FullDisks(Caches, SmallDisks):
         self.write_until(leader.client(), "NOSPACE")
         for filler in fillers:
             os.remove(filler)
+        for server in servers.servers:  # a failed snapshot is retried only after a pause, and the log fills meanwhile
+            admin = Wire(self, server)
+            wait_until("a snapshot fits", lambda admin=admin: isinstance(admin("RAFT.SNAPSHOT"), int))
+        wait_until("no disk is full", lambda: not any(server.info()["raft_full"] for server in servers.servers))
         wire = Wire(self, servers.wait_for_leader())
         wait_until("writes resume", lambda: wire("SET", "k", VALUE) == "+OK")
         wait_until("the quota returns", lambda: servers.wait_for_leader().info()["raft_disk_quota_bytes"] > 0.9 * quota)
