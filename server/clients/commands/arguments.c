@@ -1,4 +1,6 @@
 /* arguments.c - argument parsing, standard errors and submission, for all command handlers. */
+#include <stdio.h>
+
 #include "common/redis_hints.h"
 #include "server/clients/commands/commands.h"
 #include "server/clients/requests/suspension.h"
@@ -76,4 +78,18 @@ void command_write_unknown(const struct kv_argument *arguments, u32 count, struc
     const char *advice = redis_hint_for_command(name);
     reply_error(reply, "ERR unknown command '%s', with args beginning with: %s%s%s", name, shown,
                 advice != NULL ? "- Hint: " : "", advice != NULL ? advice : "");
+}
+
+const char *call_who(const struct call *call, char who[WHO_SIZE])
+{
+    static const struct kv_argument default_name = {(const u8 *)"default", 7};
+    const struct kv_user *user = call->connection->user;
+    char address[SOCKET_NAME_SIZE];
+    connection_address(call->connection, true, address, sizeof(address));
+    if (user == NULL || user == kv_users_find(call->clients->access.users, &default_name))
+        (void)snprintf(who, WHO_SIZE, "client %s", address);
+    else
+        (void)snprintf(who, WHO_SIZE, "client %s as %.*s", address, (int)user->name.size,
+                       (const char *)user->name.data);
+    return who;
 }

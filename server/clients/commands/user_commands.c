@@ -70,19 +70,6 @@ bool call_authenticate(struct call *call, const struct kv_argument *user,
     return false;
 }
 
-const char *call_who(const struct call *call, char who[WHO_SIZE])
-{
-    const struct kv_user *user = call->connection->user;
-    char address[SOCKET_NAME_SIZE];
-    connection_address(call->connection, true, address, sizeof(address));
-    if (user == NULL || user == kv_users_find(call->clients->access.users, &default_name))
-        (void)snprintf(who, WHO_SIZE, "client %s", address);
-    else
-        (void)snprintf(who, WHO_SIZE, "client %s as %.*s", address, (int)user->name.size,
-                       (const char *)user->name.data);
-    return who;
-}
-
 void command_run_auth(struct call *call)
 {
     if (call->count > 3)
