@@ -23,7 +23,7 @@ static void note(struct kv_history *history, u64 revision, const char *key, cons
 /* All that stands behind the revision: "3a=1 3b=2 4c=3 "; "gone" where that is forgotten. */
 static const char *read_from(struct kv_history *history, u64 revision)
 {
-    static const char letters[] = "?=-+!~<>";
+    static const char letters[] = "?=-+%!~<>";
     static char text[1024];
     struct kv_mark mark;
     struct kv_reader reader;

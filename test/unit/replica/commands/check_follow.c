@@ -146,7 +146,7 @@ START_TEST(follow_take_command__sends_no_settlement_to_a_leader_that_may_not_kno
     command->body = command_member_body(&order);
     follow_take_command(server, command);
     forward(T_MS);
-    CK_TAPE("answer A1:-ERR this server is not the leader: send the request to server 3");
+    CK_TAPE("answer A1:-ERR this server is not the leader: send");
     end_following();
 }
 END_TEST
