@@ -41,10 +41,10 @@ const char *eviction_databases_parse(const char *text, u16 *spared)
 {
     static const char separators[] = ", ";
     static const char syntax[] =
-        "eviction-databases must be all, or database numbers from 0 to 15, such as 1,2";
+        "eviction-databases must be all, none, or database numbers from 0 to 15, such as 1,2";
     u32 listed = 0;
-    if (strcasecmp(text, "all") == 0) {
-        *spared = 0;
+    if (strcasecmp(text, "all") == 0 || strcasecmp(text, "none") == 0) {
+        *spared = strcasecmp(text, "all") == 0 ? 0 : UINT16_MAX;
         return nullptr;
     }
     for (text += strspn(text, separators); *text != '\0'; text += strspn(text, separators)) {
@@ -63,8 +63,8 @@ const char *eviction_databases_parse(const char *text, u16 *spared)
 
 void eviction_databases_format(u16 spared, struct buffer *to)
 {
-    if (spared == 0) {
-        buffer_append_string(to, "all");
+    if (spared == 0 || spared == UINT16_MAX) {
+        buffer_append_string(to, spared == 0 ? "all" : "none");
         return;
     }
     const char *separator = "";

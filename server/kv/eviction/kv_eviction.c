@@ -75,11 +75,12 @@ static bool parse_policy(const struct kv_argument *word, struct kv_eviction *evi
 
 static bool parse_databases(const struct kv_argument *word, struct kv_eviction *eviction)
 {
-    u64 databases = UINT16_MAX;
+    i64 databases = UINT16_MAX;
     if (kv_word_is(word, "keep"))
         return true;
     eviction->has_databases = !kv_word_is(word, "auto");
-    if (eviction->has_databases && (!kv_positive_parse(word, &databases) || databases > UINT16_MAX))
+    if (eviction->has_databases && (!kv_number_parse(word->data, word->size, &databases) ||
+                                    databases < 0 || databases > UINT16_MAX))
         return false;
     eviction->chosen.spared = (u16)~databases;
     return true;

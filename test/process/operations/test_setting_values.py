@@ -14,6 +14,8 @@ class SettingValues(Case):
         for name, value in before.items():
             self.assertTrue(client.config_set(name, value))
         self.assertEqual(client.config_get("*"), before)
+        self.assertTrue(client.config_set("eviction-databases", "none"))  # reported if the voters' lines are disjoint
+        self.assertEqual(client.config_get("eviction-databases"), {"eviction-databases": "none"})
         self.assertTrue(client.config_set("APPENDONLY", "YES", "slowlog-max-len", 7))
         for name, value, cause in (("appendonly", "no", "before the reply"), ("save", "900 1", "raftctl backup"),
                                    ("segment-bytes", "128MiB", "cannot be changed")):

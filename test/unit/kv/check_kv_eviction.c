@@ -398,7 +398,7 @@ START_TEST(rule__overrides_each_logged_setting_until_auto)
     open_store(FEATURE_EVICTION);
     store->ops->set_quota(store, &context, &(struct quota){.eviction = {EVICTION_VOLATILE, 1}});
     expect("raft.eviction allkeys-lru keep keep", "+OK");
-    expect("raft.eviction noeviction 0 5", "-ERR invalid");
+    expect("raft.eviction noeviction 65536 5", "-ERR invalid");
     reload_store(3);
     ck_assert(
         eviction_rules_are_equal(usage().eviction, (struct eviction_rule){EVICTION_ALL_KEYS, 1}));
