@@ -46,10 +46,11 @@ class CommandTable(BesideRedis):
 
     def test_every_command_and_subcommand_has_a_row(self):
         self.assertEqual(set(self.ours("COMMAND LIST")), set(self.table), "add a row in server/kv/table")
+        sentinel = Wire(self, self.cluster(1, name="sentinel").with_sentinels().start()[1].sentinel)
         for name, entry in self.table.items():
             self.assertEqual(self.ours("COMMAND", "INFO", name.upper()), [entry])
             if entry[9]:
-                lines = self.ours(name, "HELP")[1:]
+                lines = (sentinel if name == "sentinel" else self.ours)(name, "HELP")[1:]
                 helped = {f"{name}|{word.lower()}" for line in lines for word in re.findall(r"^\+([A-Z-]+)", line)}
                 # SCRIPT KILL never finds a script to kill, so HELP omits it.
                 self.assertEqual({sub[0] for sub in entry[9]} - {"script|kill"}, helped)

@@ -78,13 +78,14 @@ class OutdatedServer(Logins):
         """Returns a follower that keeps its leader but receives no entries."""
         cluster = self.start(3, settings="leader-wait 50ms\nforward-timeout 500ms\n" + settings)
         server = cluster.followers()[0]
-        earlier = Wire(self, server)
+        earlier, publisher = Wire(self, server), Wire(self, server)
         wait_until("it serves", lambda: Wire(self, server)("GET secret") == "42")
         self.assertEqual(earlier("CONFIG SET election-timeout 50s..60s"), "+OK")
         self.assertEqual(earlier("SUBSCRIBE news"), ["subscribe", "news", 1])
+        self.assertEqual(publisher("PUBLISH other first"), 0)
         self.ok("CONFIG", "SET", "fault", "%d loss=100%% only=append" % server.number)
         self.ok("ACL SETUSER default resetpass >new")
-        self.admin("PUBLISH news still")
+        publisher("PUBLISH news still")  # a message from the leader would wait for the missing entry
         self.assertEqual(earlier.read(), ["message", "news", "still"])  # as in Redis, it stays logged in
         return server
 
