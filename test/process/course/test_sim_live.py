@@ -64,7 +64,7 @@ class Requests(Session):
         self.post("run", "50ms")
         self.post("order", "isolate 1")
         self.assertIn("5 of 5 voters are running and eligible, but cut links leave at most 4 connected", why())
-        self.assertIn(": 2 cut 3 cut 4 cut 5 cut\n", why())  # not the spares
+        self.assertIn("its links to servers 2, 3, 4 and 5 are cut\n", why())  # not the spares
         self.post("run", "50ms")
         self.assertIn("of 5 voters 1 can be reached", why())
         self.post("order", "heal")
