@@ -106,7 +106,7 @@ struct kv_database {
     u64 structure_bytes;
     u64 expiring_bytes; /* the part of used_bytes in keys with a TTL or an expiry date, */
     u64 bound_bytes;    /* and in keys that are bound to a session */
-    u64 flushed; /* index of the last FLUSHDB that removed a key; 0: none */
+    u64 flushed;        /* index of the last FLUSHDB that removed a key; 0: none */
 };
 
 /* See kv_journal.c. */

@@ -122,7 +122,7 @@ struct progress {
     member_set reached;              /* with the members that it reaches (reach.h); 0: not known */
     u64 healthy_ns; /* since when it has outranked the leader without a fault; 0: it does not */
     struct catch_up catch_up;
-    u64 forced_change; /* may give it a vote whatever that does to the quotas; 0: none */
+    u64 forced_change;   /* may give it a vote whatever that does to the quotas; 0: none */
     u64 settling_change; /* gives it a vote, and may settle a dispute; 0: none */
     struct digest_progress digests;
     struct version_report version; /* as it last reported, */

@@ -169,8 +169,8 @@ struct server_status {
 #undef DURATIONS
 #undef STATISTIC
     struct status_histogram histograms[STATUS_HISTOGRAMS];
-    u64 last_save_s;         /* the reply to LASTSAVE */
-    bool leader_lacks_space; /* full logs or the disk quota make it refuse growing writes */
+    u64 last_save_s;               /* the reply to LASTSAVE */
+    bool leader_lacks_space;       /* full logs or the disk quota make it refuse growing writes */
     const char *eviction_conflict; /* a setting whose local value is not in force; NULL: none */
     /* Only for Redis' sections of INFO. The times are monotonic; 0: never since the start. */
     u64 snapshot_taken_ns;

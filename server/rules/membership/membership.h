@@ -57,8 +57,8 @@ struct membership_order {
     enum membership_kind kind;
     server_id server; /* ADD, REPLACE: SERVER_NONE is one that joins, and gets the next id */
     server_id replaced;
-    bool learner; /* ADD: it is to stay one */
-    bool force;   /* also if a new voter would be held, or too few remaining voters reply */
+    bool learner;         /* ADD: it is to stay one */
+    bool force;           /* also if a new voter would be held, or too few remaining voters reply */
     bool settles_dispute; /* also if it can decide a dispute */
     /* ADD, REPLACE of one that joins: the directory that it runs on; 0: not known. Whoever asks
      * again for the same directory gets the same id. */

@@ -130,7 +130,7 @@ static bool read_kind(struct reader *reader, enum operation_kind *kind)
         if (strcmp(word, operation_kind_word(*kind)) == 0)
             return true;
     }
-    return complain(reader, "op", 
+    return complain(reader, "op",
                     "must be get, put, append, cas, del or incr; or send, receive or acknowledge");
 }
 
@@ -236,9 +236,9 @@ static bool read_operation(struct reader *reader, struct operation *operation)
     if (is_queue != (reader->history->model == HISTORY_OF_QUEUE))
         return complain(reader, "op", "mixes a queue with keys; give each a history of its own");
     if (!read_status(reader, &operation->status) ||
-        !(is_queue ? read_queue_request(reader, operation)
-                   : read_text(reader, "k", true, &operation->key) &&
-                         read_request(reader, operation)))
+        !(is_queue
+              ? read_queue_request(reader, operation)
+              : read_text(reader, "k", true, &operation->key) && read_request(reader, operation)))
         return false;
     ok = operation->status == OPERATION_OK;
     bool has_answer = ok && (!is_queue || operation->kind == COLLECTION_READ);

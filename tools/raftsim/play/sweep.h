@@ -14,7 +14,7 @@ struct sweep_options {
     u64 seed_first;             /* both inclusive */
     u64 seed_last;
     u64 cpu_ns; /* that each seed may use; 0: any amount */
-    u32 jobs; /* processes, at least 1 */
+    u32 jobs;   /* processes, at least 1 */
     bool shrink;
     bool keep_going; /* after a failure, with the other seeds */
     u64 progress_ns; /* how often to tell on stderr how far it is; 0: never */
