@@ -301,6 +301,14 @@ class WithoutArchive(Archives):
         for _ in range(12):  # the leader can read compacted entries until it deletes their segment
             client.set("filler", "x" * 200000)
         last = leader.info()["raft_last_index"]
+
+        def has_given_up():
+            """Large writes during this wait would make the follower compact its log too."""
+            client.set("filler", "x")
+            client.execute_command("RAFT.SNAPSHOT")
+            time.sleep(0.5)
+            return leader.info()["raft_log_first_index"] > int(index) + 2
+        wait_until("the leader keeps no log for the stopped server", has_given_up, 120)
         compact_past(leader, last)
         self.assert_fails(run(*words, "--dry-run"), 0, "would restore 1 keys; 1 conflicts")
         follower.kill()  # it is keeping its log for that run

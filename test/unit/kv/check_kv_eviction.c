@@ -137,7 +137,7 @@ END_TEST
 START_TEST(apply__needs_the_level)
 {
     open_store(FEATURE_DUE_KEYS);
-    const struct quota quota = {.configured_bytes = 1, .eviction = {EVICTION_ALL_KEYS}};
+    const struct quota quota = {.configured_bytes = 1, .eviction = {.policy = EVICTION_ALL_KEYS}};
     expect("set k v", "+OK");
     expect("raft.eviction allkeys-lru keep 1", "-ERR not all servers");
     store->ops->set_quota(store, &context, &quota);
@@ -251,7 +251,7 @@ START_TEST(admission__ends_an_eighth_above_the_quota)
         open_store(FEATURE_EVICTION);
         const struct quota quota = {.configured_bytes = disk ? 0 : 80 * KEY_BYTES,
                                     .disk_bytes = disk ? 80 * KEY_BYTES : 0,
-                                    .eviction = {EVICTION_ALL_KEYS}};
+                                    .eviction = {.policy = EVICTION_ALL_KEYS}};
         store->ops->set_quota(store, &context, &quota);
         set_keys(0, 91, "");
         reload_store(7);
@@ -381,8 +381,10 @@ END_TEST
 START_TEST(usage__counts_no_key_while_the_quotas_only_warn)
 {
     open_store(FEATURE_EVICTION);
-    const struct quota quota = {
-        .derived_bytes = 1, .disk_bytes = 1, .advisory = true, .eviction = {EVICTION_ALL_KEYS}};
+    const struct quota quota = {.derived_bytes = 1,
+                                .disk_bytes = 1,
+                                .advisory = true,
+                                .eviction = {.policy = EVICTION_ALL_KEYS}};
     store->ops->set_quota(store, &context, &quota);
     set_keys(0, 10, "");
     ck_assert_uint_eq(choose(0), MACHINE_EVICTS_NOTHING);
