@@ -280,7 +280,7 @@ enum connection_sent tracking_flush(struct connection *connection)
 
 void tracking_work(struct tracking *tracking, u64 now_ns, u64 stale_from_ns)
 {
-    /* Scheduled connections are served last in, first out: so invalidations precede replies. */
-    schedule_waiting(tracking);
+    /* Connections are served in this order, so a redirected invalidation precedes the reply. */
     tracking_table_work(&tracking->table, now_ns, stale_from_ns);
+    schedule_waiting(tracking);
 }

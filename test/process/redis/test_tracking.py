@@ -2,6 +2,7 @@
 import itertools
 import os
 import random
+import select
 import shlex
 import signal
 import socket
@@ -198,6 +199,22 @@ class OneServer(Case):
         for _ in range(3):
             self.writer("EVAL", "for i = 1, 50000 do redis.call('set', 'k', i) end redis.call('set', 'last', 1)", 0)
             self.assertEqual([keys[-1] for keys in cache.sync()][-1:], ["last"])
+
+    def test_a_redirected_invalidation_leaves_before_the_reply_to_its_write(self):
+        self.start()
+        target = Wire(self, self.server)
+        self.assertEqual(self.writer("CLIENT", "TRACKING", "on", "REDIRECT", target("CLIENT ID")), "+OK")
+        target("SUBSCRIBE __redis__:invalidate")
+        sockets = [target.socket.fileno(), self.writer.socket.fileno()]
+        for number in range(20):
+            self.writer("GET k")
+            with select.epoll() as arrivals:  # it lists sockets in the order in which they became readable
+                for each in sockets:
+                    arrivals.register(each, select.EPOLLIN | select.EPOLLONESHOT)
+                self.writer.send(f"SET k {number}")
+                wait_until("both have come", lambda: len(select.select(sockets, [], [], 0)[0]) == 2)
+                self.assertEqual([each for each, _ in arrivals.poll(0)], sockets)
+            self.assertEqual([target.read()[-1], self.writer.read()], [["k"], "+OK"])
 
     def test_a_blocking_read_is_tracked_from_its_reply(self):
         self.start()
