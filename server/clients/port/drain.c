@@ -126,6 +126,18 @@ void drain_note_cut(struct clients *clients, struct connection *connection)
     (void)sockets_cork(connection->replies.fd, true);
 }
 
+/* A leader's stop switches the master, and a held client cannot be cut cleanly. So the grace period
+ * counts from the switch, for up to half of the stop, unless a balancer would not wait for that. */
+static u64 grace_end_ns(const struct clients *clients, const struct drain_plan *plan)
+{
+    u64 planned_ns = plan->began_ns + plan->grace_ns;
+    u64 switched_ns = clients->master_switch.held_ns;
+    if (switched_ns <= plan->began_ns || balancer_is_impatient(clients))
+        return planned_ns;
+    u64 halfway_ns = plan->began_ns / 2 + plan->deadline_ns / 2;
+    return u64_max(planned_ns, u64_min(switched_ns + plan->grace_ns, halfway_ns));
+}
+
 static void begin(struct clients *clients, const struct drain_plan *plan)
 {
     struct drain_times *drain = &clients->conditions.drain;
@@ -134,7 +146,7 @@ static void begin(struct clients *clients, const struct drain_plan *plan)
     port_close_listeners(clients);
     watch_send_progress(&clients->feeds.watches, clients->now_ns);
     drain->is_removed = plan->refuses;
-    drain->grace_ends_ns = u64_max(plan->began_ns + plan->grace_ns, clients->now_ns);
+    drain->grace_ends_ns = u64_max(grace_end_ns(clients, plan), clients->now_ns);
     u64 left_ns = plan->deadline_ns - u64_min(plan->deadline_ns, drain->grace_ends_ns);
     drain->last_resort_ns = drain->grace_ends_ns +
                             u64_min(u64_max(PERIOD_EMPTY_MIN_NS, plan->grace_ns / 4), left_ns / 2);
@@ -151,7 +163,7 @@ static bool may_begin(struct clients *clients, const struct drain_plan *plan)
     if (drain->asked_ns == 0)
         drain->asked_ns = clients->now_ns;
     if (clients->service.hold >= HOLD_PIPELINE_ENDS &&
-        clients->now_ns < plan->began_ns + plan->grace_ns)
+        clients->now_ns < grace_end_ns(clients, plan))
         return false;
     return !clients->sentinel.in_use ||
            clients->now_ns >= drain->asked_ns + u64_min(SENTINEL_DELAY_NS, plan->grace_ns);

@@ -162,6 +162,15 @@ class MasterSwitch(Case):
             return (has_waited or was_prompt) and [has_waited]
         self.assertEqual(wait_until("a prompt attempt", attempt), [True])
 
+    def test_a_stop_outlasts_a_long_hold(self):
+        """redis-py does not retry in Sentinel mode, so a close in place of the reply would end an RQ worker."""
+        watcher, held = Wire(self, self.old), Wire(self, self.old)
+        self.assertEqual([watcher("WATCH key"), held("GET key")], ["+OK", None])  # the watcher prolongs the hold
+        self.transfer()
+        held.send("INCR key")
+        self.old.signal(signal.SIGTERM)
+        self.assertEqual([held.read(), held.read()], [1, ""])
+
     def test_an_outage_answers_a_pipeline_that_has_written(self):
         wire = Wire(self, self.old)
         self.assertEqual(wire("CONFIG SET leader-wait 8s"), "+OK")  # longer than three election timeouts
