@@ -24,7 +24,7 @@ RESULTS = os.environ.get("RESTART_RESULTS") and os.path.abspath(os.environ["REST
 BUSY, RELAXED = 0.02, 0.2
 DOWNTIMES = 2, 0  # seconds, in turn
 RECOVERY = 1.5 * PATIENCE  # BullMQ needs up to a minute to notice a stalled job
-STRAGGLERS = 1 * SLOW  # seconds for the jobs that run concurrently with the last one
+STRAGGLERS = 3 * SLOW  # seconds without a finished job, after which no other is expected
 
 
 class Trial(Case):
@@ -93,7 +93,10 @@ class Trial(Case):
     def report(self, access):
         load = os.getloadavg()[0]
         self.wait_for(lambda each: each.has_finished())  # the accounts show what is missing
-        time.sleep(STRAGGLERS)
+        before = None
+        while (progress := [library.progress() for library in self.libraries]) != before:
+            before = progress
+            time.sleep(STRAGGLERS)
         store = access.members.wait_for_leader().client()
         accounts = {library.label: library.account(store) for library in self.libraries}
         print(*accounts.items(), sep="\n")

@@ -150,7 +150,7 @@ class Queue(Client):
         return len(self.finished())
 
     def has_finished(self):
-        """Jobs start in order, so one that is still missing after the last one is not on its way."""
+        """The last job is done. Those that were enqueued concurrently with it can still follow."""
         return super().has_finished() and max(self.acknowledged()) in self.finished()
 
     def executions(self, store):
