@@ -139,6 +139,7 @@ struct connection_modes {
     bool quiet : 1;      /* CLIENT REPLY OFF */
     bool quiet_next : 1; /* CLIENT REPLY SKIP: for the next command, */
     bool quiet_this : 1; /* and for the current one */
+    bool replays : 1;    /* a gateway has sent the current command only to restore state */
     bool no_evict;
     bool no_touch;
 };
@@ -208,9 +209,15 @@ static inline size_t connection_unparsed(const struct connection *connection)
     return connection->input.bytes.size - connection->input.start;
 }
 
+/* Whether the client is behind a gateway (gateway_lane.h). */
+static inline bool connection_is_lane(const struct connection *connection)
+{
+    return connection->replies.gateway != NULL;
+}
+
 static inline bool connection_is_muted(const struct connection *connection)
 {
-    return connection->modes.quiet || connection->modes.quiet_this;
+    return connection->modes.quiet || connection->modes.quiet_this || connection->modes.replays;
 }
 
 /* The one way in which a connection ends (phase.h). END_NONE is a no-op. The port must serve the

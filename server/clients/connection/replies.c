@@ -2,6 +2,7 @@
 #include "common/memory.h"
 #include "common/sockets.h"
 #include "common/value.h"
+#include "server/clients/connection/gateway_lane.h"
 #include "server/clients/connection/replies_inside.h"
 
 /* Smaller replies are cheap to copy. Larger ones would occupy the server thread for too long. */
@@ -37,6 +38,7 @@ void replies_deinit(struct replies *replies)
     output_deinit(&replies->output);
     buffer_deinit(&replies->watched.keys);
     memory_free(replies->name);
+    gateway_lane_destroy(replies->gateway);
     mutex_deinit(&replies->lock);
 }
 

@@ -50,6 +50,7 @@
 #include "server/clients/policy/phase.h"
 #include "server/status/status.h"
 
+struct gateway_lane;
 struct tls_stream;
 
 enum {
@@ -199,9 +200,10 @@ struct replies {
     alignas(u64) u64 end;   /* the next slot to be given */
     u64 input_bytes;        /* that the port holds for the connection besides slots and output */
     struct tls_stream *tls; /* NULL: plaintext. Only the port uses it, and so sends everything */
-    char *name;             /* of CLIENT SETNAME; NULL: none */
-    int fd;                 /* -1: closed */
-    u16 publishes;          /* slots in SLOT_PUBLISH */
+    struct gateway_lane *gateway; /* owned; NULL: a direct client. Set before the first input */
+    char *name;                   /* of CLIENT SETNAME; NULL: none */
+    int fd;                       /* -1: closed */
+    u16 publishes;                /* slots in SLOT_PUBLISH */
     enum connection_wait wait : 3;
     enum connection_phase phase : 3;
     enum client_link link : 2;
@@ -221,6 +223,8 @@ void replies_deinit(struct replies *replies);
  * `after_write`. Returns their number. */
 u32 replies_give_slots(struct replies *replies, struct command *first,
                        const struct continuation *then, u32 argument, bool muted);
+/* Queues a copy of a gateway's trailers (gateway_lane.h). Their slots must have been given. */
+void replies_put_trailers(struct replies *replies, const struct buffer *trailers);
 /* A reply of the port's own, after all slots so far. */
 void replies_put_local(struct replies *replies, const struct slot_reply *reply, bool muted);
 /* Takes the first slot whose continuation is due; false if there is none. The caller owns the
@@ -342,6 +346,7 @@ struct push_message {
     const u8 *head; /* copied */
     size_t head_size;
     struct shared_bytes *tail; /* borrowed; NULL: none */
+    u64 position; /* of a logged message, for a gateway; 0: it cannot be produced again */
 };
 
 /* Queues a message after the replies in the output, unless too many pushes are unsent. While the

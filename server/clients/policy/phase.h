@@ -50,6 +50,8 @@ enum end_reason : u8 {
     /* The same, until the output is sent */
     END_REFUSED, /* safe: the close replaces a refusal and all later replies */
     /* The same, until the port next looks at it */
+    END_MOVED,     /* of a gateway's lane, which continues elsewhere. That is always safe */
+    END_NO_RESUME, /* of a lane whose cookies were refused */
     END_RESET,
     END_OVERDUE, /* after a minute: a lone blocking pop, or the write of a client that has left */
     END_STALLED,

@@ -37,7 +37,9 @@ void push_send(struct push *push, struct connection *connection)
 void push_send_with(struct push *push, struct connection *connection, struct shared_bytes *tail)
 {
     set_type(push, connection);
-    queue(push, connection, &(struct push_message){push->message.data, push->message.size, tail});
+    queue(push, connection,
+          &(struct push_message){
+              .head = push->message.data, .head_size = push->message.size, .tail = tail});
 }
 
 static bool holds(const struct shared_bytes *shared, const u8 *data, size_t size)
