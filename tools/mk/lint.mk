@@ -11,13 +11,18 @@ FORMATTED_BY_14 := $(filter %.c %.h,$(file <.clang-format-ignore))
 format_with = $(if $(2),clang-format-$(1) --dry-run -Werror $(2),true)
 check_format = $(call format_with,22,$(filter-out $(FORMATTED_BY_14),$(1))) && \
 	$(call format_with,14,$(filter $(FORMATTED_BY_14),$(1)))
-lint: lint-structure ## formatting, static analysis and structure of the whole tree (tools/setup lint)
+# QUICK=yes omits cppcheck on the exempt files, and clang on those of them that are not part of the server.
+LINT_OMITS = $(if $(QUICK),$(filter %.c,$(file <test/lint-exempt)))
+lint: lint-structure ## formatting, static analysis and structure of the whole tree (tools/setup lint); less for exempt files: QUICK=yes
 	@$(call check_format,$(C_FILES))
-	@printf '%s\n' $(C_SOURCES) | xargs -P $(JOBS) -n 8 clang-22 -fsyntax-only -Wthread-safety \
+	@printf '%s\n' $(filter-out $(filter test/% tools/%,$(LINT_OMITS)),$(C_SOURCES)) | \
+	    xargs -P $(JOBS) -n 8 clang-22 -fsyntax-only -Wthread-safety \
 	    -Wno-unknown-warning-option $(STANDARD) $(INCLUDES) -Iserver/include -Wall -Wextra -Werror
 	@echo "clang -Wthread-safety: clean"
-	find common server test tools -name '*.c' | xargs -P $(JOBS) -n 1 cppcheck --quiet --error-exitcode=1 --inline-suppr \
+	@printf '%s\n' $(filter-out $(LINT_OMITS),$(shell find common server test tools -name '*.c')) | \
+	    xargs -P $(JOBS) -n 1 cppcheck --quiet --error-exitcode=1 --inline-suppr \
 	    -I. -I$(B)/proto $(CPPCHECK_OMITS) --enable=warning,portability --suppress=missingIncludeSystem
+	@echo "cppcheck: clean"
 	test/lint-new
 
 # The per-file linters are slow, so this gives them only the files with uncommitted changes; outside git, all.

@@ -10,8 +10,9 @@ UNIT ?=
 select_unit    = $(or $(filter test/unit/$(1)/% %/$(1).c,$(UNIT_SOURCES)),$(error UNIT: no folder or suite is named $(1)))
 UNIT_SELECTED := $(if $(UNIT),$(foreach word,$(UNIT),$(call select_unit,$(word))),$(UNIT_SOURCES))
 # QUICK=yes omits the suites that enumerate faults or run long random sequences, unless UNIT names them.
-SLOW_SUITES   := check_sim_exhaustion check_sim_crash_points check_sim_cluster check_kv_snapshot check_kv_sessions \
-	check_kv_float check_linearizability check_snapshot_faults
+SLOWEST_SUITES := check_sim_exhaustion check_sim_crash_points
+SLOW_SUITES   := $(SLOWEST_SUITES) check_sim_cluster check_kv_snapshot check_kv_sessions check_kv_float \
+	check_linearizability check_snapshot_faults
 UNIT_TESTS    := $(filter-out $(if $(QUICK),$(filter-out $(UNIT),$(SLOW_SUITES))) $(NO_THREADS_$(VARIANT)) $(if $(HTTP),,check_transport_http),$(basename $(notdir $(UNIT_SELECTED))))
 
 CHECK_LIBS := $(shell pkg-config --libs check 2>/dev/null)
@@ -123,16 +124,14 @@ examples: all ## the clients of tools/examples in all languages, while servers a
 
 # The commits of the releases, oldest first. MIXING are those that can share a cluster with this build.
 released = $(shell awk '$(1) && $$2 != "-" && $$3 != "-" { print $$$(2) }' test/compat/releases)
-RELEASE        := $(call released,/^[1-9]/,2)
 MIXING         := $(call released,/^[0-9]/ && $$1 >= 12,2)
 LATEST         := $(lastword $(MIXING))
+RELEASE        := $(if $(QUICK),$(LATEST),$(call released,/^[1-9]/,2))
 LATEST_VERSION := $(lastword $(call released,/^[0-9]/,3))
-# With QUICK=yes, each release gets only these tests. 79b07cd covers older rules for identities, disputes and disks.
-QUICK_ROLLING          := test_cold_upgrade.Cold.test_directories_of
-QUICK_ROLLING_79b07cd  := test_cold_upgrade test_rolling_identity
-QUICK_ROLLING_dbfbf14c := $(QUICK_ROLLING) test_cold_upgrade.Cold.test_a_refused
-QUICK_ROLLING_$(LATEST) := $(QUICK_ROLLING) $(addprefix test_rolling.Rolling.test_,server_by_server snapshots_from a_held_level)
-BUILT_RELEASES := $(sort $(RELEASE) $(LATEST))
+# With QUICK=yes, only the latest release is built, and it gets only these tests.
+QUICK_ROLLING  := test_cold_upgrade.Cold.test_directories_of \
+	$(addprefix test_rolling.Rolling.test_,server_by_server snapshots_from a_held_level)
+BUILT_RELEASES := $(sort $(RELEASE) $(LATEST) $(if $(QUICK),,$(firstword $(MIXING))))
 previous_raftd  = $(CURDIR)/build/previous/$(1)/build/release/raftd
 .PHONY: previous rolling released-scenarios abi $(BUILT_RELEASES:%=previous-%) $(RELEASE:%=rolling-%)
 previous: $(BUILT_RELEASES:%=previous-%)
@@ -141,7 +140,7 @@ $(BUILT_RELEASES:%=previous-%): previous-%:
 rolling: $(RELEASE:%=rolling-%) ## cold upgrades from all releases, and rolling ones from 0.7.0 on; from one: RELEASE=79b07cd
 $(RELEASE:%=rolling-%): rolling-%: all previous
 	@PREVIOUS_RAFTD=$(call previous_raftd,$*) BRIDGE_RAFTD=$(call previous_raftd,$(firstword $(MIXING))) \
-	    test/run-process -j $(PROCESS_JOBS) $(B) $(if $(QUICK),$(or $(QUICK_ROLLING_$*),$(QUICK_ROLLING)), \
+	    test/run-process -j $(PROCESS_JOBS) $(B) $(if $(QUICK),$(QUICK_ROLLING), \
 	    test_cold_upgrade test_rolling_identity $(if $(filter $*,$(MIXING)),test_rolling.))
 $(B)/upgrade-notes: docs/CHANGELOG.md test/compat/releases $(B)/flags
 	@test/compat/upgrade-notes $< $(LATEST_VERSION) >$@
@@ -240,8 +239,8 @@ fuzz: ## fuzz every parser for FUZZ_SECONDS=60, or one: FUZZ=fuzz_segment (tools
 fuzzers: $(addprefix $(B)/,$(FUZZ))
 
 .PHONY: unit-slow
-unit-slow: ## the unit suites that `make test` and `make check` omit
-	@$(MAKE) --no-print-directory unit UNIT="$(SLOW_SUITES)"
+unit-slow: ## the unit suites that `make test` and `make check` omit; without the slowest: QUICK=yes
+	@$(MAKE) --no-print-directory unit UNIT="$(filter-out $(if $(QUICK),$(SLOWEST_SUITES)),$(SLOW_SUITES))"
 
 test: ## unit, scenario and whole-process tests (tools/setup test)
 	@MAKE=$(MAKE) test/run-parts "unit QUICK=yes" check-table "scenarios DESIGNS=per-state" process
