@@ -20,9 +20,9 @@ LAB_TESTS = ("test_lab.", "test_lab_archive.", "test_lab_grades.", "test_lab_pre
              "test_lab_skips.")
 # The group "overload" runs this alone, because it takes gigabytes of memory.
 BULK_LOAD_TEST = "test_bulk_load."
-# These run none of the variant's programs, and CI has run them.
+# These run none of the variant's programs, and "process/extended" or CI runs them.
 TESTS_WITHOUT_PROGRAMS = ("test_alert_rules.", "test_lint_cycles.", "test_nightly.", "test_planted.", "test_runners.")
-# These ignore DESIGN, and CI has run them.
+# These ignore DESIGN, and "process/extended" or CI runs them.
 TESTS_WITHOUT_DESIGN = (*TESTS_WITHOUT_PROGRAMS, "test_install.", "test_lab_grades.", "test_raftcheck.",
                         "test_raftsim.", "test_raftsim_limits.", "test_sim_live.", "test_stress.",
                         "test_stress_adapters.", "test_stress_checks.", "test_stress_targets.", "test_switch.",
@@ -32,6 +32,13 @@ TESTS_WITHOUT_DESIGN = (*TESTS_WITHOUT_PROGRAMS, "test_install.", "test_lab_grad
 DESIGNS_IN_MIXED = ("per-state", "dispatch", "step")
 # ThreadSanitizer cannot find a race in the simulator, which runs one fiber at a time.
 SIMULATOR_TESTS = ("test_raftsim.", "test_docs.Examples.test_simulator")
+
+# The standard tests that each sanitizer also runs in a mixed cluster.
+SANITIZED_TESTS = {
+    "asan": "test_failures test_order test_restore test_lives test_sessions test_users test_alike test_scripts "
+            "test_databases test_divergence test_login test_log_writer test_blocking test_collections",
+    "tsan": "test_failures test_transfer test_transactions test_members test_divergence test_log_writer test_blocking"}
+LINT_FILES = "make -s -o lint-structure VARIANT=lint BUILD_DIR=build/lint build/lint/proto/raft.pb.h lint"
 
 
 def setup(*targets: str) -> tuple[Preparation, ...]:
@@ -61,47 +68,53 @@ def ci_step(name: str, load: Load, needs: tuple[Preparation, ...], *commands: st
     return Step(name, "\n".join(commands), load, needs, tier=Tier.CI)
 
 
+def fixed_seeds(variant: str, servers: tuple[int, ...], count: int) -> Iterator[str]:
+    for each in servers:
+        yield (f'build/{variant}/raftsim chaos --seconds 20 -j "$(nproc)" --design mixed --servers {each} '
+               f"--seeds 1..{count}")
+
+
+def mixed_process_tests(variant: str, options: str = "") -> str:
+    return (f'DESIGN=mixed {MAKE} VARIANT={variant} {"-o build/tsan/raftsim " if variant == "tsan" else ""}'
+            f'TIER=standard process PROCESS="{SANITIZED_TESTS[variant]}" PROCESS_OPTIONS="{options}"')
+
+
 def ci() -> Iterator[Step]:
     """The background steps come first, so that they use the time in which the process tests wait."""
     lint, extended = setup("lint"), setup("extended")
-    chaos = 'chaos --seconds 20 -j "$(nproc)" --design mixed'
     asan, tsan = f"{MAKE} VARIANT=asan", f"{MAKE} VARIANT=tsan -o build/tsan/raftsim"
     yield ci_step("lint/structure", Load.ALL_CORES, lint, f"{MAKE} lint-structure")
     # These have the packages of "lint", so that "test" still runs without the extended ones.
-    yield ci_step("compat/build", Load.BACKGROUND, lint, "make -s previous")
+    yield ci_step("compat/build", Load.BACKGROUND, lint, "make -s QUICK=yes previous")
     yield ci_step("asan/build", Load.BACKGROUND, lint, f"{asan} process-programs unit-programs UNIT=fuzz",
-                  "build/asan/raftsim differ --seeds 1..20 --pile 8",
-                  f"build/asan/raftsim {chaos} --servers 5 --seeds 1..20")
+                  "build/asan/raftsim differ --seeds 1..4 --pile 8", *fixed_seeds("asan", (5,), 8))
     yield ci_step("tsan/build", Load.BACKGROUND, lint, f"{tsan} process-programs")
-    yield ci_step("lint/files", Load.BACKGROUND, lint,
-                  "make -s -o lint-structure VARIANT=lint BUILD_DIR=build/lint build/lint/proto/raft.pb.h lint")
     # "test" plays the scenarios in the per-state design.
     yield ci_step("sim", Load.BACKGROUND, (Preparation("setup", "tools/setup"),),
                   "test/run-scenarios build/release dispatch step",
-                  *(f"{RAFTSIM} differ --seeds 1..50 --pile {pile}" for pile in (1, 8)),
-                  *(f"{RAFTSIM} {chaos} --servers {servers} --seeds 1..100" for servers in (1, 3, 5)),
+                  *(f"{RAFTSIM} differ --seeds 1..10 --pile {pile}" for pile in (1, 8)),
+                  *fixed_seeds("release", (1, 3, 5), 30),
                   f"{RAFTSIM} partitions --design mixed",
-                  f'{RAFTSIM} explore --cpu --time 40s -j "$(nproc)"')
-    yield ci_step("model", Load.BACKGROUND, setup("model"), "make -s model")
+                  f'{RAFTSIM} explore --cpu --time 10s -j "$(nproc)"')
+    # An exhaustive search, a violation without a rule, and a goal.
+    yield ci_step("model", Load.BACKGROUND, setup("model"), 'make -s model MODEL="wipe COUNT_NAMED_ID wipe-goal"')
+    # The last background step must keep all cores busy, because the other steps may have finished.
+    yield ci_step("lint/files", Load.BACKGROUND, lint, f"{LINT_FILES} QUICK=yes")
     yield ci_step("test", Load.ALL_CORES, (),
                   "grep -qx ' *tools/setup test' README.md || { echo 'README.md lacks the test command'; exit 1; }",
                   "test/at-boot tools/setup test")
     yield ci_step("test/docs", Load.ALL_CORES, (), f"{MAKE} check-docs")
-    yield ci_step("extended/unit", Load.ALL_CORES, extended, f"{MAKE} unit-slow")
-    yield ci_step("extended/process", Load.ALL_CORES, extended, f"{MAKE} process TIER=extended")
+    yield ci_step("extended/unit", Load.ALL_CORES, extended, f"{MAKE} QUICK=yes unit-slow")
+    yield ci_step("extended/process", Load.ALL_CORES, extended, f"{MAKE} process TIER=extended PROCESS_OPTIONS=--quick")
     yield ci_step("extended/pages", Load.ALL_CORES, extended, f"{MAKE} page-test")
     yield ci_step("compat/tests", Load.ALL_CORES, extended, f"{MAKE} -k QUICK=yes rolling released-scenarios abi")
     yield ci_step("asan/tests", Load.ALL_CORES, extended, f"{asan} unit UNIT=fuzz",
-                  f'DESIGN=mixed {asan} TIER=standard process PROCESS="test_failures test_order test_restore '
-                  'test_lives test_sessions test_users test_alike test_scripts test_databases test_divergence '
-                  'test_login test_log_writer test_blocking test_collections"')
-    yield ci_step("tsan/tests", Load.ALL_CORES, extended,
-                  f'DESIGN=mixed {tsan} TIER=standard process PROCESS="test_failures test_transfer test_transactions '
-                  'test_members test_divergence test_log_writer test_blocking"')
-    # A few for each kind of checker: the simulator, unit tests and process tests.
+                  mixed_process_tests("asan", "--quick"))
+    yield ci_step("tsan/tests", Load.ALL_CORES, extended, mixed_process_tests("tsan", "--quick"))
+    # One for each kind of checker: the simulator, unit tests and process tests.
     yield ci_step("mutants", Load.ALL_CORES, extended,
-                  f'{MAKE} planted PLANTED="07-reply-before-sync 19-read-without-round peers-length-believed-unchecked '
-                  'identity-renamed-server-campaigns transactions-came-and-went start-descriptors-left-closed"')
+                  f'{MAKE} planted PLANTED="07-reply-before-sync peers-length-believed-unchecked '
+                  'start-descriptors-left-closed"')
     yield Step("package", "make -s deb", Load.ALL_CORES, setup("package"), tier=Tier.CI_IF_NAMED)
 
 
@@ -127,6 +140,8 @@ def process() -> Iterator[Step]:
     yield Step("process/timing", f'make -s process TIER=nightly PROCESS="{" ".join(TIMING_TESTS)}"', Load.ALONE, needs)
     yield Step("speed", "make -s bench-release", Load.ALONE, (*RELEASE, *setup("bench")))
     yield from process_tests("process/nightly", 4, "TIER=nightly", needs, (*TIMING_TESTS, *LAB_TESTS, BULK_LOAD_TEST))
+    # CI omits those in test/process/slow-tests.
+    yield from process_tests("process/extended", 3, "TIER=extended", (*RELEASE, *setup("lint")))
     yield from process_tests("process/mixed", 2, 'DESIGN=mixed TIER="standard extended"', RELEASE,
                              TESTS_WITHOUT_DESIGN)
 
@@ -134,6 +149,7 @@ def process() -> Iterator[Step]:
 def sanitizers() -> Iterator[Step]:
     for variant, needs in SANITIZED.items():
         yield Step(f"{variant}/unit", f"{MAKE} VARIANT={variant} unit", Load.ALL_CORES, needs)
+        yield Step(f"{variant}/mixed", mixed_process_tests(variant), Load.ALL_CORES, needs)
         yield from process_tests(f"{variant}/process", 3, f'VARIANT={variant} TIER="standard extended"', needs,
                                  TESTS_WITHOUT_PROGRAMS + (SIMULATOR_TESTS if variant == "tsan" else ()))
 
@@ -160,6 +176,7 @@ def simulator() -> Iterator[Step]:
     yield search("sim/scenarios", "JOBS=1 test/run-scenarios build/release dispatch-mailbox mixed")
     yield search("sim/differ", "; ".join(f"{RAFTSIM} differ --seeds 1..300 {options}"
                                          for options in ("", "--servers 5", "--pile 8")))
+    yield search("sim/fixed-seeds", "\n".join(fixed_seeds("release", (1, 3, 5), 100)))
     yield search("sim/coverage", "make -s sim-coverage JOBS=1", (*RELEASE, build("simcov", "build/simcov/raftsim")))
     yield search("sim/designs", "; ".join(
         f"{SWEEP} --design {design} --servers {servers} --seconds 20 --seeds $SEED..$((SEED + 399))"
@@ -182,6 +199,8 @@ def long_sweeps() -> Iterator[Step]:
 
 def analysis() -> Iterator[Step]:
     yield Step("analyze", "make -s analyze JOBS=1", Load.BACKGROUND, (*RELEASE, *setup("lint")))
+    yield search("lint/all-files", LINT_FILES, setup("lint"))
+    yield search("model/standard", "make -s model", setup("model"), lock="model")
     searches = Path("test/model/run").read_text().partition("\nNIGHTLY = {")[2].partition("\n}")[0]
     for name in re.findall(r'"(.*)":', searches) or ["--nightly"]:
         yield search(f"model/{name}", f"test/model/run {name}", setup("model"), lock="model")  # up to 4 GiB each
@@ -276,6 +295,7 @@ def platforms() -> Iterator[Step]:
 def all_steps() -> list[Step]:
     """The steps that can find a lost write, a stale read or a crash come first."""
     return [*ci(), *searches(), *long_sweeps(), *simulator(), *analysis(),
+            Step("unit-slow", f"{MAKE} unit-slow", Load.ALL_CORES, RELEASE),
             *mutants(("simulator",), 40, Load.BACKGROUND), *mutants(("chaos", "explore"), 13, Load.BACKGROUND),
             *stress(), *overload(), *sanitizers(), *fuzz(), *process(), *installations(), *platforms(), *labs(),
             *stress_mutants(), *mutants(("process",), 20, Load.HALF_CORE), *mutants(("unit",), 60, Load.HALF_CORE)]

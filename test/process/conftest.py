@@ -24,6 +24,7 @@ def pytest_addoption(parser):
                      help="run the tests whose test_file.Class.test_case contains NAME")
     parser.addoption("--tier", action="append", default=[], help="standard, or a marker of test/pyproject.toml")
     parser.addoption("--omit", action="append", default=[], metavar="NAME", help="the opposite of --select")
+    parser.addoption("--quick", action="store_true", help="omit the tests in slow-tests")
     parser.addoption("--part", default="1/1", metavar="I/N", help="run every Nth selected test, from the Ith")
 
 
@@ -35,6 +36,12 @@ def full_name(item):
 
 def tier_of(item):
     return next((tier for tier in ("separate", "nightly", "extended") if item.get_closest_marker(tier)), "standard")
+
+
+def without_slow_tests(items):
+    with open(os.path.join(os.path.dirname(__file__), "slow-tests")) as listed:
+        slow = set(listed.read().splitlines())
+    return [item for item in items if slow.isdisjoint((full_name(item), full_name(item).partition("[")[0]))]
 
 
 def fail_unmatched(name):
@@ -58,6 +65,8 @@ def pytest_collection_modifyitems(session, config, items):
     if names:
         items[:] = [item for item in items if item in selected]
     items[:] = [item for item in items if not any(name in full_name(item) for name in config.getoption("omit"))]
+    if config.getoption("quick"):
+        items[:] = without_slow_tests(items)
     number, count = map(int, config.getoption("part").split("/"))
     items[:] = items[number - 1::count]
 

@@ -1,16 +1,17 @@
 """.ci/run and test/run-nightly, with fake steps in a temporary repository."""
 import json
+import re
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
 
-from cluster import TOP, wait_until
+from cluster import PATIENCE, TOP, run, wait_until
 
 sys.path.append(str(Path(TOP, "test")))
 from nightly.scheduler import next_step  # noqa: E402
-from nightly.step import Load, Step  # noqa: E402
+from nightly.step import Load, Step, Tier  # noqa: E402
 from nightly.steps import all_steps  # noqa: E402
 
 pytestmark = pytest.mark.extended
@@ -165,6 +166,36 @@ def test_the_real_steps_parse_and_name_every_mutant_once(monkeypatch: pytest.Mon
     named = [name for command in commands if command.startswith("test/planted/run")
              for name in command.partition(" build/release ")[2].split()]
     assert sorted(named) == sorted(path.stem for path in Path("test/planted").glob("*/*.edit"))
+
+
+def test_the_nightly_tier_runs_in_full_what_ci_shortens(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(TOP)
+    steps = all_steps()
+    nightly = {step.name for step in steps if step.tier is Tier.NIGHTLY}
+    complete = {"compat/build": "rolling", "compat/tests": "rolling", "lint/files": "lint/all-files",
+                "extended/unit": "unit-slow", "extended/process": "process/extended-1", "model": "model/standard",
+                "asan/tests": "asan/mixed", "tsan/tests": "tsan/mixed"}
+    shortens = re.compile("QUICK=|--quick|MODEL=")
+    assert {step.name for step in steps if shortens.search(step.command)} == set(complete)
+    assert set(complete.values()) <= nightly
+
+
+def collected(*options: str) -> set[str]:
+    status, text = run(sys.executable, "-Bm", "pytest", "test/process", "--collect-only", "-qq", "--tier=standard",
+                       "--tier=extended", *options, cwd=TOP, timeout=5 * PATIENCE)
+    assert status == 0, text
+    found = re.findall(r"^\S*/(\w+)\.py::(.*)", text, re.MULTILINE)
+    return {f"{file}.{case.replace('::', '.')}" for file, case in found}
+
+
+def test_quick_omits_exactly_the_slow_tests_and_no_whole_file() -> None:
+    listed = {line for line in Path(TOP, "test/process/slow-tests").read_text().splitlines() if line[:1] != "#"}
+    every, quick = collected(), collected("--quick")
+    unknown = listed - every - {name.partition("[")[0] for name in every}
+    assert not unknown, f"test/process/slow-tests names no standard or extended test: {sorted(unknown)}"
+    assert every - quick == {name for name in every if {name, name.partition("[")[0]} & listed}
+    emptied = {name.partition(".")[0] for name in every} - {name.partition(".")[0] for name in quick}
+    assert not emptied, f"CI would run no test of {sorted(emptied)}"
 
 
 def test_steps_share_the_machine_as_their_loads_allow() -> None:
