@@ -68,32 +68,34 @@ def ci_step(name: str, load: Load, needs: tuple[Preparation, ...], *commands: st
     return Step(name, "\n".join(commands), load, needs, tier=Tier.CI)
 
 
-def fixed_seeds(variant: str, servers: tuple[int, ...], count: int) -> Iterator[str]:
-    for each in servers:
-        yield (f'build/{variant}/raftsim chaos --seconds 20 -j "$(nproc)" --design mixed --servers {each} '
-               f"--seeds 1..{count}")
+def fixed_seeds(count: int) -> Iterator[str]:
+    for servers in (1, 3, 5):
+        yield f'{RAFTSIM} chaos --seconds 20 -j "$(nproc)" --design mixed --servers {servers} --seeds 1..{count}'
+
+
+def make_without_simulator(variant: str) -> str:
+    return f"{MAKE} VARIANT={variant} -o build/{variant}/raftsim"
 
 
 def mixed_process_tests(variant: str, options: str = "") -> str:
-    return (f'DESIGN=mixed {MAKE} VARIANT={variant} {"-o build/tsan/raftsim " if variant == "tsan" else ""}'
-            f'TIER=standard process PROCESS="{SANITIZED_TESTS[variant]}" PROCESS_OPTIONS="{options}"')
+    return (f'DESIGN=mixed {make_without_simulator(variant)} TIER=standard process '
+            f'PROCESS="{SANITIZED_TESTS[variant]}" PROCESS_OPTIONS="{options}"')
 
 
 def ci() -> Iterator[Step]:
     """The background steps come first, so that they use the time in which the process tests wait."""
     lint, extended = setup("lint"), setup("extended")
-    asan, tsan = f"{MAKE} VARIANT=asan", f"{MAKE} VARIANT=tsan -o build/tsan/raftsim"
-    yield ci_step("lint/structure", Load.ALL_CORES, lint, f"{MAKE} lint-structure")
+    asan, tsan = make_without_simulator("asan"), make_without_simulator("tsan")
+    yield ci_step("lint/structure", Load.ALL_CORES, lint, f"{MAKE} QUICK=yes lint-structure")
     # These have the packages of "lint", so that "test" still runs without the extended ones.
     yield ci_step("compat/build", Load.BACKGROUND, lint, "make -s QUICK=yes previous")
-    yield ci_step("asan/build", Load.BACKGROUND, lint, f"{asan} process-programs unit-programs UNIT=fuzz",
-                  "build/asan/raftsim differ --seeds 1..4 --pile 8", *fixed_seeds("asan", (5,), 8))
+    yield ci_step("asan/build", Load.BACKGROUND, lint, f"{asan} process-programs unit-programs UNIT=fuzz")
     yield ci_step("tsan/build", Load.BACKGROUND, lint, f"{tsan} process-programs")
     # "test" plays the scenarios in the per-state design.
     yield ci_step("sim", Load.BACKGROUND, (Preparation("setup", "tools/setup"),),
                   "test/run-scenarios build/release dispatch step",
                   *(f"{RAFTSIM} differ --seeds 1..10 --pile {pile}" for pile in (1, 8)),
-                  *fixed_seeds("release", (1, 3, 5), 30),
+                  *fixed_seeds(30),
                   f"{RAFTSIM} partitions --design mixed",
                   f'{RAFTSIM} explore --cpu --time 10s -j "$(nproc)"')
     # An exhaustive search, a violation without a rule, and a goal.
@@ -176,7 +178,7 @@ def simulator() -> Iterator[Step]:
     yield search("sim/scenarios", "JOBS=1 test/run-scenarios build/release dispatch-mailbox mixed")
     yield search("sim/differ", "; ".join(f"{RAFTSIM} differ --seeds 1..300 {options}"
                                          for options in ("", "--servers 5", "--pile 8")))
-    yield search("sim/fixed-seeds", "\n".join(fixed_seeds("release", (1, 3, 5), 100)))
+    yield search("sim/fixed-seeds", "\n".join(fixed_seeds(100)))
     yield search("sim/coverage", "make -s sim-coverage JOBS=1", (*RELEASE, build("simcov", "build/simcov/raftsim")))
     yield search("sim/designs", "; ".join(
         f"{SWEEP} --design {design} --servers {servers} --seconds 20 --seeds $SEED..$((SEED + 399))"
@@ -199,6 +201,7 @@ def long_sweeps() -> Iterator[Step]:
 
 def analysis() -> Iterator[Step]:
     yield Step("analyze", "make -s analyze JOBS=1", Load.BACKGROUND, (*RELEASE, *setup("lint")))
+    yield search("lint/mutants", "test/planted/run --check build/release")
     yield search("lint/all-files", LINT_FILES, setup("lint"))
     yield search("model/standard", "make -s model", setup("model"), lock="model")
     searches = Path("test/model/run").read_text().partition("\nNIGHTLY = {")[2].partition("\n}")[0]

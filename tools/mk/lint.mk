@@ -31,7 +31,7 @@ CHANGED = $(wildcard $(shell git status --porcelain --untracked-files=all --no-r
 lint-quick: lint-structure
 	@$(call check_format,$(filter %.c %.h,$(CHANGED)))
 	$(if $(or $(CHANGED),$(if $(wildcard .git),,all)),test/lint-new $(CHANGED))
-lint-structure: all lint-playground ## only the checks of the source's structure
+lint-structure: all lint-playground ## only the checks of the source's structure; without compiling the mutants: QUICK=yes
 	@pyflakes3 $(PYTHON_FILES)
 	@! grep -rnE --include='*.py' '^ *(from|import) test_' test/process || \
 	    { echo "lint: these lines import a test file; move what they need to test/process/support" >&2; exit 1; }
@@ -44,7 +44,7 @@ lint-structure: all lint-playground ## only the checks of the source's structure
 	test/lint/names
 	test/lint/levels
 	test/lint/sizes
-	test/planted/run --check $(B)
+	test/planted/run $(if $(QUICK),--applies,--check) $(B)
 
 # Only what is shipped: gcc does not see that the tests' and the simulator's allocations end the
 # program when they fail. It also takes the result of dup2 for a leak, and ignores what poll has shown.

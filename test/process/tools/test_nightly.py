@@ -174,7 +174,7 @@ def test_the_nightly_tier_runs_in_full_what_ci_shortens(monkeypatch: pytest.Monk
     nightly = {step.name for step in steps if step.tier is Tier.NIGHTLY}
     complete = {"compat/build": "rolling", "compat/tests": "rolling", "lint/files": "lint/all-files",
                 "extended/unit": "unit-slow", "extended/process": "process/extended-1", "model": "model/standard",
-                "asan/tests": "asan/mixed", "tsan/tests": "tsan/mixed"}
+                "asan/tests": "asan/mixed", "tsan/tests": "tsan/mixed", "lint/structure": "lint/mutants"}
     shortens = re.compile("QUICK=|--quick|MODEL=")
     assert {step.name for step in steps if shortens.search(step.command)} == set(complete)
     assert set(complete.values()) <= nightly
