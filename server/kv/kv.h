@@ -136,6 +136,10 @@ u32 kv_command_count(const u8 *data);
 int kv_command_decode(const u8 *data, size_t size, enum kv_command *command,
                       struct kv_argument *arguments, u32 capacity);
 
+/* The command or transaction of a log entry or a request, without a lane's envelope. It is empty
+ * for an entry that only opens a lane. Any bytes will do. Thread: any. */
+struct kv_argument kv_unwrap(const u8 *data, size_t size);
+
 /* ---- Redis' words, for whoever reads arguments. Thread: any. ---- */
 
 /* As Redis reads numbers: no spaces, no '+', no leading zeros, not "-0". */
@@ -231,6 +235,7 @@ struct kv_view {
     struct report *report; /* gets flushes after replayed_index; may be NULL */
     struct report_limit flushes;
     u64 applied_index;
+    struct kv_lane_replies *lane_replies; /* borrowed; NULL: none are kept */
 };
 void kv_show(struct machine *machine, struct kv_view *view);
 

@@ -30,15 +30,17 @@ static size_t next_clock(const u8 *data, size_t size, size_t *at)
 u64 kv_clock_get(const u8 *data, size_t size)
 {
     size_t at = 0;
-    size_t offset = next_clock(data, size, &at);
-    return offset != 0 ? load_u64(data + offset) : 0;
+    const struct kv_argument bare = kv_unwrap(data, size);
+    size_t offset = next_clock(bare.data, bare.size, &at);
+    return offset != 0 ? load_u64(bare.data + offset) : 0;
 }
 
 void kv_clock_set(u8 *data, size_t size, u64 wall_us)
 {
     size_t at = 0;
-    for (size_t offset; (offset = next_clock(data, size, &at)) != 0;)
-        store_u64(data + offset, wall_us);
+    u32 skipped = kv_lane_envelope_size(data, size);
+    for (size_t offset; (offset = next_clock(data + skipped, size - skipped, &at)) != 0;)
+        store_u64(data + skipped + offset, wall_us);
 }
 
 u64 kv_clock_now_us(const struct kv *kv)

@@ -333,6 +333,12 @@ int kv_command_decode(const u8 *data, size_t size, enum kv_command *command,
     return (int)(count < capacity ? count : capacity);
 }
 
+struct kv_argument kv_unwrap(const u8 *data, size_t size)
+{
+    u32 skipped = kv_lane_envelope_size(data, size);
+    return (struct kv_argument){skipped > 0 ? data + skipped : data, (u32)(size - skipped)};
+}
+
 u32 kv_encoding_level(const u8 *data)
 {
     if (kv_audience_is_table(audience_of(data)))

@@ -15,7 +15,8 @@ void kv_execute(struct kv *kv, enum kv_command command, u32 limit,
     enum kv_command around = kv->executing; /* RAFT.DO */
     const struct kv_command_info *info = kv_command_info(command);
     kv->executing = command;
-    if (!info->writes && (info->flags & KV_SCRIPTING) == 0 && command != KV_WATCH && count > 0) {
+    if (!info->writes && (info->flags & KV_SCRIPTING) == 0 && command != KV_WATCH && count > 0 &&
+        !kv->is_unheard) {
         kv->uncounted = arguments;
         kv->uncounted_end = arguments + count;
     }

@@ -90,6 +90,7 @@
 
 #define LEVEL_13 LEVEL_12, \
     .draws_independently = true, \
+    .has_lanes = true, \
     .has_eviction = true
 
 const struct kv_level kv_levels[] = {

@@ -47,6 +47,7 @@ struct kv_level {
     bool has_logged_reads;       /* an entry may be a read-only command */
     bool completes_info;         /* see kv_key_counts.h */
     bool rewords_errors;         /* see kv_wording.h */
+    bool has_lanes;              /* see lanes/kv_lane_entry.h */
     bool draws_independently;    /* see kv_random.h */
 
     /* Users */

@@ -6,6 +6,7 @@
 #include "server/kv/kv_clock.h"
 #include "server/kv/kv_key_counts.h"
 #include "server/kv/kv_transaction.h"
+#include "server/kv/lanes/kv_lane_apply.h"
 #include "server/kv/snapshot/kv_snapshot.h"
 #include "server/kv/snapshot/kv_verify.h"
 #include "server/kv/types/kv_group_arguments.h"
@@ -118,6 +119,7 @@ void kv_show_users(struct machine *machine, struct kv_users_board *board)
 void kv_show(struct machine *machine, struct kv_view *view)
 {
     kv_of(machine)->view = view;
+    kv_of(machine)->lane_replies = view != NULL ? view->lane_replies : NULL;
 }
 
 static void update_view(const struct kv *kv)
@@ -194,6 +196,8 @@ static struct machine *kv_create_empty(const struct machine *machine)
     kv_keep_history(empty, kv_of_const(machine)->history_next);
     kv_show_users(empty, kv_of_const(machine)->board);
     kv_show(empty, kv_of_const(machine)->view);
+    kv_of(empty)->lane_replies = kv_of_const(machine)->lane_replies;
+    kv_of(empty)->lanes.count_max = kv_of_const(machine)->lanes.count_max;
     kv_show_quota(empty, kv_of_const(machine)->quota.view);
     kv_set_seed(empty, kv_of_const(machine)->seed_next);
     return empty;
@@ -213,6 +217,8 @@ static void free_shell(struct kv *kv)
     buffer_deinit(&kv->restoring.record);
     buffer_deinit(&kv->gathered);
     buffer_deinit(&kv->recency.hits);
+    buffer_deinit(&kv->unheard);
+    kv_lanes_deinit(&kv->lanes);
     kv_sessions_deinit(&kv->sessions);
     kv_scripts_clear(&kv->scripts);
     buffer_deinit(&kv->journal.undo);
@@ -329,7 +335,7 @@ static void apply_read(struct kv *kv, enum kv_command command, const u8 *data, u
     free_scratch(kv);
 }
 
-static void execute_entry(struct kv *kv, const u8 *data, size_t size, struct buffer *answer)
+static void execute_command(struct kv *kv, const u8 *data, size_t size, struct buffer *answer)
 {
     if (kv_transaction_is(data, size)) {
         kv_execute_transaction(kv, data, size, answer);
@@ -339,11 +345,6 @@ static void execute_entry(struct kv *kv, const u8 *data, size_t size, struct buf
     u32 count;
     /* It is committed, so every server meets it: all of them must say the same and go on. */
     if (!kv_decode(kv, data, size, &command, &count)) {
-        if (kv_eviction_is(data, size) && kv_level(kv)->has_eviction) {
-            kv_eviction_apply(kv, data, size);
-            value_ok(answer);
-            return;
-        }
         value_error(answer, "ERR the committed entry is not a valid command");
         return;
     }
@@ -358,6 +359,18 @@ static void execute_entry(struct kv *kv, const u8 *data, size_t size, struct buf
         begin_budget(kv, command, count, answer))
         kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
     (void)kv_garbage_free(kv, KV_GARBAGE_EACH_COMMAND);
+}
+
+static void execute_entry(struct kv *kv, const u8 *data, size_t size, struct buffer *answer)
+{
+    if (kv_lane_envelope_size(data, size) > 0 && kv_level(kv)->has_lanes) {
+        kv_lane_apply(kv, data, size, answer, execute_command);
+    } else if (kv_eviction_is(data, size) && kv_level(kv)->has_eviction) {
+        kv_eviction_apply(kv, data, size);
+        value_ok(answer);
+    } else {
+        execute_command(kv, data, size, answer);
+    }
 }
 
 static void kv_apply(struct machine *machine, const struct machine_context *context, const u8 *data,
@@ -465,9 +478,11 @@ static u32 key_in_transaction(const u8 *data, size_t size)
 
 static void kv_hint(u64 seed, const u8 *data, size_t size, struct machine_hint *hint)
 {
-    u32 key_at =
-        kv_transaction_is(data, size) ? key_in_transaction(data, size) : key_in(data, size);
-    *hint = (struct machine_hint){.seed = seed, .key = key_at};
+    u32 skipped = kv_lane_envelope_size(data, size);
+    u32 key_at = kv_transaction_is(data + skipped, size - skipped)
+                     ? key_in_transaction(data + skipped, size - skipped)
+                     : key_in(data + skipped, size - skipped);
+    *hint = (struct machine_hint){.seed = seed, .key = key_at != 0 ? skipped + key_at : 0};
     if (hint->key == 0)
         return;
     hint->key_size = load_u32(data + hint->key - 4);
@@ -594,8 +609,10 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
 static const char *kv_name(const u8 *data, size_t size)
 {
     enum kv_command command;
-    return kv_command_decode(data, size, &command, NULL, 0) < 0 ? NULL
-                                                                : kv_command_info(command)->name;
+    const struct kv_argument bare = kv_unwrap(data, size);
+    if (kv_command_decode(bare.data, bare.size, &command, NULL, 0) < 0)
+        return NULL;
+    return kv_command_info(command)->name;
 }
 
 static struct machine_save kv_save_request(const struct machine *machine)
@@ -608,7 +625,8 @@ static u64 kv_digest(const struct machine *machine)
     const struct kv *kv = kv_of_const(machine);
     u64 users = kv->users != NULL ? kv->users->digest : 0;
     return kv_hash_pair(kv->digest_sum + kv->sessions.digest + users + kv->scripts.digest +
-                            kv_quota_digest(kv) + kv->notify + kv->passed.date_ms,
+                            kv_quota_digest(kv) + kv->notify + kv->passed.date_ms +
+                            kv_lanes_digest(&kv->lanes),
                         kv->count);
 }
 

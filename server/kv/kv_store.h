@@ -32,6 +32,7 @@
 #include "server/kv/kv_removals.h"
 #include "server/kv/kv_scripts.h"
 #include "server/kv/kv_table.h"
+#include "server/kv/lanes/kv_lanes.h"
 #include "server/kv/sessions/kv_sessions.h"
 
 #define KV_VALUE_SIZE_MAX ((u32)INT32_MAX - 64 * KIB) /* with what kv_grow.c adds */
@@ -301,6 +302,10 @@ struct kv {
     struct kv_scripting scripting;
     struct kv_journal journal;
     struct kv_reads reads;
+    struct kv_lanes lanes;
+    struct kv_lane_replies *lane_replies; /* the view's, also during a replay; may be NULL */
+    struct buffer unheard;                /* scratch: a lane's reply that no client awaits */
+    bool is_unheard;                      /* the current reply goes there */
     struct kv_origin origin;          /* of the current command */
     struct kv_view *view;             /* borrowed; may be NULL */
     struct kv_sessions sessions;      /* of clients */

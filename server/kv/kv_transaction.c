@@ -36,7 +36,9 @@ static bool encoding_can_grow(const u8 *data, size_t size)
 
 bool kv_can_grow(const u8 *data, size_t size)
 {
-    struct kv_argument part;
+    struct kv_argument part = kv_unwrap(data, size);
+    data = part.data;
+    size = part.size;
     if (!kv_transaction_is(data, size))
         return encoding_can_grow(data, size);
     for (size_t at = kv_transaction_first(data, size); kv_transaction_next(data, size, &at, &part);)

@@ -16,6 +16,7 @@
 #include "common/value.h"
 #include "server/kv/acl/kv_users.h"
 #include "server/kv/kv_history.h"
+#include "server/kv/lanes/kv_lane_replies.h"
 #include "server/kv/lua/script.h"
 #include "server/library/announce.h"
 #include "server/library/directory.h"
@@ -264,6 +265,7 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
         kv_show_users(machine, server->users);
         kv_show_quota(machine, &server->quota);
         server->store = (struct kv_view){0};
+        server->store.lane_replies = kv_lane_replies_create(KV_LANE_REPLIES_BYTES);
         kv_show(machine, &server->store);
     }
     world.serves_when_diverged =
@@ -488,6 +490,7 @@ static void close_all(struct mailraft *server)
     close_trace(server);
     if (server->history != NULL)
         kv_history_destroy(server->history);
+    kv_lane_replies_destroy(server->store.lane_replies);
     kv_users_board_destroy(server->users);
     if (server->vfs != NULL && server->data == NULL)
         vfs_memory_destroy(server->vfs);

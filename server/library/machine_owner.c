@@ -138,14 +138,15 @@ static bool is_eviction(const struct kv_argument *payload)
 static void classify_entry(void *context, const struct entry *entry, const u8 *record, u32 size)
 {
     struct commands_seen *seen = context;
-    const struct kv_argument payload = {entry->payload, entry->payload_size};
+    const struct kv_argument payload = kv_unwrap(entry->payload, entry->payload_size);
     struct kv_argument part;
     enum kv_command command;
     (void)record, (void)size;
     if (entry->type != ENTRY_COMMAND)
         return;
     seen->any = true;
-    if (is_eviction(&payload))
+    bool opens_lane = payload.size == 0 && entry->payload_size > 0;
+    if (opens_lane || is_eviction(&payload))
         return;
     if (kv_transaction_is(payload.data, payload.size) && load_u32(payload.data) == KV_TRANSACTION) {
         size_t at = kv_transaction_first(payload.data, payload.size);

@@ -4,6 +4,7 @@
 #include "common/value.h"
 #include "server/kv/acl/kv_users.h"
 #include "server/kv/kv_transaction.h"
+#include "server/kv/lanes/kv_lane_entry.h"
 #include "server/rules/entry.h"
 
 /* Finds the arguments by their form, so that it covers RAFT.USER inside other commands too. */
@@ -11,7 +12,7 @@ static void redact_command(u8 *command, size_t size)
 {
     enum { WORD_SIZE = 1 + KV_PASSWORD_TEXT_SIZE };
     if (command[0] != KV_RAFT_USER && command[0] != KV_RAFT_DO && command[0] != KV_TRANSACTION &&
-        command[0] != KV_EXTENDED)
+        command[0] != KV_EXTENDED && command[0] != KV_LANE)
         return;
     for (size_t at = sizeof(u32); at + WORD_SIZE <= size; at++) {
         const struct kv_argument word = {command + at, WORD_SIZE};

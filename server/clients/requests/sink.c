@@ -116,11 +116,10 @@ static u32 slot_of_command(const struct command *command)
 {
     enum kv_command kind = KV_NONE;
     struct kv_argument words[KV_STREAMS_POSITION_MAX + 1]; /* includes the first key */
-    int count = kv_command_decode(command->body.data, command->body.size, &kind, words,
-                                  ARRAY_LENGTH(words));
+    const struct kv_argument body = kv_unwrap(command->body.data, command->body.size);
+    int count = kv_command_decode(body.data, body.size, &kind, words, ARRAY_LENGTH(words));
     for (int i = 0; i < count; i++)
-        if (kv_command_is_key(kv_command_info(kind), words, kv_command_count(command->body.data),
-                              (u32)i))
+        if (kv_command_is_key(kv_command_info(kind), words, kv_command_count(body.data), (u32)i))
             return cluster_slot(words[i].data, words[i].size);
     return 0;
 }

@@ -24,12 +24,11 @@ static void put_slow(struct clients *clients, const struct command *command, u64
     int stored = -1;
     if (command->number == 0 || !slow_log_wants(&clients->slow_log, took_ns))
         return;
-    if (command->number < KV_COMMAND_END && command->number != KV_RAFT_USER &&
-        command->body.size > 0)
-        stored = kv_command_decode(command->body.data, command->body.size, &kind, words,
-                                   ARRAY_LENGTH(words));
+    const struct kv_argument body = kv_unwrap(command->body.data, command->body.size);
+    if (command->number < KV_COMMAND_END && command->number != KV_RAFT_USER && body.size > 0)
+        stored = kv_command_decode(body.data, body.size, &kind, words, ARRAY_LENGTH(words));
     if (stored > 0)
-        count = kv_command_count(command->body.data);
+        count = kv_command_count(body.data);
     struct slow_entry *entry =
         slow_entry_create(took_ns, clients->times.names[command->number], words, count);
     name_client(entry, command->owner);

@@ -62,4 +62,29 @@ static inline void kv_lane_entry_encode(const struct kv_lane_entry *entry,
     store_u64(to + 32, entry->position > 0 ? entry->delivered : entry->known_index);
 }
 
+/* The size of the envelope that these bytes begin with: KV_LANE_SIZE, or 0 if there is no valid
+ * one. To see the command, skip that many. Any bytes will do. */
+static inline u32 kv_lane_envelope_size(const u8 *data, size_t size)
+{
+    if (size < KV_LANE_SIZE || data[0] != KV_LANE || load_u16(data + 2) != 0)
+        return 0;
+    bool is_valid = size == KV_LANE_SIZE ? data[1] == KV_LANE_OPEN && load_u32(data + 4) == 0
+                                         : data[1] < KV_LANE_OPEN;
+    return is_valid ? KV_LANE_SIZE : 0;
+}
+
+/* The envelope must be valid. */
+static inline struct kv_lane_entry kv_lane_entry_decode(const u8 data[static KV_LANE_SIZE])
+{
+    u32 position = load_u32(data + 4);
+    return (struct kv_lane_entry){.use = data[1],
+                                  .position = position,
+                                  .lane = load_u64(data + 8),
+                                  .epoch = load_u32(data + 16),
+                                  .user = load_u32(data + 20),
+                                  .offset = load_u64(data + 24),
+                                  .delivered = position > 0 ? load_u64(data + 32) : 0,
+                                  .known_index = position > 0 ? 0 : load_u64(data + 32)};
+}
+
 #endif

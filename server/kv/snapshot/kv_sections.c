@@ -22,6 +22,7 @@
  *  15 from FEATURE_DUE_KEYS on: for each removal in section 8, u64 index of the key's last change
  *  16 from FEATURE_EVICTION on, unless all is 0: u8 policy and u16 spared databases of
  *     RAFT.EVICTION, u8 whether it has set the first, u8 the same for the second, u64 mark
+ *  17 from FEATURE_EVICTION on: the lanes of gateways (lanes/kv_lanes.h)
  *
  * A kind that is not known makes the state one that cannot be read: it would be lost. */
 #include "server/kv/snapshot/kv_snapshot.h"
@@ -44,7 +45,8 @@ enum {
     SCRIPTS_SIZE_MAX = KV_SCRIPTS_MAX * FIXED_SIZE_MAX + KV_SCRIPTS_BYTES_MAX,
     CONTENTS_SIZE_MAX = SCRIPTS_SIZE_MAX + KV_DATABASES * 8 + KV_REMOVED_GROUPS * REMOVAL_SIZE +
                         KV_RECENT_REMOVALS_MAX * (RECENT_SIZE + WRITTEN_SIZE) +
-                        KV_USERS_MAX * USER_SIZE_MAX + SESSIONS_SIZE_MAX
+                        KV_USERS_MAX * USER_SIZE_MAX + SESSIONS_SIZE_MAX +
+                        KV_LANES_MAX * KV_LANE_RECORD_SIZE
 };
 
 enum section_kind {
@@ -63,7 +65,8 @@ enum section_kind {
     SECTION_SAVE = 13,
     SECTION_PASSED = 14,
     SECTION_WRITTEN = 15,
-    SECTION_EVICTION = 16
+    SECTION_EVICTION = 16,
+    SECTION_LANES = 17
 };
 
 struct section {
@@ -183,6 +186,18 @@ static void write_owners(const struct kv *kv, struct buffer *to)
 static bool read_owners(struct kv *kv, const u8 *data, size_t size)
 {
     return kv_sessions_decode_owners(&kv->sessions, data, size);
+}
+
+/* ---- lanes ---- */
+
+static void write_lanes(const struct kv *kv, struct buffer *to)
+{
+    kv_lanes_encode(&kv->lanes, to);
+}
+
+static bool read_lanes(struct kv *kv, const u8 *data, size_t size)
+{
+    return kv_lanes_decode(&kv->lanes, data, size);
 }
 
 /* ---- users ---- */
@@ -403,7 +418,8 @@ static const struct section sections[] = {
     {SECTION_SAVE, write_save, read_save},
     {SECTION_PASSED, write_passed, read_passed},
     {SECTION_WRITTEN, write_written, read_written},
-    {SECTION_EVICTION, write_eviction, read_eviction}};
+    {SECTION_EVICTION, write_eviction, read_eviction},
+    {SECTION_LANES, write_lanes, read_lanes}};
 
 static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
               "a state that reaches all its limits at once must fit in a snapshot");
@@ -433,7 +449,8 @@ u64 kv_sections_estimate(const struct kv *kv)
     if (kv->removals.count == KV_RECENT_REMOVALS_MAX) /* older ones have moved to the groups */
         removal_bytes += KV_REMOVED_GROUPS * REMOVAL_SIZE;
     return kv->scripts.bytes + (kv->users != NULL ? kv->users->size : 0) + kv->sessions.cost +
-           (u64)kv->sessions.count * FIXED_SIZE_MAX + removal_bytes;
+           (u64)kv->sessions.count * FIXED_SIZE_MAX + removal_bytes +
+           (u64)kv->lanes.map.count * KV_LANE_RECORD_SIZE;
 }
 
 /* Sections come in the order of their kinds, each once: what is read is written again the same. */

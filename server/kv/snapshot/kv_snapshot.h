@@ -12,7 +12,7 @@ enum {
     KV_STATE_MAGIC_SIZE = 8,
     KV_STATE_HEAD_SIZE = 40, /* without the sections */
     KV_STATE_OLD_HEAD_SIZE = 24,
-    KV_SECTIONS_SIZE_MAX = 31 * 1024 * 1024, /* they are copied in one go */
+    KV_SECTIONS_SIZE_MAX = 33 * 1024 * 1024, /* they are copied in one go */
     KV_RECORD_SIZES_SIZE = 8,                /* what older records had before the key */
     KV_RECORD_HEAD_SIZE_MAX = KV_RECORD_SIZES_SIZE + 26,
     KV_ENTRY_SIZES_SIZE = 8,

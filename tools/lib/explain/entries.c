@@ -8,6 +8,7 @@
 #include "server/kv/acl/kv_users.h"
 #include "server/kv/eviction/kv_eviction_entry.h"
 #include "server/kv/kv_transaction.h"
+#include "server/kv/lanes/kv_lane_entry.h"
 #include "server/rules/time/outages.h"
 #include "tools/lib/explain/json.h"
 
@@ -172,6 +173,25 @@ static void describe_command(const u8 *data, size_t size, char *to)
         snprintf(to + used, COMMAND_TEXT_SIZE - used, "; ...");
 }
 
+/* set "a" "1" (lane 00000000000000ff, epoch 2, position 7, offset 4294967323) */
+static void describe_wrapped(const u8 *data, size_t size, char *to)
+{
+    static const char *const uses[] = {[KV_LANE_ONCE] = "",
+                                       [KV_LANE_ATTEMPT] = ", attempt",
+                                       [KV_LANE_STEP] = ", step",
+                                       [KV_LANE_OPEN] = ""};
+    u32 skipped = kv_lane_envelope_size(data, size);
+    describe_command(data + skipped, size - skipped, to);
+    if (skipped == 0)
+        return;
+    const struct kv_lane_entry entry = kv_lane_entry_decode(data);
+    size_t used = strlen(to);
+    (void)snprintf(to + used, COMMAND_TEXT_SIZE - used,
+                   "%s (lane %016" PRIx64 ", epoch %u, position %u, offset %" PRIu64 "%s)",
+                   entry.use == KV_LANE_OPEN ? "attach" : "", entry.lane, entry.epoch,
+                   entry.position, entry.offset, uses[entry.use]);
+}
+
 void takers_note(struct takers *takers, const struct entry *entry)
 {
     if (entry->type != ENTRY_SESSION || entry->payload_size != SESSION_PAYLOAD_SIZE)
@@ -258,7 +278,7 @@ static void describe_entry(const struct entry *entry, char what[COMMAND_TEXT_SIZ
                      load_u32(entry->payload));
         break;
     case ENTRY_COMMAND:
-        describe_command(entry->payload, entry->payload_size, what);
+        describe_wrapped(entry->payload, entry->payload_size, what);
         break;
     }
 }

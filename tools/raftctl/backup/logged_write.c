@@ -29,15 +29,16 @@ void logged_writes_visit(const struct entry *entry,
                          void (*visit)(void *context, const struct logged_write *write),
                          void *context)
 {
-    struct kv_argument part = {entry->payload, entry->payload_size};
+    const struct kv_argument whole = kv_unwrap(entry->payload, entry->payload_size);
+    struct kv_argument part;
     if (entry->type != ENTRY_COMMAND)
         return;
-    if (!kv_transaction_is(entry->payload, entry->payload_size)) {
-        visit_command(part, false, visit, context);
+    if (!kv_transaction_is(whole.data, whole.size)) {
+        visit_command(whole, false, visit, context);
         return;
     }
-    size_t at = kv_transaction_first(entry->payload, entry->payload_size);
-    while (kv_transaction_next(entry->payload, entry->payload_size, &at, &part))
+    size_t at = kv_transaction_first(whole.data, whole.size);
+    while (kv_transaction_next(whole.data, whole.size, &at, &part))
         visit_command(part, true, visit, context);
 }
 

@@ -107,8 +107,8 @@ static void describe_entry(const struct entry *entry, char text[SCENE_TEXT_SIZE]
     enum kv_command command;
     if (entry->type != ENTRY_COMMAND)
         return;
-    int count = kv_command_decode(entry->payload, entry->payload_size, &command, arguments,
-                                  ARGUMENTS_NOTED);
+    const struct kv_argument bare = kv_unwrap(entry->payload, entry->payload_size);
+    int count = kv_command_decode(bare.data, bare.size, &command, arguments, ARGUMENTS_NOTED);
     if (count < 0)
         return;
     const char *name = kv_command_info(command)->name;

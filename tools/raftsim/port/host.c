@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/kv/acl/kv_users.h"
+#include "server/kv/lanes/kv_lane_replies.h"
 #include "tools/raftsim/port/app.h"
 
 /* ---- settings ---- */
@@ -173,6 +174,7 @@ static void attach(struct sim_server *server, struct machine *machine, struct se
     kv_keep_history(machine, port->history);
     kv_show_users(machine, port->users);
     kv_show_quota(machine, &port->quota);
+    port->store.lane_replies = kv_lane_replies_create(KV_LANE_REPLIES_BYTES);
     kv_show(machine, &port->store);
     publications_init(&port->publications, UINT32_MAX); /* the events that fill it cannot wait */
     port->inner = *world;
@@ -280,6 +282,7 @@ static void detach(struct sim_server *server)
                   port->socket_count);
     if (port->history != NULL)
         kv_history_destroy(port->history);
+    kv_lane_replies_destroy(port->store.lane_replies);
     kv_users_board_destroy(port->users);
     publications_deinit(&port->publications);
     settings_deinit(port->settings);
