@@ -19,6 +19,13 @@ static bool found_nothing(const u8 *reply, size_t size)
            reply_is(reply, size, "-" KV_WATCH_UNSURE "\r\n");
 }
 
+static void drop_replies(const struct kv *kv, u64 lane)
+{
+    const struct kv_lane_entry all = {.lane = lane, .delivered = UINT64_MAX};
+    if (kv->lane_replies != nullptr)
+        kv_lane_replies_note(kv->lane_replies, &all, nullptr, 0);
+}
+
 static void complete(struct kv *kv, struct kv_lane *lane, const struct kv_lane_entry *entry,
                      const u8 *reply, size_t size)
 {
@@ -35,6 +42,8 @@ void kv_lane_apply(struct kv *kv, const u8 *data, size_t size, struct buffer *an
     struct kv_lane *lane = kv_lanes_admit(&kv->lanes, &entry, answer);
     if (lane == nullptr)
         return;
+    if (lane->used == 0)
+        drop_replies(kv, entry.lane); /* it may have been forgotten, and its offsets with it */
     if (entry.use == KV_LANE_OPEN) {
         value_integer(answer, (i64)lane->executed);
     } else if (entry.use == KV_LANE_STEP) {
