@@ -120,6 +120,18 @@ void kv_watched_add(struct buffer *watched, const u8 *more, size_t size)
             append_watched(watched, &one);
 }
 
+bool kv_watched_all(const u8 *data, size_t size,
+                    bool (*accepts)(void *context, u8 database, const struct kv_argument *key),
+                    void *context)
+{
+    struct watched one;
+    size_t at = 0;
+    while (next_watched(data, size, &at, &one))
+        if (!accepts(context, one.database, &one.key))
+            return false;
+    return at == size;
+}
+
 bool kv_watched_has_missing(const struct buffer *watched)
 {
     struct watched one;

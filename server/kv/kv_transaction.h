@@ -86,6 +86,10 @@ void kv_transaction_set_clock(struct buffer *commands, u64 wall_us);
  * kept twice, as long as there are few. Thread: any. */
 void kv_watched_add(struct buffer *watched, const u8 *more, size_t size);
 
+/* Whether the bytes are a list of watched keys, all of which `accepts`. Thread: any. */
+bool kv_watched_all(const u8 *data, size_t size,
+                    bool (*accepts)(void *context, u8 database, const struct kv_argument *key),
+                    void *context);
 /* Whether one of the keys did not exist. Thread: any. */
 bool kv_watched_has_missing(const struct buffer *watched);
 /* Passes each such key to `judge`, which may raise its index if it knows that the key was missing

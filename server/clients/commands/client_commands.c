@@ -5,6 +5,7 @@
 #include "common/memory.h"
 #include "server/clients/commands/client_ids.h"
 #include "server/clients/commands/fan_out.h"
+#include "server/clients/connection/gateway_lane.h"
 #include "server/clients/connection/transaction.h"
 #include "server/clients/requests/blocked.h"
 
@@ -36,6 +37,8 @@ void client_note_labels(struct connection *connection)
 {
     const char *labels[] = {connection->replies.name, connection->library_name,
                             connection->library_version};
+    if (connection_is_lane(connection))
+        connection->replies.gateway->cookies.has_new_names = true;
     connection->holdings.labels = 0;
     for (size_t i = 0; i < ARRAY_LENGTH(labels); i++)
         connection->holdings.labels += labels[i] != NULL ? (u32)strlen(labels[i]) + 1 : 0;

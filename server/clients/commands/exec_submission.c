@@ -35,14 +35,14 @@ bool exec_may_submit(struct clients *clients, struct connection *connection)
     return true;
 }
 
-static struct submission encode(struct clients *clients, enum exec_path path,
+static struct submission encode(struct clients *clients, bool is_lane, enum exec_path path,
                                 const struct buffer *watched, struct buffer *commands)
 {
     kv_transaction_set_clock(commands, clock_wall_ns() / NS_PER_US);
     u32 size = (u32)kv_transaction_size(watched, commands);
     u8 *to = NULL;
     struct span body = path == EXEC_READ ? submit_read_body(clients, size, &to)
-                                         : submit_write_body(clients, size, &to);
+                                         : submit_entry_body(clients, is_lane, size, &to);
     kv_transaction_encode(&clients->options.limits, watched, commands, to);
     clients->counters.logged_reads += path == EXEC_LOGGED_READ;
     return (struct submission){.class = path == EXEC_READ ? COMMAND_READ : COMMAND_WRITE,
@@ -59,8 +59,8 @@ void exec_submit(struct call *call, struct buffer *watched)
         kv_watched_has_missing(watched)
             ? watched_keys_find(&call->clients->feeds.watched_keys, connection->id)
             : NULL;
-    struct submission submission =
-        encode(call->clients, transaction->path, watched, &transaction->commands);
+    struct submission submission = encode(call->clients, connection_is_lane(connection),
+                                          transaction->path, watched, &transaction->commands);
     if (watcher != NULL || transaction->database != connection->database ||
         connection->login.saved != NULL) {
         suspension_begin(connection);
@@ -138,10 +138,14 @@ static void take_barrier(struct completion *completion)
             tracking_note_unknown_keys(completion->connection);
         enum exec_path path = watcher->only_reads ? EXEC_READ : EXEC_WRITE;
         submit_step(completion, watcher,
-                    encode(clients, path, &watcher->watched, &watcher->commands), &after_exec);
+                    encode(clients, connection_is_lane(completion->connection), path,
+                           &watcher->watched, &watcher->commands),
+                    &after_exec);
         return;
     }
-    if (verdict == KV_WATCH_CHANGED)
+    if (completion->result.outcome.failed && connection_is_lane(completion->connection))
+        completion_relay(completion); /* another server repeats the transaction */
+    else if (verdict == KV_WATCH_CHANGED)
         reply_null_array(&completion->reply);
     else
         reply_error(&completion->reply, KV_WATCH_UNSURE);

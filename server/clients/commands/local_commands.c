@@ -6,6 +6,7 @@
 #include "common/memory.h"
 #include "server/clients/commands/commands.h"
 #include "server/clients/commands/status_text.h"
+#include "server/clients/connection/gateway_lane.h"
 #include "server/clients/connection/transaction.h"
 #include "server/clients/requests/login.h"
 #include "server/status/health.h"
@@ -208,6 +209,8 @@ void command_run_reset(struct call *call)
 {
     struct connection *connection = call->connection;
     command_drop_transaction(call);
+    if (connection_is_lane(connection))
+        gateway_lane_reset(connection->replies.gateway);
     replies_set_name(&connection->replies, NULL);
     client_note_labels(connection);
     login_begin(connection, call->clients->access.first, NULL);

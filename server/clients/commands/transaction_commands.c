@@ -18,8 +18,6 @@
 #include "server/kv/kv_transaction.h"
 #include "server/kv/types/kv_sort_arguments.h"
 
-enum { WATCHED_MAX = 1024 * 1024 /* bytes: each transaction carries them into the log */ };
-
 /* ---- WATCH ---- */
 
 /* A filter, because a pipelined EXEC may run as soon as the read has completed. */
@@ -34,7 +32,7 @@ static void add_watched(struct watched *watched, u32 argument, struct filtered_r
     }
     const char *text = "+OK\r\n";
     kv_watched_add(&watched->keys, value.data, value.size);
-    if (watched->keys.size > WATCHED_MAX) {
+    if (watched->keys.size > WATCHED_BYTES_MAX) {
         buffer_deinit(&watched->keys);
         watched->has_failed = true;
         text = "-ERR watched keys exceed 1MiB in total: see UNWATCH\r\n";

@@ -15,6 +15,7 @@
 #include "server/clients/access/written_users.h"
 #include "server/clients/commands/commands.h"
 #include "server/clients/connection/transaction.h"
+#include "server/clients/requests/gateway_marks.h"
 #include "server/clients/requests/login.h"
 
 enum { GENERATED_BITS = 256, GENERATED_BITS_MAX = 4096 };
@@ -51,6 +52,8 @@ bool call_authenticate(struct call *call, const struct kv_argument *user,
         if (connection->transaction != NULL)
             login_save(connection);
         login_begin(connection, admitted, &digest);
+        if (connection_is_lane(connection))
+            gateway_note_login(connection, user, password);
     }
     if (admitted != NULL && admitted != connection->user) {
         reply_error(&call->reply,

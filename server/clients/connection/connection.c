@@ -7,6 +7,7 @@
 #include "common/memory.h"
 #include "common/sockets.h"
 #include "common/tls.h"
+#include "server/clients/connection/gateway_lane.h"
 #include "server/clients/connection/transaction.h"
 
 struct connection *connection_create(int fd, u64 id, u64 now_ns, struct account *account)
@@ -77,6 +78,30 @@ void connection_reply(struct connection *connection, const void *bytes, size_t s
     replies_put_local(&connection->replies, &reply, connection_is_muted(connection));
 }
 
+void connection_mark(struct connection *connection, u64 offset, bool keeps)
+{
+    struct gateway_lane *lane = connection->replies.gateway;
+    bool is_pinned = lane->pins != 0 || connection->is_monitor || connection->watch != NULL ||
+                     connection->ear != NULL;
+    ASSERT(offset >= lane->marked && !lane->is_resuming);
+    lane->marked = offset;
+    if (!keeps)
+        lane->checkpoint = offset;
+    u8 mark[GATEWAY_RECORD_HEAD_SIZE + GATEWAY_MARK_SIZE];
+    gateway_record_head(mark, GATEWAY_MARK, GATEWAY_MARK_SIZE);
+    store_u64(mark + GATEWAY_RECORD_HEAD_SIZE, offset);
+    mark[sizeof(mark) - 1] = (u8)((keeps ? MARK_KEEP : 0) | (is_pinned ? MARK_PINNED : 0));
+    buffer_append(&lane->records, mark, sizeof(mark));
+    replies_put_records(&connection->replies);
+}
+
+void connection_repeat_mark(struct connection *connection)
+{
+    const struct gateway_lane *lane = connection->replies.gateway;
+    if (!lane->is_resuming)
+        connection_mark(connection, lane->marked, lane->marked > lane->checkpoint);
+}
+
 void connection_note_input(struct connection *connection)
 {
     const struct connection_holdings *holdings = &connection->holdings;
@@ -89,6 +114,8 @@ void connection_note_input(struct connection *connection)
         bytes += sizeof(*suspension) + suspension->result.capacity + suspension->keys.capacity;
     if (input->parser != NULL)
         bytes += sizeof(*input->parser) + resp_parser_memory(input->parser);
+    if (connection_is_lane(connection))
+        bytes += gateway_lane_memory(connection->replies.gateway);
     if (connection->replies.tls != NULL)
         bytes += tls_memory(connection->replies.tls);
     if (bytes != connection->replies.input_bytes)

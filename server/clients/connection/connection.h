@@ -257,6 +257,12 @@ static inline enum connection_sent connection_send(struct connection *connection
     return replies_send(&connection->replies, connection_unparsed(connection) > 0);
 }
 
+/* For a lane: tells its gateway that the commands through this offset are answered, once they are.
+ * `keeps`: see MARK_KEEP. */
+void connection_mark(struct connection *connection, u64 offset, bool keeps);
+/* Sends new cookies and pins without a command. The port must serve the connection afterwards. */
+void connection_repeat_mark(struct connection *connection);
+
 /* Charges the account for what the port holds now. */
 void connection_note_input(struct connection *connection);
 /* Forgets the steps of a command that is done. */

@@ -58,6 +58,9 @@ struct filtered_reply {
     char storage[32]; /* for a replacement */
 };
 
+/* Each transaction carries its watched keys into the log. */
+constexpr size_t WATCHED_BYTES_MAX = 1024 * 1024;
+
 /* What a connection's WATCH commands have returned (kv/kv_transaction.h). */
 struct watched {
     struct buffer keys;

@@ -8,6 +8,9 @@ struct gateway_lane *gateway_lane_create(const struct gateway_attach *attach)
     struct gateway_lane *lane = memory_alloc_zero(1, sizeof(*lane));
     lane->attach = *attach;
     lane->progress = attach->progress;
+    lane->parsed = attach->start - attach->preamble_size;
+    lane->checkpoint = attach->start;
+    lane->marked = attach->progress.delivered;
     lane->is_resuming = attach->preamble_size > 0;
     return lane;
 }
@@ -16,7 +19,59 @@ void gateway_lane_destroy(struct gateway_lane *lane)
 {
     if (lane == nullptr)
         return;
+    buffer_deinit(&lane->records);
+    buffer_deinit(&lane->queued_login);
+    buffer_deinit(&lane->stream_ids);
+    buffer_deinit(&lane->trailers);
     memory_free(lane);
+}
+
+u64 gateway_lane_memory(const struct gateway_lane *lane)
+{
+    return sizeof(*lane) + lane->records.capacity + lane->queued_login.capacity +
+           lane->stream_ids.capacity;
+}
+
+void gateway_lane_begin_record(struct gateway_lane *lane, enum gateway_record_kind kind,
+                               size_t size)
+{
+    u8 head[GATEWAY_RECORD_HEAD_SIZE];
+    gateway_record_head(head, kind, (u32)size);
+    buffer_append(&lane->records, head, sizeof(head));
+}
+
+void gateway_lane_set_cookie(struct gateway_lane *lane, enum gateway_cookie kind, const void *name,
+                             size_t name_size, const void *commands, size_t size)
+{
+    if (lane->is_resuming)
+        return;
+    u8 head[sizeof(u32) + 1];
+    store_u32(head, (u32)(1 + name_size));
+    head[sizeof(u32)] = kind;
+    gateway_lane_begin_record(lane, GATEWAY_COOKIE, sizeof(head) + name_size + size);
+    buffer_append(&lane->records, head, sizeof(head));
+    buffer_append(&lane->records, name, name_size);
+    buffer_append(&lane->records, commands, size);
+}
+
+void gateway_lane_set_farewell(struct gateway_lane *lane, const void *bytes, size_t size)
+{
+    if (lane->is_resuming)
+        return;
+    gateway_lane_begin_record(lane, GATEWAY_FAREWELL, size);
+    buffer_append(&lane->records, bytes, size);
+}
+
+void gateway_lane_reset(struct gateway_lane *lane)
+{
+    static const u8 no_name[sizeof(u32)];
+    lane->cookies = (struct gateway_cookies){0};
+    lane->pins = 0;
+    if (lane->is_resuming)
+        return;
+    gateway_lane_begin_record(lane, GATEWAY_COOKIE, sizeof(no_name));
+    buffer_append(&lane->records, no_name, sizeof(no_name));
+    gateway_lane_set_farewell(lane, nullptr, 0);
 }
 
 enum gateway_detach gateway_lane_detach(const struct gateway_lane *lane, enum end_reason why)

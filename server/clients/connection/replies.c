@@ -2,7 +2,6 @@
 #include "common/memory.h"
 #include "common/sockets.h"
 #include "common/value.h"
-#include "server/clients/connection/gateway_lane.h"
 #include "server/clients/connection/replies_inside.h"
 
 /* Smaller replies are cheap to copy. Larger ones would occupy the server thread for too long. */
@@ -104,6 +103,8 @@ u32 replies_give_slots(struct replies *replies, struct command *first,
     }
     if (replies->ordering.writes > 0)
         raise_effect_locked(replies, EFFECT_SUBMITTED);
+    if (replies->gateway != NULL)
+        replies->gateway->unslotted = 0;
     replies_unlock(replies);
     return count;
 }
@@ -131,16 +132,26 @@ static u8 *take_bytes_locked(struct replies *replies, struct slot *slot)
     return bytes;
 }
 
+static void append_reply_locked(struct replies *replies, const u8 *reply, size_t size)
+{
+    if (replies->gateway != NULL && size > 0)
+        replies_frame_locked(replies, size);
+    output_append(&replies->output, reply, size);
+}
+
 static void advance_locked(struct replies *replies)
 {
-    for (; replies->first != replies->end; replies->first++) {
+    while (replies->first != replies->end) {
         struct slot *slot = slot_at(replies, replies->first);
         if (slot->state != SLOT_REPLIED || slot->refused || slot->revision != 0)
             return;
         if (slot->size > 0) {
-            output_append(&replies->output, slot->bytes, slot->size);
+            append_reply_locked(replies, slot->bytes, slot->size);
             memory_free(take_bytes_locked(replies, slot));
         }
+        replies->first++;
+        if (replies->gateway != NULL)
+            replies_send_trailers_locked(replies);
     }
     if (replies->slots != replies->built_in) {
         memory_free(replies->slots);
@@ -158,7 +169,8 @@ static size_t send_directly_locked(struct replies *replies, const struct slot *s
         !slot_is_unlogged_read(slot) || replies->output.size > 0)
         return 0;
     if (replies->tls != NULL || replies->account->port_sends || replies->is_tracked ||
-        replies->loss != 0 || replies->refusals.reason != 0 || replies->phase == PHASE_CLOSED)
+        replies->gateway != NULL || replies->loss != 0 || replies->refusals.reason != 0 ||
+        replies->phase == PHASE_CLOSED)
         return 0;
     ssize_t sent = sockets_send(replies->fd, reply, size);
     if (sent <= 0)
@@ -182,7 +194,9 @@ void replies_settle_locked(struct replies *replies, u64 number, const struct slo
     count_if_error(replies, reply);
     size_t size = slot->muted ? 0 : reply->size;
     struct refusals *refusals = &replies->refusals;
-    if (size > 0 && reply->outcome.failed && failure_is_refusal(reply->outcome.why)) {
+    if (reply->outcome.failed &&
+        (replies->gateway != NULL ? replies_is_passing_failure(slot, reply->outcome)
+                                  : size > 0 && failure_is_refusal(reply->outcome.why))) {
         slot->refused = true;
         refusals->count++;
         replies_begin_refusing(replies, reply->outcome.why);
@@ -193,7 +207,7 @@ void replies_settle_locked(struct replies *replies, u64 number, const struct slo
     }
     if (number == replies->first && !slot->refused && slot->revision == 0) {
         size_t sent = send_directly_locked(replies, slot, reply->value, size);
-        output_append(&replies->output, reply->value + sent, size - sent);
+        append_reply_locked(replies, reply->value + sent, size - sent);
     } else {
         replies_store_locked(replies, slot, reply->value, size);
     }
@@ -205,7 +219,9 @@ bool replies_refusal_is_due(struct replies *replies)
     if (!replies_refuse_pipeline(replies, NULL) || replies->ending >= END_REFUSED)
         return false;
     mutex_lock(&replies->lock);
-    bool is_due = replies->refusals.count > 0 && replies->ordering.writes == 0 &&
+    /* A lane's writes in flight need no reply: its next attachment learns their outcome. */
+    bool is_due = replies->refusals.count > 0 &&
+                  (replies->ordering.writes == 0 || replies->gateway != NULL) &&
                   replies->completed == 0 && slot_at(replies, replies->first)->refused;
     mutex_unlock(&replies->lock);
     return is_due;
@@ -231,12 +247,14 @@ void replies_release_refusal(struct replies *replies, const char *error)
 
 void replies_put_local(struct replies *replies, const struct slot_reply *reply, bool muted)
 {
+    if (replies->gateway != NULL && !reply->outcome.failed)
+        replies->gateway->has_error = reply->size > 0 && reply->value[0] == '-';
     mutex_lock(&replies->lock);
     if (replies->first != replies->end || reply->outcome.failed) {
         replies_settle_locked(replies, give_local_slot_locked(replies, SLOT_TAKEN, muted), reply);
     } else {
         count_if_error(replies, reply);
-        output_append(&replies->output, reply->value, muted ? 0 : reply->size);
+        append_reply_locked(replies, reply->value, muted ? 0 : reply->size);
     }
     replies_unlock(replies);
 }

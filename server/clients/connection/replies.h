@@ -95,7 +95,7 @@ struct slot {
     bool given_up : 1;    /* the server has stalled, and its reply will be dropped */
     bool patient : 1;     /* as in struct command, so it is not given up */
     bool guarded : 1;     /* an EXEC that relies on state which a resend would lack */
-    bool refused : 1;     /* holds a -CLUSTERDOWN that the port has not released */
+    bool refused : 1;     /* holds a -CLUSTERDOWN, or a lane's passing failure, for the port */
 
     struct command_outcome outcome; /* while SLOT_COMPLETED */
     union {
@@ -116,7 +116,7 @@ enum connection_wait : u8 {
     WAIT_READS,  /* the reads have replies: a write must not overtake them */
     WAIT_ALL,    /* all commands have replies */
     WAIT_SLOTS,  /* slots are free again */
-    WAIT_OUTPUT, /* the client has read some of its replies */
+    WAIT_OUTPUT, /* the client has read some of its replies, or its gateway has confirmed them */
     WAIT_TURN,   /* flow control has released the connection */
     WAIT_OVER,   /* nothing any more, but its input has yet to be parsed */
     WAIT_BLOCKED /* the blocking command has ended, or the hold of master_switch.h */
@@ -223,8 +223,6 @@ void replies_deinit(struct replies *replies);
  * `after_write`. Returns their number. */
 u32 replies_give_slots(struct replies *replies, struct command *first,
                        const struct continuation *then, u32 argument, bool muted);
-/* Queues a copy of a gateway's trailers (gateway_lane.h). Their slots must have been given. */
-void replies_put_trailers(struct replies *replies, const struct buffer *trailers);
 /* A reply of the port's own, after all slots so far. */
 void replies_put_local(struct replies *replies, const struct slot_reply *reply, bool muted);
 /* Takes the first slot whose continuation is due; false if there is none. The caller owns the
@@ -364,6 +362,11 @@ void replies_note_reset(struct replies *replies);
 /* Closes the socket. In PHASE_LINGERING, ends its output and leaves it to the caller. */
 void replies_close(struct replies *replies);
 
+/* ---- replies_gateway.c: the records of a lane (gateway_lane.h) ---- */
+
+/* Moves the lane's `records` to the output, after the replies to all its commands so far. */
+void replies_put_records(struct replies *replies);
+
 /* ---- replies_state.c: settings and measures ---- */
 
 /* Consumes the name, which may be NULL. */
@@ -389,6 +392,8 @@ void replies_set_phase(struct replies *replies, enum connection_phase phase, enu
 void replies_guard_newest(struct replies *replies);
 /* Whether keys are watched, or a slot is `guarded`. */
 bool replies_are_guarded(struct replies *replies);
+/* Adds what WATCH commands have returned at another server. No WATCH may be in flight. */
+void replies_add_watched(struct replies *replies, const u8 *keys, size_t size);
 /* A WATCH was rejected, so the next EXEC aborts. */
 void replies_fail_watch(struct replies *replies);
 

@@ -2,6 +2,7 @@
 #ifndef MAILRAFT_CLIENTS_REPLIES_INSIDE_H
 #define MAILRAFT_CLIENTS_REPLIES_INSIDE_H
 
+#include "server/clients/connection/gateway_lane.h"
 #include "server/clients/connection/replies.h"
 
 enum {
@@ -43,8 +44,9 @@ static inline u32 replies_guess_min_locked(const struct replies *replies,
 static inline u64 replies_memory_locked(const struct replies *replies)
 {
     u64 ring = replies->slots == replies->built_in ? 0 : replies->capacity * sizeof(struct slot);
-    return replies->input_bytes + replies->watched.keys.capacity + replies->output.memory +
-           replies->stored_bytes + replies->flying_bytes + ring;
+    u64 trailers = replies->gateway != NULL ? replies->gateway->trailers.capacity : 0;
+    return trailers + replies->input_bytes + replies->watched.keys.capacity +
+           replies->output.memory + replies->stored_bytes + replies->flying_bytes + ring;
 }
 
 /* Brings the account up to date, if it differs by more than `step`. */
@@ -82,5 +84,20 @@ void replies_store_locked(struct replies *replies, struct slot *slot, const void
                           size_t size);
 void replies_settle_locked(struct replies *replies, u64 number, const struct slot_reply *reply);
 bool replies_wait_is_over_locked(const struct replies *replies);
+
+/* replies_gateway.c. These are only for lanes. */
+
+/* Precedes a reply of this size in the output. */
+void replies_frame_locked(struct replies *replies, size_t size);
+/* Precedes the message in the output. Returns false if the message must be dropped. */
+bool replies_frame_push_locked(struct replies *replies, const struct push_message *message,
+                               u64 size);
+/* Moves the trailers that are due to the output. */
+void replies_send_trailers_locked(struct replies *replies);
+/* The outcome of a logged command, which is a failure if the store has not admitted its entry. */
+struct command_outcome replies_lane_outcome_locked(struct replies *replies,
+                                                   const struct slot_reply *reply);
+/* Whether the attachment ends in place of this reply, so that the gateway tries again. */
+bool replies_is_passing_failure(const struct slot *slot, struct command_outcome outcome);
 
 #endif

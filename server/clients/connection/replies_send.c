@@ -37,7 +37,8 @@ bool replies_push(struct replies *replies, const struct push_message *message, b
     mutex_lock(&replies->lock);
     bool is_wanted = replies->phase != PHASE_CLOSED && replies->loss == 0;
     bool fits = !is_wanted || push_fits_locked(replies, size, has_flushed);
-    if (is_wanted && fits) {
+    if (is_wanted && fits &&
+        (replies->gateway == NULL || replies_frame_push_locked(replies, message, size))) {
         output_push(&replies->output, message->head, message->head_size, message->tail);
         replies_charge_locked(replies, 0);
     }

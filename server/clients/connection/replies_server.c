@@ -237,6 +237,12 @@ static u32 take_locked(struct replies *replies, const struct command *command,
                        const struct slot_reply *reply, u64 now_ns)
 {
     u64 number = command->slot;
+    struct slot_reply judged;
+    if (replies->gateway != NULL && command->class == COMMAND_WRITE) {
+        judged = *reply;
+        judged.outcome = replies_lane_outcome_locked(replies, reply);
+        reply = &judged;
+    }
     struct slot *slot = replied_slot_locked(replies, number, reply->size, reply->outcome);
     if (slot == NULL)
         return NOTICE_NONE;

@@ -91,6 +91,13 @@ bool replies_are_guarded(struct replies *replies)
     return are_guarded;
 }
 
+void replies_add_watched(struct replies *replies, const u8 *keys, size_t size)
+{
+    mutex_lock(&replies->lock);
+    buffer_append(&replies->watched.keys, keys, size);
+    replies_unlock(replies);
+}
+
 void replies_fail_watch(struct replies *replies)
 {
     mutex_lock(&replies->lock);

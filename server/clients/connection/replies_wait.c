@@ -96,7 +96,7 @@ bool replies_wait_is_over_locked(const struct replies *replies)
     case WAIT_SLOTS:
         return defers || replies->end - replies->first <= SLOTS_MAX - SLOTS_MAX / 4;
     case WAIT_OUTPUT:
-        return !defers &&
+        return !defers && (replies->gateway == NULL || !replies->gateway->awaits_delivery) &&
                expected_output_locked(replies) <= account_output_max(replies->account) / 2;
     }
     UNREACHABLE();

@@ -8,6 +8,7 @@
 #include "server/clients/connection/transaction.h"
 #include "server/clients/port/port.h"
 #include "server/clients/requests/budgets.h"
+#include "server/clients/requests/gateway_marks.h"
 #include "server/clients/requests/submit.h"
 
 enum {
@@ -93,10 +94,29 @@ static bool is_anonymous(const struct clients *clients, const struct connection 
            (connection->is_sentinel && connection->user == access_guest(&clients->access));
 }
 
+/* For a complete command, which ends after `end` bytes of the data that is being parsed. */
+static enum dispatched dispatch_parsed(struct clients *clients, struct connection *connection,
+                                       const struct resp_parser *parser, bool is_skipped,
+                                       size_t end)
+{
+    u32 count = is_skipped ? 1 : parser->count;
+    bool is_lane = connection_is_lane(connection);
+    enum dispatched dispatched = DISPATCH_DONE;
+    if (is_lane)
+        gateway_begin_command(connection, end);
+    if (count > 0)
+        dispatched = dispatch_command(clients, connection, parser->arguments, count,
+                                      is_skipped ? parser->error : NULL);
+    if (is_lane)
+        gateway_end_command(clients, connection, count > 0 ? parser->arguments : NULL,
+                            dispatched == DISPATCH_DONE);
+    return dispatched;
+}
+
 /* Dispatches the commands in `data` until one is incomplete or has to wait. Returns the number of
  * bytes that it has consumed. An incomplete command keeps its parser. */
-static size_t parse(struct clients *clients, struct connection *connection, const u8 *data,
-                    size_t size)
+static size_t parse_commands(struct clients *clients, struct connection *connection, const u8 *data,
+                             size_t size)
 {
     struct resp_parser *parser = borrow_parser(clients, connection);
     size_t done = 0;
@@ -110,13 +130,15 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
             replies_set_wait(&connection->replies, WAIT_BLOCKED);
             break;
         }
+        if (connection_is_lane(connection) && !gateway_may_parse(connection))
+            break;
         const struct resp_limits *limits =
             clients->access.guarded && is_anonymous(clients, connection) ? &stranger_limits
                                                                          : &clients->limits;
         enum resp_result result = resp_parser_parse(parser, limits, data + done, size - done);
         enum dispatched dispatched = DISPATCH_DONE;
         if (result == RESP_SKIPPED)
-            dispatched = dispatch_command(clients, connection, parser->arguments, 1, parser->error);
+            dispatched = dispatch_parsed(clients, connection, parser, true, done + parser->size);
         /* A skipped command that must wait keeps its parser too: its bytes are gone. */
         if (result == RESP_MORE || dispatched == DISPATCH_WAIT) {
             dispatch_row_ends(clients);
@@ -128,9 +150,8 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
             done = size;
             break;
         }
-        if (result == RESP_COMMAND && parser->count > 0)
-            dispatched =
-                dispatch_command(clients, connection, parser->arguments, parser->count, NULL);
+        if (result == RESP_COMMAND)
+            dispatched = dispatch_parsed(clients, connection, parser, false, done + parser->size);
         if (dispatched == DISPATCH_WAIT)
             break;
         if (is_anonymous(clients, connection) &&
@@ -147,6 +168,15 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
     }
     dispatch_row_ends(clients);
     return_parser(clients, parser);
+    return done;
+}
+
+static size_t parse(struct clients *clients, struct connection *connection, const u8 *data,
+                    size_t size)
+{
+    size_t done = parse_commands(clients, connection, data, size);
+    if (connection_is_lane(connection))
+        connection->replies.gateway->parsed += done;
     return done;
 }
 

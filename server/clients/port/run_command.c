@@ -3,11 +3,13 @@
 #include "common/clock.h"
 #include "server/clients/commands/argument_limit.h"
 #include "server/clients/commands/exec_submission.h"
+#include "server/clients/commands/gateway_resume.h"
 #include "server/clients/connection/transaction.h"
 #include "server/clients/port/admission.h"
 #include "server/clients/requests/blocked.h"
 #include "server/clients/requests/blocking.h"
 #include "server/clients/requests/checks.h"
+#include "server/clients/requests/gateway_entries.h"
 #include "server/clients/requests/key_listing.h"
 #include "server/clients/requests/login.h"
 #include "server/clients/requests/revocation.h"
@@ -138,6 +140,9 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
         return DISPATCH_WAIT;
     if (is_logged && !dispatch_refuses(clients, connection, NULL) &&
         !checks_has_turn(clients, connection, LANE_LOG, REPLY_SHORT))
+        return DISPATCH_WAIT;
+    if (connection_is_lane(connection) && gateway_is_logged_setting(command) &&
+        !gateway_may_log(connection))
         return DISPATCH_WAIT;
     /* Administrative commands bypass flow control. */
     if (command->run == command_run_memory && !dispatch_refuses(clients, connection, NULL) &&
@@ -495,6 +500,19 @@ static enum dispatched dispatch_refused(struct clients *clients, struct connecti
     return dispatch_denied(clients, connection, (struct command_outcome){0});
 }
 
+static enum dispatched dispatch_any(struct clients *clients, struct connection *connection,
+                                    const struct kv_argument *arguments, u32 count,
+                                    const char *error)
+{
+    enum gateway_handling handling = connection_is_lane(connection)
+                                         ? gateway_handle(clients, connection, arguments, count)
+                                         : HANDLING_NONE;
+    if (handling != HANDLING_NONE)
+        return handling == HANDLING_DONE ? DISPATCH_DONE : DISPATCH_WAIT;
+    return error == NULL ? dispatch_one(clients, connection, arguments, count)
+                         : dispatch_refused(clients, connection, &arguments[0], error);
+}
+
 static void end_command(struct clients *clients, struct connection *connection)
 {
     connection_end_suspension(connection);
@@ -528,9 +546,7 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
     modes->quiet_next = false;
     if (connection->tracked != NULL)
         tracking_begin_command(connection, &arguments[0]);
-    enum dispatched done = error == NULL
-                               ? dispatch_one(clients, connection, arguments, count)
-                               : dispatch_refused(clients, connection, &arguments[0], error);
+    enum dispatched done = dispatch_any(clients, connection, arguments, count, error);
     modes->quiet_this = false;
     if (is_guarded && connection->transaction == NULL) {
         dispatch_row_ends(clients);

@@ -9,6 +9,7 @@
  * is read: a server that was frozen would run an old write over a newer one. */
 #include "server/clients/port/port.h"
 #include "server/clients/requests/blocked.h"
+#include "server/clients/requests/gateway_marks.h"
 #include "server/clients/requests/publishing.h"
 
 enum {
@@ -57,13 +58,18 @@ static bool send_and_parse(struct clients *clients, struct connection *connectio
     struct replies *replies = &connection->replies;
     (void)publishing_release(clients, connection);
     steering_release_refusals(clients, connection);
+    if (connection_is_lane(connection))
+        (void)gateway_settle(connection);
     if (clients->service.state == SERVICE_HOLDING) /* also for the port's own replies */
         steering_note_reply(clients, connection);
     enum connection_sent sent =
         connection->tracked != NULL ? tracking_flush(connection) : connection_send(connection);
     /* The flush may have released a held reply. */
-    if (publishing_release(clients, connection) || replies_refusal_is_due(replies))
+    if (publishing_release(clients, connection) || replies_refusal_is_due(replies) ||
+        (connection_is_lane(connection) && gateway_settle(connection)))
         return true;
+    if (replies->ending == END_MOVED || replies->ending == END_NO_RESUME)
+        port_close(clients, connection, replies->ending);
     if (sent == SENT_RESET || sent == SENT_LAST)
         close_when_finished(clients, connection, sent);
     if (replies->phase == PHASE_CLOSED)

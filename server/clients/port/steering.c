@@ -105,6 +105,8 @@ struct port_verdict steering_verdict(const struct clients *clients, struct conne
 
 void steering_release_refusals(struct clients *clients, struct connection *connection)
 {
+    if (connection_is_lane(connection) && replies_refusal_is_due(&connection->replies))
+        connection_end(connection, END_MOVED);
     while (replies_refusal_is_due(&connection->replies)) {
         struct port_verdict verdict = steering_verdict(clients, connection, AT_REFUSAL);
         connection_end(connection, verdict.why);

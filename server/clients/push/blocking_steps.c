@@ -69,6 +69,41 @@ void blocking_steps_end(struct blocking_steps *steps, struct waiters *waiters, b
     memory_free(steps->words);
 }
 
+/* `word` is a `$`, which has room for any ID. */
+static void replace_id(struct blocking_steps *steps, struct kv_argument *word, const u8 *id,
+                       size_t size)
+{
+    u8 *bytes = (u8 *)steps->words;
+    memcpy(bytes + (word->data - bytes), id, size);
+    word->size = (u32)size;
+}
+
+void blocking_steps_write_ids(struct blocking_steps *steps, struct buffer *to)
+{
+    const struct kv_argument *ids = keys_of(steps) + steps->form.key_count;
+    for (u32 i = 0; i < steps->form.key_count; i++) {
+        buffer_append(to, ids[i].data, ids[i].size);
+        buffer_append_string(to, " ");
+    }
+}
+
+void blocking_steps_take_ids(struct blocking_steps *steps, const u8 *ids, size_t size)
+{
+    if (steps->step != STEP_RESOLVE)
+        return;
+    const u8 *end = ids + size;
+    for (u32 i = 0; i < steps->form.key_count; i++) {
+        struct kv_argument *word = &keys_of(steps)[steps->form.key_count + i];
+        const u8 *space = memchr(ids, ' ', (size_t)(end - ids));
+        if (space == NULL)
+            break;
+        if (kv_word_is(word, "$") && space - ids <= STREAM_ID_SIZE)
+            replace_id(steps, word, ids, (size_t)(space - ids));
+        ids = space + 1;
+    }
+    steps->step = first_step(steps);
+}
+
 void blocking_steps_request(struct blocking_steps *steps, struct blocking_request *request)
 {
     const struct kv_argument *keys = keys_of(steps);
@@ -112,10 +147,7 @@ static bool take_newest_id(struct blocking_steps *steps, const u8 *value, size_t
     }
     if (id.kind != VALUE_BYTES || id.size == 0 || id.size > STREAM_ID_SIZE)
         return false;
-    struct kv_argument *word = unresolved_id(steps);
-    u8 *bytes = (u8 *)steps->words;
-    memcpy(bytes + (word->data - bytes), id.data, id.size);
-    word->size = (u32)id.size;
+    replace_id(steps, unresolved_id(steps), id.data, id.size);
     steps->resolved++;
     return true;
 }

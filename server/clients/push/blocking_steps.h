@@ -44,6 +44,11 @@ u64 blocking_steps_begin(struct blocking_steps *steps, struct waiters *waiters, 
 /* Ends the command in any state. `served`: its last step has succeeded. */
 void blocking_steps_end(struct blocking_steps *steps, struct waiters *waiters, bool served);
 
+/* For XREAD: appends the ID of each stream and a space. */
+void blocking_steps_write_ids(struct blocking_steps *steps, struct buffer *to);
+/* Before the first step: replaces each `$` by its ID in such a list, which is untrusted. */
+void blocking_steps_take_ids(struct blocking_steps *steps, const u8 *ids, size_t size);
+
 /* The step to submit now. A waiter that is offered an element skips its probe, once. */
 void blocking_steps_request(struct blocking_steps *steps, struct blocking_request *request);
 

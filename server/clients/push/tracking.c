@@ -200,6 +200,11 @@ void tracking_note_unknown_keys(const struct connection *connection)
     connection->tracked->has_unknown_keys = true;
 }
 
+void tracking_invalidate_all(const struct connection *connection)
+{
+    invalidate(&connection->tracked->tracker, NULL, 0);
+}
+
 /* A reply with a continuation passes through the port, which calls tracking_take_report. */
 const struct continuation *tracking_continuation(const struct connection *connection)
 {

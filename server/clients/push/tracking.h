@@ -58,6 +58,8 @@ bool tracking_note_keys(const struct connection *connection, const struct kv_com
                         const struct kv_argument *arguments, u32 count);
 /* The next command that is submitted may read any key. */
 void tracking_note_unknown_keys(const struct connection *connection);
+/* Tells the client at once to empty its cache. */
+void tracking_invalidate_all(const struct connection *connection);
 /* The continuation for a command that has none; NULL: it needs none. The connection need not
  * track. */
 const struct continuation *tracking_continuation(const struct connection *connection);

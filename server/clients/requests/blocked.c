@@ -42,7 +42,7 @@ void blocked_finish_idle(struct clients *clients, struct blocked *blocked,
     blocked->active_ns = clients->now_ns;
     blocked_finish(clients, blocked, &clients->reply, false);
     const struct slot_reply reply = slot_reply_of(&clients->reply, outcome);
-    if (reply.size > 0)
+    if (reply.size > 0 || outcome.failed)
         replies_put_local(&connection->replies, &reply, false);
     push_schedule(&clients->feeds.push, connection);
 }

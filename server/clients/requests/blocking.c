@@ -4,6 +4,7 @@
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/clients/requests/blocked.h"
+#include "server/clients/requests/gateway_marks.h"
 
 #define PROMPT_MIN_NS (100 * NS_PER_MS)
 /* An outage that begins this soon after a worker's previous command can cost its next job. */
@@ -86,6 +87,14 @@ static void prompt_for_close(const struct connection *connection)
         (void)sockets_cork(connection->replies.fd, false);
 }
 
+/* A command that was sent to another server first continues where it was. */
+static void continue_moved(struct blocked *blocked)
+{
+    const struct gateway_lane *lane = blocked->connection->replies.gateway;
+    if (lane->stream_ids.size > 0)
+        blocking_steps_take_ids(&blocked->steps, lane->stream_ids.data, lane->stream_ids.size);
+}
+
 void blocking_begin(struct clients *clients, struct connection *connection,
                     const struct kv_command_info *info, const struct kv_argument *arguments,
                     u32 count, const struct blocking_form *form)
@@ -96,14 +105,28 @@ void blocking_begin(struct clients *clients, struct connection *connection,
                                 .muted = connection_is_muted(connection)};
     connection->blocked = blocked;
     prompt_for_close(connection);
+    struct blocking_form rest = *form;
+    if (connection_is_lane(connection) && rest.timeout_ns != 0)
+        rest.timeout_ns -=
+            u64_min(connection->replies.gateway->attach.waited_ms * NS_PER_MS, rest.timeout_ns - 1);
     connection->holdings.blocked =
         sizeof(*blocked) + blocking_steps_begin(&blocked->steps, &clients->feeds.waiters,
-                                                connection->database, info, arguments, count, form,
+                                                connection->database, info, arguments, count, &rest,
                                                 clients->now_ns);
+    if (connection_is_lane(connection))
+        continue_moved(blocked);
     submit_step(clients, blocked);
 }
 
 /* ---- replies from the server ---- */
+
+static void share_stream_ids(struct blocked *blocked)
+{
+    struct buffer ids = {0};
+    blocking_steps_write_ids(&blocked->steps, &ids);
+    gateway_note_stream_ids(blocked->connection, &ids);
+    buffer_deinit(&ids);
+}
 
 /* Writes the client's reply only if the blocking command ends with this step. */
 static void take_reply(struct completion *completion)
@@ -116,8 +139,11 @@ static void take_reply(struct completion *completion)
     struct blocked *blocked = connection->blocked;
     if (blocked == NULL) /* the connection was closed in this round */
         return;
+    bool resolves = blocked->steps.step == STEP_RESOLVE;
     enum blocking_next next = blocking_steps_take_reply(&blocked->steps, &clients->feeds.waiters,
                                                         value, size, clients->now_ns);
+    if (resolves && blocked->steps.step != STEP_RESOLVE && connection_is_lane(connection))
+        share_stream_ids(blocked);
     if (next == BLOCKING_REPLY) {
         completion_relay(completion);
         blocked_finish(clients, blocked, reply->to, value[0] != '-');

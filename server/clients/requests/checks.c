@@ -1,6 +1,7 @@
 /* checks.c - see checks.h. */
 #include "server/clients/requests/checks.h"
 
+#include "server/clients/requests/gateway_entries.h"
 #include "server/clients/requests/readonly.h"
 
 static struct allowance begin_row(struct clients *clients, struct connection *connection,
@@ -87,6 +88,8 @@ static bool may_take_write(struct clients *clients, struct connection *connectio
 bool checks_has_turn(struct clients *clients, struct connection *connection, enum lane lane,
                      enum reply_kind kind)
 {
+    if (lane == LANE_LOG && connection_is_lane(connection) && !gateway_may_log(connection))
+        return false;
     /* A read is deferred if its reply turns out large, so it waits for no grant on a guess. */
     u64 bytes = lane == LANE_LOG ? replies_expected_bytes(&connection->replies, lane, kind) : 0;
     if (flow_admits(&clients->flow, connection, lane, bytes))

@@ -2,6 +2,7 @@
 #include "server/clients/requests/login.h"
 
 #include "common/memory.h"
+#include "server/clients/requests/gateway_marks.h"
 #include "server/clients/requests/revocation.h"
 
 /* By name, because the table of users can change in the meantime. */
@@ -42,6 +43,8 @@ void login_end_transaction(struct clients *clients, struct connection *connectio
         login_begin(connection, access_admit(&clients->access, &name, &saved->password),
                     &saved->password);
     }
+    if (saved != NULL && connection_is_lane(connection))
+        gateway_end_transaction(connection, was_executed);
     memory_free(saved);
     connection->login.saved = NULL;
 }

@@ -33,7 +33,6 @@ struct clients_counters {
 struct row {
     struct connection *connection; /* NULL: there is none */
     enum connection_take take;
-    u32 count;             /* of its commands that have no slot yet */
     u32 left;              /* how many more may be taken without asking the connection */
     u32 logged_data_left;  /* how many of those may return data, in a row of writes */
     u32 reply_bytes_max;   /* of each of these (reply_kind.h) */

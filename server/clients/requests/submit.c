@@ -9,6 +9,7 @@
 #include "server/clients/requests/blocked.h"
 #include "server/clients/requests/budgets.h"
 #include "server/clients/requests/conditions.h"
+#include "server/clients/requests/gateway_entries.h"
 #include "server/kv/types/kv_group_arguments.h"
 
 enum {
@@ -82,6 +83,7 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
                          tracking_note_keys(connection, info, arguments, count) &&
                          clients->configuration.feature >= FEATURE_DUE_KEYS;
     prepared->logged_read = false;
+    prepared->is_lane = connection_is_lane(connection);
     *origin =
         (struct kv_origin){.user = access_name(&clients->access, user, info, arguments, count)};
     const struct kv_call call = kv_call_of(info, arguments, count);
@@ -121,6 +123,16 @@ struct span submit_write_body(struct clients *clients, u32 size, u8 **to)
     return (struct span){record.block, *to, size};
 }
 
+struct span submit_entry_body(struct clients *clients, bool is_lane, u32 size, u8 **to)
+{
+    if (!is_lane)
+        return submit_write_body(clients, size, to);
+    struct span body = submit_write_body(clients, KV_LANE_SIZE + size, to);
+    **to = KV_LANE;
+    *to += KV_LANE_SIZE;
+    return body;
+}
+
 struct span submit_read_body(struct clients *clients, u32 size, u8 **to)
 {
     return chunk_take(&clients->batch.reads, size, READS_SIZE, to);
@@ -141,7 +153,7 @@ struct span dispatch_encode(struct clients *clients, const struct prepared *prep
     u8 *to;
     struct span body =
         prepared->logged_read || kv_command_is_logged(timed->info, timed->arguments, timed->count)
-            ? submit_write_body(clients, size, &to)
+            ? submit_entry_body(clients, prepared->is_lane, size, &to)
             : submit_read_body(clients, size, &to);
     kv_origin_encode(&clients->options.limits, &prepared->origin, timed->info->command,
                      timed->arguments, timed->count, to);
@@ -166,15 +178,42 @@ void dispatch_reply(struct clients *clients, struct connection *connection,
         buffer_deinit(&clients->reply);
 }
 
+/* The body of a lane's write, in its envelope. One that lacks the room for that is copied. */
+static struct span seal(struct clients *clients, struct connection *connection,
+                        const struct submission *submission)
+{
+    struct span body = submission->body;
+    if (body.size == 0 || body.data[0] != KV_LANE) {
+        u8 *to = NULL;
+        struct span bare = body;
+        body = submit_entry_body(clients, true, bare.size, &to);
+        if (bare.size > 0)
+            memcpy(to, bare.data, bare.size);
+        span_release(&bare);
+    }
+    /* A blocking pop and a transaction with watched keys are repeated if they have done nothing. */
+    bool may_repeat =
+        submission->then != NULL && (connection->blocked != NULL || connection->is_suspended);
+    enum kv_lane_use use = body.size == KV_LANE_SIZE                    ? KV_LANE_OPEN
+                           : continuation_is_internal(submission->then) ? KV_LANE_STEP
+                           : may_repeat                                 ? KV_LANE_ATTEMPT
+                                                                        : KV_LANE_ONCE;
+    gateway_seal(connection, use, body.block->data + (body.data - body.block->data));
+    return body;
+}
+
 void submit(struct clients *clients, struct connection *connection,
             const struct submission *submission)
 {
     enum command_class class = submission->class;
+    const struct span body = class == COMMAND_WRITE && connection_is_lane(connection)
+                                 ? seal(clients, connection, submission)
+                                 : submission->body;
     /* Other commands may be passed on to another thread, so they cannot share a block. */
     bool in_block = class == COMMAND_WRITE || class == COMMAND_READ;
-    struct command *command =
-        in_block ? command_add(&clients->batch.block, class, submission->body, &clients->sink)
-                 : command_create(class, submission->body, &clients->sink);
+    struct command *command = in_block
+                                  ? command_add(&clients->batch.block, class, body, &clients->sink)
+                                  : command_create(class, body, &clients->sink);
     command->record_room = class == COMMAND_WRITE;
     command->logged_read = submission->logged_read;
     command->is_probe = submission->is_probe;
@@ -210,8 +249,11 @@ void submit(struct clients *clients, struct connection *connection,
             clients->options.config.rewrite(clients->options.config.rewrite_context, command);
             return;
         }
-    } else if (clients->batch.row.first == NULL) {
-        clients->batch.row.first = command;
+    } else {
+        if (clients->batch.row.first == NULL)
+            clients->batch.row.first = command;
+        if (connection_is_lane(connection))
+            connection->replies.gateway->unslotted++;
     }
     command_list_put(&clients->batch.commands, command);
     if (clients->batch.commands.bytes > POST_BYTES || clients->batch.commands.count >= POST_COUNT)

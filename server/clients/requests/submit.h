@@ -15,6 +15,7 @@ struct prepared {
     struct kv_origin origin;
     struct kv_timed timed;
     struct kv_audience audience; /* storage for origin.audience */
+    bool is_lane;                /* its connection is, so an entry needs room for an envelope */
     bool logged_read;            /* false, unless the caller sets it after dispatch_prepare */
 };
 
@@ -26,6 +27,8 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
 struct span dispatch_encode(struct clients *clients, const struct prepared *prepared);
 /* The body of a write, to be filled in at `*to`. Room for a record header precedes it. */
 struct span submit_write_body(struct clients *clients, u32 size, u8 **to);
+/* The same, with room for the envelope that `submit` gives to the write of a lane. */
+struct span submit_entry_body(struct clients *clients, bool is_lane, u32 size, u8 **to);
 /* The same for an unlogged read, without that room. */
 struct span submit_read_body(struct clients *clients, u32 size, u8 **to);
 /* The body of a read that returns the version of the leader's user table. */
