@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/memory.h"
+#include "common/nearest.h"
 #include "common/permissions.h"
 #include "common/text_file.h"
 
@@ -255,39 +256,12 @@ const struct config_key *config_find(const struct config_table *table, const cha
     return NULL;
 }
 
-/* How many bytes must be put in, left out or changed to make one name of the other. */
-static size_t distance(const char *a, const char *b)
-{
-    size_t b_size = strlen(b);
-    size_t row[NAME_SIZE]; /* row[j]: from the part of `a` read so far to the first j bytes of b */
-    for (size_t j = 0; j <= b_size; j++)
-        row[j] = j;
-    for (size_t i = 1; a[i - 1] != '\0'; i++) {
-        size_t diagonal = row[0];
-        row[0] = i;
-        for (size_t j = 1; j <= b_size; j++) {
-            size_t changed = diagonal + ((a[i - 1] | 0x20) != (b[j - 1] | 0x20));
-            size_t added = u64_min(row[j], row[j - 1]) + 1;
-            diagonal = row[j];
-            row[j] = u64_min(changed, added);
-        }
-    }
-    return row[b_size];
-}
-
 const struct config_key *config_nearest(const struct config_table *table, const char *name)
 {
-    /* A third of the letters wrong is a slip of the fingers; more is another word. */
-    const struct config_key *nearest = NULL;
-    size_t least = strlen(name) / 3 + 2;
-    for (size_t i = 0; i < table->count; i++) {
-        size_t apart = distance(name, table->keys[i].name);
-        if (apart < least) {
-            least = apart;
-            nearest = &table->keys[i];
-        }
-    }
-    return nearest;
+    struct nearest nearest = nearest_begin(name);
+    for (size_t i = 0; i < table->count; i++)
+        nearest_offer(&nearest, table->keys[i].name);
+    return nearest.name != NULL ? config_find(table, nearest.name) : NULL;
 }
 
 /* The length of the longest key with all these flags that the name begins with, or 0. */

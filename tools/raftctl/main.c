@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/nearest.h"
 #include "common/process.h"
 #include "server/include/mailraft.h"
 #include "server/settings/overrides.h"
@@ -83,6 +84,16 @@ struct choice {
     int first; /* position of the command's name in argv */
 };
 
+static void fail_unknown_command(const char *word, struct argp_state *state)
+{
+    struct nearest nearest = nearest_begin(word);
+    for (size_t i = 0; i < ARRAY_LENGTH(commands); i++)
+        nearest_offer(&nearest, commands[i]->name);
+    if (nearest.name != NULL)
+        argp_error(state, "unknown command \"%s\"; did you mean \"%s\"?", word, nearest.name);
+    argp_error(state, "unknown command \"%s\"", word);
+}
+
 static error_t parse_main(int key, char *value, struct argp_state *state)
 {
     struct choice *choice = state->input;
@@ -98,7 +109,7 @@ static error_t parse_main(int key, char *value, struct argp_state *state)
         if (choice->command == NULL && url_is_meant(value))
             argp_error(state, "expected a command; give a URL with -s");
         if (choice->command == NULL)
-            argp_error(state, "unknown command \"%s\"", value);
+            fail_unknown_command(value, state);
         choice->first = state->next - 1;
         state->next = state->argc; /* the rest is the command's */
         return 0;

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/config_edit.h"
+#include "common/nearest.h"
 #include "server/settings/overrides.h"
 #include "server/storage/metadata.h"
 #include "tools/raftctl/deploy/action.h"
@@ -279,6 +280,16 @@ static enum error_code deploy_run(struct raftctl *raftctl, struct error *error)
     return code == ERROR_NONE || strcmp(path, ".") == 0 ? code : error_add(error, "%s", path);
 }
 
+static void fail_unknown_action(const char *word, struct argp_state *state)
+{
+    struct nearest nearest = nearest_begin(word);
+    for (size_t i = 0; i < ARRAY_LENGTH(actions); i++)
+        nearest_offer(&nearest, actions[i].name);
+    if (nearest.name != NULL)
+        argp_error(state, "unknown action \"%s\"; did you mean \"%s\"?", word, nearest.name);
+    argp_error(state, "unknown action \"%s\"", word);
+}
+
 static void parse_argument(const char *value, struct argp_state *state)
 {
     struct error error;
@@ -287,7 +298,7 @@ static void parse_argument(const char *value, struct argp_state *state)
         while (i < ARRAY_LENGTH(actions) && strcmp(value, actions[i].name) != 0)
             i++;
         if (i == ARRAY_LENGTH(actions))
-            argp_error(state, "\"%s\" is no action of raftctl deploy", value);
+            fail_unknown_action(value, state);
         options.action = (enum deploy_verb)i;
     } else if (state->arg_num == 1) {
         options.directory = value;
