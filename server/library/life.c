@@ -265,7 +265,8 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
         kv_show_users(machine, server->users);
         kv_show_quota(machine, &server->quota);
         server->store = (struct kv_view){0};
-        server->store.lane_replies = kv_lane_replies_create(KV_LANE_REPLIES_BYTES);
+        server->store.lane_replies =
+            kv_lane_replies_create(KV_LANE_REPLIES_BYTES / (host_is_small ? 4 : 1));
         kv_show(machine, &server->store);
     }
     world.serves_when_diverged =

@@ -2,6 +2,7 @@
  * kv/kv_transaction.h). An input is several of: u8 steering bits, u16 size, bytes. */
 #include "common/memory.h"
 #include "server/kv/kv_transaction.h"
+#include "server/kv/lanes/kv_lane_entry.h"
 #include "test/fuzz/fuzz.h"
 #include "test/fuzz/fuzz_draw.h"
 #include "test/fuzz/fuzz_resp_value.h"
@@ -76,18 +77,20 @@ static void lower_limits(u8 *data, size_t size)
 static u8 *prepare_entry(const u8 *data, size_t size)
 {
     struct kv_argument part;
-    u8 *entry = memory_alloc(size > 0 ? size : 1);
-    memcpy(entry, data, size);
+    u8 *copy = memory_alloc(size > 0 ? size : 1);
+    memcpy(copy, data, size);
+    u8 *entry = copy + kv_lane_envelope_size(copy, size);
+    size -= (size_t)(entry - copy);
     check_encoding(entry, size);
     lower_limits(entry, size);
     if (!kv_transaction_is(entry, size))
-        return entry;
+        return copy;
     for (size_t at = kv_transaction_first(entry, size);
          kv_transaction_next(entry, size, &at, &part);) {
         check_encoding(part.data, part.size);
         lower_limits(entry + at - part.size, part.size);
     }
-    return entry;
+    return copy;
 }
 
 static void check_answer(struct machines *machines)
@@ -196,10 +199,26 @@ static void add_drawn_call(struct buffer *commands, struct rng *rng)
                             call.count);
 }
 
+/* Small numbers, so that entries meet in one lane. Returns whether a command must follow. */
+static bool draw_envelope(struct buffer *entry, struct rng *rng)
+{
+    struct kv_lane_entry lane = {.position = (u32)rng_range(rng, 0, 2)};
+    lane.use = rng_range(rng, 0, lane.position == 0 ? KV_LANE_OPEN : KV_LANE_STEP);
+    lane.lane = rng_range(rng, 1, 2);
+    lane.epoch = (u32)rng_range(rng, 1, 3);
+    lane.offset = rng_range(rng, 1, 8);
+    lane.delivered = rng_range(rng, 0, lane.offset);
+    kv_lane_entry_encode(&lane, buffer_reserve(entry, KV_LANE_SIZE));
+    entry->size += KV_LANE_SIZE;
+    return lane.use != KV_LANE_OPEN;
+}
+
 static void draw_entry(struct buffer *entry, struct rng *rng)
 {
     const struct buffer watched = {0};
     struct buffer commands = {0};
+    if (rng_chance(rng, 1, 4) && !draw_envelope(entry, rng))
+        return;
     add_drawn_call(&commands, rng);
     if (rng_chance(rng, 1, 2)) {
         buffer_append(entry, commands.data + sizeof(u32), commands.size - sizeof(u32));
@@ -208,7 +227,7 @@ static void draw_entry(struct buffer *entry, struct rng *rng)
             add_drawn_call(&commands, rng);
         size_t size = kv_transaction_size(&watched, &commands);
         kv_transaction_encode(&limits_max, &watched, &commands, buffer_reserve(entry, size));
-        entry->size = size;
+        entry->size += size;
     }
     buffer_deinit(&commands);
 }

@@ -2,6 +2,7 @@
 #include "server/clients/figures.h"
 
 #include "server/clients/commands/commands.h"
+#include "server/kv/lanes/kv_lane_replies.h"
 
 #define COUNTED(member, key, metric, help) \
     MEASURED(COUNTER, key, STATS, metric, counters->member, help)

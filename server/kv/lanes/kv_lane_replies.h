@@ -14,7 +14,7 @@ struct kv_lane_entry;
 struct kv_lane_replies;
 struct kv_view;
 
-/* Twice the default of max-value-bytes. */
+/* Twice the default of max-value-bytes. On a small host, both are a quarter as large. */
 constexpr u64 KV_LANE_REPLIES_BYTES = (u64)64 * 1024 * 1024;
 
 /* Store the result in kv_view.lane_replies before kv_show. `bytes_max` includes the bookkeeping. */

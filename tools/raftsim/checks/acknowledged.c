@@ -264,7 +264,9 @@ static void apply_for_port(struct machine *machine, const struct machine_context
     see(server, machine, context, command, size);
     if (cluster->checks.acknowledged.last == context->id.index) {
         measure_port_keys(server, machine);
-        cluster->config.port->applied(cluster, context->id.index, command, size, &reply);
+        const struct kv_argument bare = kv_unwrap(command, size);
+        if (oracle_admits(server, machine, context, command, size, &reply))
+            cluster->config.port->applied(cluster, context->id.index, bare.data, bare.size, &reply);
     }
     buffer_deinit(&reply);
 }

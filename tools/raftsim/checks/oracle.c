@@ -2,6 +2,7 @@
 #include "tools/raftsim/checks/oracle.h"
 
 #include "server/kv/eviction/kv_eviction_entry.h"
+#include "server/kv/kv_store.h"
 #include "tools/raftsim/checks/checks_see.h"
 #include "tools/raftsim/checks/model_state.h"
 #include "tools/raftsim/checks/overdue.h"
@@ -44,7 +45,7 @@ static void report(struct sim_server *server, enum ledger_verdict verdict, u32 i
 /* Returns 0 for a command that no simulated client sent, such as a checker's own read. */
 static u32 operation_of(const struct oracle *oracle, const u8 *command, size_t size)
 {
-    if (kv_eviction_is(command, size))
+    if (kv_eviction_is(command, size) || kv_lane_envelope_size(command, size) > 0)
         return 0;
     u32 id = size >= KV_ENCODING_HEADER_SIZE ? load_u32(command + 4) - ORACLE_LIMIT_BASE : 0;
     return id <= oracle->ledger.count ? id : 0;
@@ -94,6 +95,33 @@ struct model_answer oracle_apply(struct sim_server *server, const struct machine
     if (id != 0)
         report(server, ledger_execute(&oracle->ledger, id, context->id.index, answer), id, "");
     return answer;
+}
+
+bool oracle_admits(struct sim_server *server, struct machine *machine,
+                   const struct machine_context *context, const u8 *command, size_t size,
+                   const struct buffer *reply)
+{
+    static const char property[] = "a lane's entries run once and in order";
+    if (size == 0 || command[0] != KV_LANE)
+        return true;
+    if (kv_lane_envelope_size(command, size) == 0 || context->level < FEATURE_EVICTION) {
+        cluster_fail(server->cluster, property, cluster_set_of(server->id),
+                     "entry " U64 " has an envelope that is invalid at level %u", context->id.index,
+                     context->level);
+        return false;
+    }
+    struct lane_model *lanes = &server->cluster->checks.oracle.lanes;
+    const struct kv_lane_entry entry = kv_lane_entry_decode(command);
+    lanes->lanes_max = kv_of(machine)->lanes.count_max;
+    const struct lane_outcome outcome = lane_model_apply(lanes, &entry, context->id.index, reply);
+    if (!outcome.reply_agrees)
+        cluster_fail(server->cluster, property, cluster_set_of(server->id),
+                     "entry " U64 " (lane %016" PRIx64 ", epoch %u, position %u, offset " U64
+                     ") must be %s, but server %u replies %.*s",
+                     context->id.index, entry.lane, entry.epoch, entry.position, entry.offset,
+                     outcome.expected, server->id, (int)u64_min(reply->size - 2, 80),
+                     (const char *)reply->data);
+    return outcome.verdict == LANE_EXECUTES;
 }
 
 /* Callers ask about recent indexes, so the search starts at the end. */
@@ -203,6 +231,8 @@ void oracle_rewind(struct cluster *cluster, u64 entry_count, const struct quota 
     oracle->past_count = 0;
     oracle->entry_count = entry_count;
     oracle->quota = *quota;
+    lane_model_rewind(&oracle->lanes,
+                      entry_count > 0 ? oracle->entries[entry_count - 1].context.id.index : 0);
     for (u64 i = 0; i < entry_count; i++)
         (void)replay(oracle, &oracle->entries[i], model);
 }
@@ -225,6 +255,7 @@ const char *oracle_verify(struct oracle *oracle, struct buffer *why)
 
 void oracle_deinit(struct oracle *oracle)
 {
+    lane_model_deinit(&oracle->lanes);
     ledger_deinit(&oracle->ledger);
     model_deinit(&oracle->past);
     sim_free(oracle->entries);

@@ -6,6 +6,7 @@
 #ifndef MAILRAFT_SIM_ORACLE_H
 #define MAILRAFT_SIM_ORACLE_H
 
+#include "tools/raftsim/checks/lane_model.h"
 #include "tools/raftsim/checks/ledger.h"
 
 struct cluster;
@@ -36,6 +37,7 @@ struct oracle {
     u64 commands_size, commands_capacity;
     struct model past; /* replayed on demand, for reads at a leader that has been succeeded */
     u64 past_count;    /* entries applied to it */
+    struct lane_model lanes;
 };
 
 void oracle_deinit(struct oracle *oracle);
@@ -43,6 +45,11 @@ void oracle_deinit(struct oracle *oracle);
 /* The first server applies an entry; `size` is 0 without a command. Returns the model's reply. */
 struct model_answer oracle_apply(struct sim_server *server, const struct machine_context *context,
                                  const u8 *command, size_t size);
+/* The first server has applied an entry from a client port to `machine`. Checks the reply if the
+ * entry is a lane's. Returns whether its command was to be executed. */
+bool oracle_admits(struct sim_server *server, struct machine *machine,
+                   const struct machine_context *context, const u8 *command, size_t size,
+                   const struct buffer *reply);
 /* A client's command has reached a server. Completes `operation`, and returns its ID. */
 u32 oracle_invoke(struct cluster *cluster, struct ledger_operation *operation);
 /* A server has executed a read; `refused` if its state machine replied with an error. */
