@@ -35,6 +35,8 @@ LIBS_check_kv_memory := -Wl,--wrap=memory_alloc,--wrap=memory_alloc_zero,--wrap=
 $(B)/test/unit/check_kv_transcripts: $(addprefix $(B)/test/compat/transcripts/,cases.o transcript.o)
 $(B)/test/unit/check_why: $(B)/libexplain.a $(B)/tools/raftsim/audit.o
 LIBS_check_why := -ljansson
+$(B)/test/unit/check_lane_readers: $(B)/libexplain.a $(B)/tools/raftctl/backup/logged_write.o
+LIBS_check_lane_readers := -ljansson
 $(B)/test/unit/check_transport_http: $(call object,$(HTTP_SOURCES))
 LIBS_check_transport_http = $(HTTP_LIBS) -rdynamic
 # Their names are resolved by the suites themselves.
