@@ -112,7 +112,7 @@ void client_write_line(struct clients *clients, struct connection *connection, s
         "ssub=%u multi=%d qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%llu "
         "omem=%llu tot-mem=%llu events=%s cmd=%s user=%.*s redir=%lld resp=%u lib-name=%s "
         "lib-ver=%s",
-        (unsigned long long)connection->id, address, local, connection->replies.fd,
+        (unsigned long long)connection->id, address, local, connection_socket(connection),
         text_or_empty(connection->replies.name), (unsigned long long)age_s,
         (unsigned long long)idle_s, flags[0] != '\0' ? flags : "N", connection->database,
         connection->listens.count[TOPIC_CHANNEL], connection->listens.count[TOPIC_PATTERN],

@@ -185,7 +185,7 @@ static bool is_refused(struct call *call)
 {
     struct clients *clients = call->clients;
     char who[WHO_SIZE];
-    if (clients->options.mode == REDIS_MODE_CLUSTER)
+    if (!appears_standalone(clients, call->connection))
         return false;
     reply_error(&call->reply, "ERR This instance has cluster support disabled. Hint: cluster "
                               "clients need redis-mode cluster");

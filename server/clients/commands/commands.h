@@ -222,12 +222,18 @@ void info_note_rate(struct clients *clients);
 void figures_work(struct clients *clients);
 
 /* ---- SENTINEL and ROLE ---- */
+/* A gateway's clients always see a standalone server. */
+static inline bool appears_standalone(const struct clients *clients,
+                                      const struct connection *connection)
+{
+    return clients->options.mode == REDIS_MODE_STANDALONE || connection_is_lane(connection);
+}
 /* What INFO and HELLO call this server. */
 static inline const char *mode_name(const struct clients *clients,
                                     const struct connection *connection)
 {
     return connection->is_sentinel                          ? "sentinel"
-           : clients->options.mode == REDIS_MODE_STANDALONE ? "standalone"
+           : appears_standalone(clients, connection) ? "standalone"
                                                             : "cluster";
 }
 /* The section of INFO that only the Sentinel port has. */

@@ -22,7 +22,7 @@ typedef void section_function(struct clients *clients, const struct server_statu
 
 static section_function write_server, write_clients, write_memory, write_persistence, write_stats,
     write_replication, write_cpu, write_command_times, write_cluster, write_keyspace, write_raft,
-    write_sentinel, write_errors, write_quantiles;
+    write_sentinel, write_errors, write_quantiles, write_lone_master, write_no_cluster;
 
 static const struct {
     const char *name;
@@ -64,6 +64,16 @@ static bool has_section(const struct connection *connection, section_function *w
            write == write_cpu || write == write_sentinel;
 }
 
+/* A gateway's clients always see a standalone server. */
+static section_function *writer_for(const struct connection *connection, section_function *write)
+{
+    if (!connection_is_lane(connection))
+        return write;
+    return write == write_replication ? write_lone_master
+           : write == write_cluster   ? write_no_cluster
+                                      : write;
+}
+
 /* `status` is NULL if the server was not asked. */
 static void write_sections(struct clients *clients, const struct connection *connection, u32 wanted,
                            const struct server_status *status, struct reply *reply)
@@ -81,7 +91,7 @@ static void write_sections(struct clients *clients, const struct connection *con
                         connection->transaction != NULL &&
                         clients->configuration.feature >= FEATURE_DUE_KEYS;
         if (!defers_counts)
-            sections[s].write(clients, status, &text);
+            writer_for(connection, sections[s].write)(clients, status, &text);
         if (sections[s].write == write_server)
             buffer_append_format(&text, "redis_mode:%s\r\n", mode_name(clients, connection));
     }
@@ -317,10 +327,6 @@ static void write_role(const struct clients *clients, const struct server_status
                        struct buffer *to)
 {
     bool is_cut_off = service_is_cut_off(&clients->service);
-    if (clients->options.mode == REDIS_MODE_STANDALONE && !is_cut_off) {
-        buffer_append_string(to, "role:master\r\nconnected_slaves:0\r\n");
-        return;
-    }
     server_id leader =
         status != NULL ? (server_id)status->raft_leader_id : atomic_load(&clients->sentinel.leader);
     if (is_cut_off)
@@ -357,9 +363,22 @@ static void write_role(const struct clients *clients, const struct server_status
     put_number(to, "slave_repl_offset", status->raft_last_index);
 }
 
+static void write_lone_master(struct clients *clients, const struct server_status *status,
+                              struct buffer *to)
+{
+    (void)clients;
+    buffer_append_string(to, "role:master\r\nconnected_slaves:0\r\n");
+    if (is_known(status))
+        put_number(to, "master_repl_offset", status->raft_last_index);
+}
+
 static void write_replication(struct clients *clients, const struct server_status *status,
                               struct buffer *to)
 {
+    if (clients->options.mode == REDIS_MODE_STANDALONE && !service_is_cut_off(&clients->service)) {
+        write_lone_master(clients, status, to);
+        return;
+    }
     write_role(clients, status, to);
     if (is_known(status))
         put_number(to, "master_repl_offset", status->raft_last_index);
@@ -396,6 +415,14 @@ static void write_errors(struct clients *clients, const struct server_status *st
 {
     (void)status;
     error_counts_write(&clients->account.errors, to);
+}
+
+static void write_no_cluster(struct clients *clients, const struct server_status *status,
+                             struct buffer *to)
+{
+    (void)clients;
+    (void)status;
+    buffer_append_string(to, "cluster_enabled:0\r\n");
 }
 
 static void write_cluster(struct clients *clients, const struct server_status *status,

@@ -152,7 +152,7 @@ static void write_hello(struct completion *completion)
     reply_string(reply, "mode");
     reply_string(reply, mode_name(completion->clients, completion->connection));
     reply_string(reply, "role");
-    bool is_standalone = completion->clients->options.mode == REDIS_MODE_STANDALONE;
+    bool is_standalone = appears_standalone(completion->clients, completion->connection);
     bool is_master = (is_standalone || status_leads(completion->status)) &&
                      !service_is_cut_off(&completion->clients->service);
     reply_string(reply, is_master ? "master" : "replica");

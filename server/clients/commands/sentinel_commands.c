@@ -334,7 +334,7 @@ static void write_role(struct completion *completion)
     const struct clients *clients = completion->clients;
     const struct server_status *status = completion->status;
     struct reply *reply = &completion->reply;
-    bool is_standalone = clients->options.mode == REDIS_MODE_STANDALONE;
+    bool is_standalone = appears_standalone(clients, completion->connection);
     bool is_cut_off = service_is_cut_off(&clients->service);
     if ((is_standalone || status_leads(status)) && !is_cut_off) {
         reply_array(reply, 3);

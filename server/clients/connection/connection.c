@@ -26,14 +26,67 @@ void connection_hold(struct connection *connection, u32 count)
     atomic_fetch_add_explicit(&connection->references, count, memory_order_relaxed);
 }
 
-void connection_release(struct connection *connection, u32 count)
+static bool drop_references(struct connection *connection, u32 count)
 {
-    if (atomic_fetch_sub_explicit(&connection->references, count, memory_order_acq_rel) != count)
-        return;
+    return atomic_fetch_sub_explicit(&connection->references, count, memory_order_acq_rel) == count;
+}
+
+static void destroy(struct connection *connection)
+{
     replies_deinit(&connection->replies);
+    if (connection->is_link)
+        memory_free(connection->gateway_link);
     memory_free(connection->library_name);
     memory_free(connection->library_version);
     memory_free(connection);
+}
+
+void connection_release(struct connection *connection, u32 count)
+{
+    if (!drop_references(connection, count))
+        return;
+    struct connection *link = connection_is_lane(connection) ? connection_link(connection) : NULL;
+    destroy(connection);
+    if (link != NULL && drop_references(link, 1))
+        destroy(link);
+}
+
+struct connection *connection_link(const struct connection *lane)
+{
+    return lane->replies.gateway->stream.link;
+}
+
+void connection_list(struct connection **first, struct connection *connection)
+{
+    connection->previous = NULL;
+    connection->next = *first;
+    if (*first != NULL)
+        (*first)->previous = connection;
+    *first = connection;
+}
+
+void connection_unlist(struct connection **first, struct connection *connection)
+{
+    *(connection->previous != NULL ? &connection->previous->next : first) = connection->next;
+    if (connection->next != NULL)
+        connection->next->previous = connection->previous;
+}
+
+int connection_socket(const struct connection *connection)
+{
+    bool is_carried = connection_is_lane(connection) && !connection_is_closed(connection);
+    return (is_carried ? connection_link(connection) : connection)->replies.fd;
+}
+
+bool connection_has_input(const struct connection *connection)
+{
+    const struct replies *replies = &connection->replies;
+    return (replies->tls != NULL && tls_has_input(replies->tls)) || replies_has_input(replies);
+}
+
+bool connection_cork(const struct connection *connection, bool corked)
+{
+    return !connection_is_lane(connection) && sockets_cork(connection->replies.fd, corked);
 }
 
 void connection_end(struct connection *connection, enum end_reason why)
@@ -58,7 +111,8 @@ bool connection_has_left(struct connection *connection)
     struct replies *replies = &connection->replies;
     mutex_lock(&replies->lock);
     bool has_left = replies->phase == PHASE_CLOSED || replies->link != LINK_UP ||
-                    sockets_has_hung_up(replies->fd);
+                    (replies->gateway != NULL && replies->gateway->stream.has_left) ||
+                    sockets_has_hung_up(connection_socket(connection));
     mutex_unlock(&replies->lock);
     return has_left;
 }
@@ -118,6 +172,9 @@ void connection_note_input(struct connection *connection)
         bytes += gateway_lane_memory(connection->replies.gateway);
     if (connection->replies.tls != NULL)
         bytes += tls_memory(connection->replies.tls);
+    if (connection->is_link)
+        bytes += sizeof(struct gateway_link) +
+                 connection->gateway_link->capacity * sizeof(struct connection *);
     if (bytes != connection->replies.input_bytes)
         replies_set_input_bytes(&connection->replies, bytes);
 }
@@ -172,9 +229,14 @@ bool connection_is_in_transaction(struct connection *connection)
 
 void connection_address(const struct connection *connection, bool peer, char *text, size_t size)
 {
+    const struct gateway_lane *lane = connection->replies.gateway;
+    if (peer && lane != NULL && lane->attach.address[0] != '\0') {
+        (void)snprintf(text, size, "%s", lane->attach.address);
+        return;
+    }
     struct sockaddr_storage address = {0};
     char host[INET6_ADDRSTRLEN] = "?";
-    bool is_known = sockets_address(connection->replies.fd, peer, &address);
+    bool is_known = sockets_address(connection_socket(connection), peer, &address);
     const struct sockaddr_in *v4 = (const void *)&address;
     const struct sockaddr_in6 *v6 = (const void *)&address;
     u16 port = 0;

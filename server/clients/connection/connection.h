@@ -168,6 +168,7 @@ struct connection {
     bool is_sentinel : 1;  /* it came to the Sentinel port */
     bool is_reserved : 1;  /* it came when max-clients was reached: see admission.h */
     bool is_monitor : 1;
+    bool is_link : 1;                       /* it is a gateway, and no client: see gateway_link.h */
     enum connection_patience patience_kind; /* outside `patience`, where it would need padding */
 
     const struct kv_user *user; /* of clients->access.users; NULL: it has not authenticated */
@@ -183,7 +184,10 @@ struct connection {
     u64 drained_ns; /* when its socket last became full, or had room again */
     struct patience patience;
     struct idleness idle;
-    struct departure departure;
+    union {
+        struct departure departure;
+        struct gateway_link *gateway_link; /* if it `is_link` */
+    };
     struct turn turn;
 
     struct delivery_state delivery;
@@ -198,7 +202,7 @@ struct connection {
     struct connection *port_next;
 };
 
-/* With one reference, the port's. */
+/* With one reference, the port's. `fd` is -1 for a lane. */
 struct connection *connection_create(int fd, u64 id, u64 now_ns, struct account *account);
 /* Thread: any. */
 void connection_hold(struct connection *connection, u32 count);
@@ -214,6 +218,24 @@ static inline bool connection_is_lane(const struct connection *connection)
 {
     return connection->replies.gateway != NULL;
 }
+
+/* The link of a lane. Thread: any. */
+struct connection *connection_link(const struct connection *lane);
+
+/* Adds to a list that `next` and `previous` form, or removes from it. */
+void connection_list(struct connection **first, struct connection *connection);
+void connection_unlist(struct connection **first, struct connection *connection);
+
+/* ---- the socket, or what stands in for it in a lane ---- */
+
+/* The socket that carries an open connection. A lane's is its link's: never read or write it. */
+int connection_socket(const struct connection *connection);
+/* Whether bytes have arrived that the port has not read. */
+bool connection_has_input(const struct connection *connection);
+/* As sockets_cork, which fails for a lane. */
+bool connection_cork(const struct connection *connection, bool corked);
+
+/* ---- phases, replies and input ---- */
 
 static inline bool connection_is_muted(const struct connection *connection)
 {
@@ -307,8 +329,8 @@ static inline bool connection_is_restricted(const struct connection *connection)
     return connection->replies.protocol < 3 && connection_is_streaming(connection);
 }
 
-/* The client's address, or the one that it has dialled. Thread: another than the port's must hold
- * the lock. */
+/* The client's address, or the one that it has dialled. A lane's is the one that its gateway
+ * reports, and is only for display. Thread: another than the port's must hold the lock. */
 void connection_address(const struct connection *connection, bool peer, char *text, size_t size);
 
 #endif

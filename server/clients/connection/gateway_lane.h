@@ -8,6 +8,7 @@
 #define MAILRAFT_CLIENTS_GATEWAY_LANE_H
 
 #include "common/gateway_protocol.h"
+#include "server/clients/connection/gateway_stream.h"
 #include "server/clients/policy/phase.h"
 
 /* The first byte of a cookie's name, and so the order in which a preamble restores the state. */
@@ -50,6 +51,7 @@ struct gateway_lane {
     struct gateway_progress progress; /* of the latest frame */
 
     /* ---- the link ---- */
+    struct gateway_stream stream;
 
     /* ---- subscriptions ---- */
 

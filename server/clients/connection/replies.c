@@ -169,8 +169,7 @@ static size_t send_directly_locked(struct replies *replies, const struct slot *s
         !slot_is_unlogged_read(slot) || replies->output.size > 0)
         return 0;
     if (replies->tls != NULL || replies->account->port_sends || replies->is_tracked ||
-        replies->gateway != NULL || replies->loss != 0 || replies->refusals.reason != 0 ||
-        replies->phase == PHASE_CLOSED)
+        replies->loss != 0 || replies->refusals.reason != 0 || replies->fd < 0)
         return 0;
     ssize_t sent = sockets_send(replies->fd, reply, size);
     if (sent <= 0)

@@ -129,7 +129,8 @@ enum connection_take { TAKE_LOCAL, TAKE_ALONE, TAKE_READ, TAKE_WRITE, TAKE_STATU
 enum connection_notice {
     NOTICE_NONE = 0,
     NOTICE_DIRTY = 1, /* put it into the list of those to be flushed */
-    NOTICE_PORT = 2   /* hand it to the port */
+    NOTICE_PORT = 2,  /* hand it to the port */
+    NOTICE_LINK = 4   /* of replies_flush: flush the lane's link, after the other lanes */
 };
 
 enum connection_sent : u8 {
@@ -202,7 +203,7 @@ struct replies {
     struct tls_stream *tls; /* NULL: plaintext. Only the port uses it, and so sends everything */
     struct gateway_lane *gateway; /* owned; NULL: a direct client. Set before the first input */
     char *name;                   /* of CLIENT SETNAME; NULL: none */
-    int fd;                       /* -1: closed */
+    int fd;                       /* -1: closed, or a lane */
     u16 publishes;                /* slots in SLOT_PUBLISH */
     enum connection_wait wait : 3;
     enum connection_phase phase : 3;
@@ -357,9 +358,12 @@ bool replies_push(struct replies *replies, const struct push_message *message, b
 u32 replies_flush(struct replies *replies, u64 *sent_bytes);
 /* Sends what the socket takes. `holds_input`: the port has input that it has not parsed. */
 enum connection_sent replies_send(struct replies *replies, bool holds_input);
+/* Whether the socket, or a lane's inbox, has bytes to be read. It needs no lock. */
+bool replies_has_input(const struct replies *replies);
 /* The socket has failed. */
 void replies_note_reset(struct replies *replies);
-/* Closes the socket. In PHASE_LINGERING, ends its output and leaves it to the caller. */
+/* Closes the socket. In PHASE_LINGERING, ends its output and leaves it to the caller. A lane
+ * sends what it can at once. */
 void replies_close(struct replies *replies);
 
 /* ---- replies_gateway.c: the records of a lane (gateway_lane.h) ---- */

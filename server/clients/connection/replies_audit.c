@@ -39,7 +39,7 @@ static void count_slot(struct tally *tally, const struct slot *slot)
 static void audit_phase(const struct replies *replies)
 {
     enum end_reason why = replies->ending;
-    ASSERT((replies->phase == PHASE_CLOSED) == (replies->fd < 0));
+    ASSERT((replies->phase == PHASE_CLOSED || replies->gateway != NULL) == (replies->fd < 0));
     ASSERT(replies->phase == PHASE_CLOSED ||
            (why == END_NONE ? replies->phase <= PHASE_HELD : replies->phase == end_phase(why)));
     ASSERT(replies->ordering.writes == 0 || replies->effect >= EFFECT_SUBMITTED);

@@ -4,6 +4,8 @@
 
 #include "common/sockets.h"
 #include "common/tls.h"
+#include "server/clients/connection/gateway_lane.h"
+#include "server/clients/connection/gateway_link.h"
 #include "server/clients/connection/replies_inside.h"
 
 enum {
@@ -80,13 +82,16 @@ static enum connection_sent send_locked(struct replies *replies, u64 *sent_bytes
 {
     u64 before = replies->sent;
     enum connection_sent result = replies->loss;
-    if (replies->loss == 0)
+    if (replies->loss == 0 && replies->gateway != NULL)
+        result = gateway_stream_send_locked(replies) ? SENT_ALL : SENT_PARTLY;
+    else if (replies->loss == 0)
         result = replies->tls != NULL ? send_tls_locked(replies) : send_plain_locked(replies);
     if (result == SENT_RESET || result == SENT_LAST) {
         replies->loss = result;
         output_deinit(&replies->output);
     }
-    *sent_bytes += replies->sent - before;
+    if (replies->gateway == NULL) /* a lane's bytes count when its link sends them */
+        *sent_bytes += replies->sent - before;
     replies->port_sends = result == SENT_PARTLY;
     if (replies_unsent_locked(replies) == 0)
         replies->popped_bytes = 0;
@@ -99,6 +104,7 @@ static enum connection_sent send_locked(struct replies *replies, u64 *sent_bytes
 u32 replies_flush(struct replies *replies, u64 *sent_bytes)
 {
     bool needs_port = false;
+    u32 notice = NOTICE_NONE;
     mutex_lock(&replies->lock);
     replies->is_dirty = false;
     if (replies->phase == PHASE_CLOSED || replies->port_sends) {
@@ -108,12 +114,21 @@ u32 replies_flush(struct replies *replies, u64 *sent_bytes)
         replies->port_sends = needs_port = true;
         replies_charge_locked(replies, 0);
     } else {
+        if (replies->gateway != NULL && replies->output.size > 0)
+            notice = NOTICE_LINK;
         needs_port = send_locked(replies, sent_bytes) != SENT_ALL || replies->deferrals.count > 0 ||
                      replies_wait_is_over_locked(replies);
     }
-    u32 notice = needs_port ? replies_ask_for_port_locked(replies) : NOTICE_NONE;
+    if (needs_port)
+        notice |= replies_ask_for_port_locked(replies);
     replies_unlock(replies);
     return notice;
+}
+
+bool replies_has_input(const struct replies *replies)
+{
+    return replies->gateway != NULL ? gateway_stream_unread(&replies->gateway->stream) > 0
+                                    : sockets_has_input(replies->fd);
 }
 
 /* This precedes the send, so a client that waits for the error cannot have reacted to it. Every
@@ -121,7 +136,7 @@ u32 replies_flush(struct replies *replies, u64 *sent_bytes)
 static void end_refusals_locked(struct replies *replies, bool holds_input)
 {
     if (replies->refusals.count == 0 && replies->deferrals.count == 0 && replies->publishes == 0 &&
-        !holds_input && !sockets_has_input(replies->fd))
+        !holds_input && !replies_has_input(replies))
         replies->refusals.reason = 0;
 }
 
@@ -131,6 +146,8 @@ enum connection_sent replies_send(struct replies *replies, bool holds_input)
     mutex_lock(&replies->lock);
     if (replies_refuse_pipeline(replies, NULL))
         end_refusals_locked(replies, holds_input);
+    if (replies->gateway != NULL && replies->output.size > 0)
+        gateway_link_schedule(replies->gateway->stream.link);
     enum connection_sent result = send_locked(replies, &sent_bytes);
     replies_unlock(replies);
     if (sent_bytes > 0)
@@ -170,7 +187,10 @@ void replies_close(struct replies *replies)
     }
     tls_stream_destroy(replies->tls);
     replies->tls = NULL;
-    if (replies->phase == PHASE_LINGERING) {
+    if (replies->gateway != NULL) {
+        if (replies->loss == 0)
+            (void)gateway_stream_send_locked(replies);
+    } else if (replies->phase == PHASE_LINGERING) {
         sockets_shut_output(replies->fd);
     } else {
         if (!end_is_abrupt(replies->ending) && replies->loss == 0)

@@ -21,10 +21,9 @@ static void watch_listener(struct clients *clients, bool listening)
         clients->port->listening = listening;
 }
 
-static void refuse_connection(struct clients *clients, int fd)
+static void refuse_connection(struct clients *clients, int fd, const char *error)
 {
-    static const char text[] = ADMISSION_ERROR;
-    (void)sockets_send(fd, text, sizeof(text) - 1);
+    (void)sockets_send(fd, error, strlen(error));
     sockets_close(fd);
     clients->counters.rejected++;
 }
@@ -41,7 +40,7 @@ static bool refuse_without_descriptor(struct clients *clients, const struct list
     sockets_close(clients->port->spare_fd);
     int fd = sockets_accept(listeners);
     if (fd >= 0)
-        refuse_connection(clients, fd);
+        refuse_connection(clients, fd, ADMISSION_ERROR);
     clients->port->spare_fd = poller_spare(&clients->poller);
     if (clients->port->spare_fd < 0)
         watch_listener(clients, false);
@@ -57,33 +56,36 @@ static void listen_later(struct clients *clients)
     complain(clients, "cannot accept a client: out of memory");
 }
 
-static void admit(struct clients *clients, int fd, bool is_sentinel)
+struct connection *port_add_connection(struct clients *clients, int fd, struct host *host)
 {
-    struct host *host = NULL;
-    if (!hosts_enter(&clients->port->hosts, fd, &host)) {
-        bounds_refuse_host(clients, fd);
-        return;
-    }
-    bounds_tune(clients, fd);
     clients->port->last_id = client_id_next(clients->port->last_id);
     struct connection *connection =
         connection_create(fd, clients->port->last_id, clients->now_ns, &clients->account);
     connection->host = host;
-    connection->is_sentinel = is_sentinel;
     admission_enter(clients, connection);
     connection->interest = EPOLLIN;
     connection->modes.redirect = clients->options.redirect;
-    connection->user = is_sentinel && clients->options.sentinel.is_open
-                           ? access_guest(&clients->access)
-                           : clients->access.first;
-    connection->input.guard =
-        atomic_load(&clients->port->tls_mode) == TLS_OFF ? GUARD_NONE : GUARD_UNDECIDED;
-    connection->next = clients->connections;
-    if (connection->next != NULL)
-        connection->next->previous = connection;
-    clients->connections = connection;
+    connection->user = clients->access.first;
+    connection_list(&clients->connections, connection);
     clients->connection_count++;
     clients->counters.accepted++;
+    return connection;
+}
+
+static void admit(struct clients *clients, int fd, bool is_sentinel)
+{
+    struct host *host = NULL;
+    if (!hosts_enter(&clients->port->hosts, fd, &host)) {
+        refuse_connection(clients, fd, bounds_refuse_host(clients));
+        return;
+    }
+    bounds_tune(clients, fd);
+    struct connection *connection = port_add_connection(clients, fd, host);
+    connection->is_sentinel = is_sentinel;
+    if (is_sentinel && clients->options.sentinel.is_open)
+        connection->user = access_guest(&clients->access);
+    connection->input.guard =
+        atomic_load(&clients->port->tls_mode) == TLS_OFF ? GUARD_NONE : GUARD_UNDECIDED;
     if (!poller_add(&clients->poller, fd, EPOLLIN, connection))
         port_close(clients, connection, END_RESET);
     else
@@ -96,7 +98,7 @@ static bool accept_from(struct clients *clients, const struct listeners *listene
         int fd = sockets_accept(listeners);
         int failure = fd < 0 ? errno : 0;
         if (fd >= 0 && !admission_make_room(clients))
-            refuse_connection(clients, fd);
+            refuse_connection(clients, fd, ADMISSION_ERROR);
         else if (fd >= 0 && users_keep_out(clients, fd))
             clients->counters.rejected++;
         else if (fd >= 0)

@@ -31,10 +31,10 @@ void admission_follow_limit(struct clients *clients)
 
 /* ---- the reserve ---- */
 
-static bool is_full(const struct clients *clients)
+bool admission_is_full(const struct clients *clients)
 {
-    return clients->connection_count - clients->port->admission.reserve_count >=
-           clients->connection_limit;
+    u32 count = clients->connection_count + clients->gateway_link_count;
+    return count - clients->port->admission.reserve_count >= clients->connection_limit;
 }
 
 void admission_refuse(struct clients *clients, struct connection *connection)
@@ -58,7 +58,7 @@ static void dismiss(struct clients *clients, struct connection *connection)
 bool admission_make_room(struct clients *clients)
 {
     const struct admission *admission = &clients->port->admission;
-    if (!is_full(clients) || admission->reserve_count < admission->reserve_max)
+    if (!admission_is_full(clients) || admission->reserve_count < admission->reserve_max)
         return true;
     for (u32 i = 0; i < admission->reserve_count; i++) {
         if (admission->reserve[i]->commands == 0) {
@@ -72,7 +72,7 @@ bool admission_make_room(struct clients *clients)
 void admission_enter(struct clients *clients, struct connection *connection)
 {
     struct admission *admission = &clients->port->admission;
-    connection->is_reserved = is_full(clients);
+    connection->is_reserved = admission_is_full(clients);
     if (!connection->is_reserved)
         return;
     ASSERT(admission->reserve_count < ADMISSION_RESERVE_MAX);
@@ -93,7 +93,7 @@ void admission_forget(struct admission *admission, struct connection *connection
 
 bool admission_promote(struct clients *clients, struct connection *connection)
 {
-    if (!is_full(clients))
+    if (!admission_is_full(clients))
         admission_forget(&clients->port->admission, connection);
     return !connection->is_reserved;
 }

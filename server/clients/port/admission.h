@@ -18,6 +18,8 @@
 /* Applies a changed max-clients, and raises the open file limit for it. Closes no connection. */
 void admission_follow_limit(struct clients *clients);
 
+/* Whether max-clients is reached. A gateway's clients get no place in the reserve. */
+bool admission_is_full(const struct clients *clients);
 /* Whether one more connection fits. It may displace a reserved one that has sent no command. */
 bool admission_make_room(struct clients *clients);
 /* Call after admission_make_room, and before the connection is counted. */

@@ -115,7 +115,7 @@ void bounds_note(struct clients *clients, struct connection *connection)
 static bool gets_on(const struct clients *clients, struct connection *connection)
 {
     if (connection->patience_kind == PATIENCE_HOST)
-        return !sockets_host_is_gone(connection->replies.fd, clients->options.stall_ns_max);
+        return !sockets_host_is_gone(connection_socket(connection), clients->options.stall_ns_max);
     if (connection->patience_kind == PATIENCE_NAME)
         return false;
     struct connection_progress before = connection->patience.seen;
@@ -199,11 +199,12 @@ static u64 weight(const struct clients *clients, struct connection *connection)
     return bytes * (1 + (clients->now_ns - active_ns) / NS_PER_S);
 }
 
-static struct connection *find_heaviest(const struct clients *clients)
+/* Of `heaviest`, which may be NULL, and the list that begins with `first`. */
+static struct connection *find_heaviest(const struct clients *clients, struct connection *first,
+                                        struct connection *heaviest)
 {
-    struct connection *heaviest = NULL;
-    u64 most = 0;
-    for (struct connection *at = clients->connections; at != NULL; at = at->next) {
+    u64 most = heaviest != NULL ? weight(clients, heaviest) : 0;
+    for (struct connection *at = first; at != NULL; at = at->next) {
         u64 its = weight(clients, at);
         if (its == 0)
             continue;
@@ -251,7 +252,8 @@ static void look_at_memory(struct clients *clients)
     }
     /* Replies that arrive from now on may be exempt too, and are left to the next round. */
     for (u32 i = 0; u64_min(before, atomic_load(&clients->account.memory)) > wanted + exempt; i++) {
-        struct connection *connection = find_heaviest(clients);
+        struct connection *connection = find_heaviest(clients, clients->connections, NULL);
+        connection = find_heaviest(clients, clients->port->gateways.links, connection);
         if (connection == NULL)
             return;
         if (i == EVICTIONS_MAX) {
@@ -306,17 +308,13 @@ int bounds_timeout_ms(struct clients *clients)
 
 /* ---- hosts that have too many ---- */
 
-void bounds_refuse_host(struct clients *clients, int fd)
+const char *bounds_refuse_host(struct clients *clients)
 {
-    static const char text[] =
-        "-ERR max number of clients per address reached (max-clients-per-address)\r\n";
-    (void)sockets_send(fd, text, sizeof(text) - 1);
-    sockets_close(fd);
-    clients->counters.rejected++;
     REPORT_LIMITED(clients->report, &clients->lines.denials, REPORT_WARN, "clients",
                    "a client was refused: its address has %u connections already "
                    "(max-clients-per-address)",
                    clients->port->hosts.connections_max);
+    return "-ERR max number of clients per address reached (max-clients-per-address)\r\n";
 }
 
 /* ---- hosts that are gone ---- */

@@ -362,6 +362,7 @@ static void free_clients(struct clients *clients)
     slow_log_deinit(&clients->slow_log);
     command_times_deinit(&clients->times);
     memory_free(clients->port->scratch);
+    memory_free(clients->port->gateways.scratch);
     condition_deinit(&clients->shared.changed);
     mutex_deinit(&clients->shared.lock);
     memory_free(clients->port);

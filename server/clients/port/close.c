@@ -1,6 +1,7 @@
 /* close.c - closes a connection, and cancels all that it is registered for. */
 #include "common/quantity.h"
 #include "server/clients/port/admission.h"
+#include "server/clients/port/gateway.h"
 #include "server/clients/requests/blocked.h"
 
 /* For the reasons that lower folders give. */
@@ -30,6 +31,10 @@ void port_close(struct clients *clients, struct connection *connection, enum end
 {
     if (connection_is_closed(connection))
         return;
+    if (connection->is_link) {
+        gateway_link_close(clients, connection, why);
+        return;
+    }
     if (connection->replies.phase != PHASE_FINISHING)
         connection_end(connection, why);
     ASSERT(connection_has_ended(connection));
@@ -41,13 +46,10 @@ void port_close(struct clients *clients, struct connection *connection, enum end
     blocked_forget(&clients->feeds.waiters, connection);
     feeds_forget(&clients->feeds, connection);
     replies_close(&connection->replies);
+    if (connection_is_lane(connection))
+        gateway_lane_forget(clients, connection);
     hosts_leave(&clients->port->hosts, connection->host);
-    if (connection->previous != NULL)
-        connection->previous->next = connection->next;
-    else
-        clients->connections = connection->next;
-    if (connection->next != NULL)
-        connection->next->previous = connection->previous;
+    connection_unlist(&clients->connections, connection);
     clients->connection_count--;
     connection->next = clients->port->buried;
     clients->port->buried = connection;

@@ -123,7 +123,7 @@ bool drain_spares(const struct clients *clients, const struct connection *connec
 void drain_note_cut(struct clients *clients, struct connection *connection)
 {
     clients->port->drain.forced_cuts += connection->replies.ending == END_STOP_TIMEOUT;
-    (void)sockets_cork(connection->replies.fd, true);
+    (void)connection_cork(connection, true);
 }
 
 /* A leader's stop switches the master, and a held client cannot be cut cleanly. So the grace period

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "server/clients/commands/fan_out.h"
 #include "server/clients/port/admission.h"
+#include "server/clients/port/gateway.h"
 #include "server/clients/port/pushes.h"
 #include "server/clients/requests/conditions.h"
 #include "server/clients/requests/master_switch.h"
@@ -110,12 +111,15 @@ static const struct chore chores[] = {
     {users_take, NULL},
     {revocation_work, revocation_timeout_ms},
     {admission_follow_limit, NULL},
+    {gateway_status_work, gateway_status_timeout_ms},
     {publishing_resume, NULL}, /* throttled publishers go before new ones */
 
     /* Commands are read, and replies sent. */
     {serve_events, NULL},
     {serve_handed_over, NULL},
+    {gateway_serve_queues, NULL},
     {serve_turns, turns_timeout_ms},
+    {gateway_drain_work, gateway_drain_timeout_ms},
 
     /* Applied changes reach the clients that wait for them. */
     {pushes_resume_blocked, pushes_blocked_timeout_ms},
@@ -139,6 +143,7 @@ static const struct chore chores[] = {
     {peer_health_work, peer_health_timeout_ms},
     {pushes_count_subscribers, pushes_census_timeout_ms},
     {publishing_end_round, publishing_timeout_ms},
+    {gateway_send_links, gateway_send_timeout_ms},
     {port_release_buried, NULL},
     {figures_work, NULL},
     {port_audit, NULL}};
@@ -179,6 +184,7 @@ static void close_all(struct clients *clients)
         (void)connection_send(clients->connections);
         port_close(clients, clients->connections, END_EXIT);
     }
+    gateway_close_all(clients);
     while (clients->feeds.push.scheduled != NULL)
         connection_release(push_take(&clients->feeds.push), 1);
     port_release_buried(clients);

@@ -6,7 +6,7 @@
 
 #include "common/memory.h"
 #include "server/clients/connection/transaction.h"
-#include "server/clients/port/port.h"
+#include "server/clients/port/gateway.h"
 #include "server/clients/requests/budgets.h"
 #include "server/clients/requests/gateway_marks.h"
 #include "server/clients/requests/submit.h"
@@ -113,6 +113,12 @@ static enum dispatched dispatch_parsed(struct clients *clients, struct connectio
     return dispatched;
 }
 
+/* A lane's records add less to an error than its own size. */
+static u64 stranger_output_max(const struct connection *connection)
+{
+    return connection_is_lane(connection) ? 2 * STRANGER_OUTPUT_MAX : STRANGER_OUTPUT_MAX;
+}
+
 /* Dispatches the commands in `data` until one is incomplete or has to wait. Returns the number of
  * bytes that it has consumed. An incomplete command keeps its parser. */
 static size_t parse_commands(struct clients *clients, struct connection *connection, const u8 *data,
@@ -125,7 +131,7 @@ static size_t parse_commands(struct clients *clients, struct connection *connect
         dispatch_take_members(clients);
     budgets_refresh(clients);
     users_take(clients);
-    while (done < size) {
+    while (done < size && !connection->is_link) {
         if (connection->blocked != NULL) {
             replies_set_wait(&connection->replies, WAIT_BLOCKED);
             break;
@@ -155,7 +161,7 @@ static size_t parse_commands(struct clients *clients, struct connection *connect
         if (dispatched == DISPATCH_WAIT)
             break;
         if (is_anonymous(clients, connection) &&
-            connection_unread(connection) > STRANGER_OUTPUT_MAX)
+            connection_unread(connection) > stranger_output_max(connection))
             connection_end(connection, END_UNREAD_OUTPUT);
         if (connection_has_ended(connection)) {
             done = size;
@@ -238,7 +244,9 @@ static void note_pipeline(const struct clients *clients, struct connection *conn
 static enum got receive(struct clients *clients, struct connection *connection, u8 *to, size_t room,
                         size_t *size)
 {
-    ssize_t got = sockets_receive(connection->replies.fd, to, secure_room(connection, room));
+    ssize_t got = connection_is_lane(connection)
+                      ? gateway_stream_receive(&connection->replies.gateway->stream, to, room)
+                      : sockets_receive(connection->replies.fd, to, secure_room(connection, room));
     if (got > 0) {
         *size = (size_t)got;
         note_pipeline(clients, connection);

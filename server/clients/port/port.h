@@ -4,6 +4,7 @@
 #ifndef MAILRAFT_CLIENTS_PORT_H
 #define MAILRAFT_CLIENTS_PORT_H
 
+#include "common/gateway_protocol.h"
 #include "server/clients/policy/verdict.h"
 #include "server/clients/port/crowd.h"
 #include "server/clients/port/hosts.h"
@@ -56,6 +57,18 @@ struct drain_state {
     struct lingering *lingering;
 };
 
+/* gateway.h */
+struct gateways {
+    struct connection *links;
+    struct connection *due;       /* see gateway_link_schedule */
+    u8 *scratch;                  /* for their input; NULL: there has been no link */
+    struct gateway_status status; /* the latest one */
+    u64 checked_ns;               /* of the health checks */
+    u64 drain_swept_ns;
+    bool is_unhealthy;
+    bool has_drains; /* a link may have sent DRAIN */
+};
+
 struct port {
     struct thread thread;
     _Atomic enum tls_mode tls_mode; /* any thread may set it */
@@ -70,6 +83,7 @@ struct port {
     struct eviction eviction;
     struct balancer balancer;
     struct drain_state drain;
+    struct gateways gateways;
     u64 swept_ns;               /* of the latest sweep that looked for patient writes */
     struct connection *buried;  /* closed in this round; events may still refer to them */
     u8 *scratch;                /* SCRATCH_SIZE bytes of input */
@@ -88,6 +102,8 @@ void port_run(void *context);
 
 /* Accepts some of the waiting connections. Returns whether there may be more. */
 bool port_accept(struct clients *clients);
+/* Creates and counts a client that has been admitted. `fd` is -1 for a lane. */
+struct connection *port_add_connection(struct clients *clients, int fd, struct host *host);
 void port_close_listeners(struct clients *clients);
 /* Watches the listeners again, after descriptors or memory have run out. */
 void accept_work(struct clients *clients);
@@ -143,8 +159,8 @@ void bounds_forget(struct clients *clients, struct connection *connection);
 /* Closes stalled connections, and the largest and slowest while the memory limit is exceeded. */
 void bounds_work(struct clients *clients);
 int bounds_timeout_ms(struct clients *clients);
-/* Refuses a client whose address has too many connections. */
-void bounds_refuse_host(struct clients *clients, int fd);
+/* Logs that a client's address has too many connections, and returns the error for it. */
+const char *bounds_refuse_host(struct clients *clients);
 /* Sets the options of an accepted socket, so that a vanished host is noticed. */
 void bounds_tune(const struct clients *clients, int fd);
 /* Counts a failed socket if its host has vanished. */
@@ -174,6 +190,10 @@ int stall_timeout_ms(struct clients *clients);
 
 /* Takes a new table of users, and applies it to the connections. */
 void users_take(struct clients *clients);
+/* Whether only local clients are accepted. */
+bool users_are_protected(const struct clients *clients);
+/* Logs that a client was refused for that, and returns the error for it. */
+const char *users_refuse_remote(struct clients *clients);
 /* In protected mode, closes the socket of a client on another host, and returns true. */
 bool users_keep_out(struct clients *clients, int fd);
 /* Makes requirepass the cluster's password, if the cluster has no users yet. */
@@ -206,10 +226,15 @@ int thaw_timeout_ms(struct clients *clients);
 
 struct port_verdict steering_verdict(const struct clients *clients, struct connection *connection,
                                      enum occasion occasion);
+/* The verdict under another service than the port's. */
+struct port_verdict steering_judge(const struct clients *clients, const struct service *service,
+                                   struct connection *connection, enum occasion occasion);
 /* Lets the refusals leave that are due, or replaces them by a close. Call it before sending. */
 void steering_release_refusals(struct clients *clients, struct connection *connection);
 /* The server has replied: during a drain or a hold, holds the reply back if it may be the last. */
 void steering_note_reply(struct clients *clients, struct connection *connection);
+/* Notes since when the connection has had all its replies. Call it before a sweep's verdict. */
+void steering_follow_replies(const struct clients *clients, struct connection *connection);
 /* Sweeps over all connections, as often as the service requires. */
 void steering_work(struct clients *clients);
 

@@ -6,6 +6,7 @@
 #include "server/clients/commands/gateway_resume.h"
 #include "server/clients/connection/transaction.h"
 #include "server/clients/port/admission.h"
+#include "server/clients/port/gateway.h"
 #include "server/clients/requests/blocked.h"
 #include "server/clients/requests/blocking.h"
 #include "server/clients/requests/checks.h"
@@ -342,6 +343,19 @@ static bool is_http_request(const struct kv_argument *arguments, u32 count)
     return false;
 }
 
+/* Handles a first command that begins another protocol. Returns whether it was one. */
+static bool dispatch_opening(struct clients *clients, struct connection *connection,
+                             const struct kv_argument *arguments, u32 count)
+{
+    if (is_http_request(arguments, count))
+        port_close(clients, connection, END_KILLED);
+    else if (kv_word_is(&arguments[0], "raft.gateway") && !connection_is_lane(connection))
+        gateway_greet(clients, connection, arguments, count);
+    else
+        return false;
+    return true;
+}
+
 /* The port's command of that name, if this connection has it. */
 static const struct local_command *find_local(const struct connection *connection,
                                               const struct kv_argument *name)
@@ -435,10 +449,8 @@ static bool is_monitored(const struct kv_command_info *info, const struct local_
 static enum dispatched dispatch_one(struct clients *clients, struct connection *connection,
                                     const struct kv_argument *arguments, u32 count)
 {
-    if (connection->commands == 0 && is_http_request(arguments, count)) {
-        port_close(clients, connection, END_KILLED);
+    if (connection->commands == 0 && dispatch_opening(clients, connection, arguments, count))
         return DISPATCH_DONE;
-    }
     const struct kv_command_info *info =
         connection->is_sentinel ? NULL : kv_command_find(arguments[0].data, arguments[0].size);
     const struct local_command *local = info != NULL ? NULL : find_local(connection, &arguments[0]);

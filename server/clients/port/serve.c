@@ -7,7 +7,7 @@
  * before its last commands have had their turn. So a connection outlives its socket until the
  * complete commands that were read are dispatched, or are too old. Nothing more
  * is read: a server that was frozen would run an old write over a newer one. */
-#include "server/clients/port/port.h"
+#include "server/clients/port/gateway.h"
 #include "server/clients/requests/blocked.h"
 #include "server/clients/requests/gateway_marks.h"
 #include "server/clients/requests/publishing.h"
@@ -19,9 +19,14 @@ enum {
 
 static void watch(struct clients *clients, struct connection *connection, u32 interest)
 {
-    if (connection->interest != interest && connection->replies.link != LINK_RESET &&
-        poller_change(&clients->poller, connection->replies.fd, interest, connection))
+    if (connection->interest == interest || connection->replies.link == LINK_RESET)
+        return;
+    if (connection_is_lane(connection)) {
         connection->interest = interest;
+        gateway_lane_poll(connection);
+    } else if (poller_change(&clients->poller, connection->replies.fd, interest, connection)) {
+        connection->interest = interest;
+    }
 }
 
 /* Whether the input has to rest: a command waits, or nothing more is wanted. */
@@ -44,7 +49,7 @@ static void close_when_finished(struct clients *clients, struct connection *conn
         port_close(clients, connection, sent == SENT_RESET ? END_RESET : END_MEMORY);
         return;
     }
-    if (replies->link != LINK_RESET)
+    if (replies->link != LINK_RESET && !connection_is_lane(connection))
         poller_remove(&clients->poller, replies->fd);
     connection->interest = 0;
     replies_set_link(&connection->replies, LINK_RESET);
@@ -62,14 +67,14 @@ static bool send_and_parse(struct clients *clients, struct connection *connectio
         (void)gateway_settle(connection);
     if (clients->service.state == SERVICE_HOLDING) /* also for the port's own replies */
         steering_note_reply(clients, connection);
+    if (connection_is_lane(connection))
+        gateway_drain_hold(clients, connection);
     enum connection_sent sent =
         connection->tracked != NULL ? tracking_flush(connection) : connection_send(connection);
     /* The flush may have released a held reply. */
     if (publishing_release(clients, connection) || replies_refusal_is_due(replies) ||
         (connection_is_lane(connection) && gateway_settle(connection)))
         return true;
-    if (replies->ending == END_MOVED || replies->ending == END_NO_RESUME)
-        port_close(clients, connection, replies->ending);
     if (sent == SENT_RESET || sent == SENT_LAST)
         close_when_finished(clients, connection, sent);
     if (replies->phase == PHASE_CLOSED)
@@ -92,10 +97,15 @@ static bool send_and_parse(struct clients *clients, struct connection *connectio
 
 void port_serve(struct clients *clients, struct connection *connection)
 {
+    if (connection->is_link) {
+        gateway_link_serve(clients, connection, 0);
+        return;
+    }
+    while (!connection_is_closed(connection) && !end_is_abrupt(connection->replies.ending) &&
+           send_and_parse(clients, connection))
+        continue;
     if (end_is_abrupt(connection->replies.ending))
         port_close(clients, connection, connection->replies.ending);
-    while (!connection_is_closed(connection) && send_and_parse(clients, connection))
-        continue;
     bounds_note(clients, connection);
 }
 
@@ -117,8 +127,9 @@ static void read_before_replying(struct clients *clients, struct connection *con
         return;
     u64 end = input->received + READ_FIRST_MAX;
     for (u64 before = 0; before < input->received && input->received < end;) {
-        if (connection_is_closed(connection) || connection->replies.wait != WAIT_NOTHING ||
-            connection_unread(connection) == 0 || input_rests(clients, connection))
+        if (connection_is_closed(connection) || connection->is_link ||
+            connection->replies.wait != WAIT_NOTHING || connection_unread(connection) == 0 ||
+            input_rests(clients, connection))
             return;
         before = input->received;
         input_read(clients, connection);
@@ -129,6 +140,10 @@ void port_serve_event(struct clients *clients, struct connection *connection, u3
 {
     if (connection_is_closed(connection))
         return;
+    if (connection->is_link) {
+        gateway_link_serve(clients, connection, events);
+        return;
+    }
     if (events & (EPOLLERR | EPOLLHUP)) {
         bounds_note_failure(clients, connection);
         replies_note_reset(&connection->replies);

@@ -13,12 +13,6 @@ static constexpr u64 SHED_INTERVAL_NS = 100 * NS_PER_MS;
 
 /* ---- facts ---- */
 
-static bool has_unread_bytes(const struct connection *connection)
-{
-    return (connection->replies.tls != NULL && tls_has_input(connection->replies.tls)) ||
-           sockets_has_input(connection->replies.fd);
-}
-
 static enum input_backlog backlog_of(const struct connection *connection)
 {
     if (connection->replies.wait != WAIT_NOTHING)
@@ -89,24 +83,33 @@ static struct connection_facts facts_of(const struct clients *clients,
 }
 
 /* Most verdicts of a sweep are to wait, and need no look at the socket. */
+struct port_verdict steering_judge(const struct clients *clients, const struct service *service,
+                                   struct connection *connection, enum occasion occasion)
+{
+    struct connection_facts facts = facts_of(clients, connection, occasion);
+    struct port_verdict verdict = verdict_decide(service, &facts, occasion);
+    if (occasion != AT_SWEEP || verdict.action == ACTION_RUN || facts.backlog != BACKLOG_NONE ||
+        !connection_has_input(connection))
+        return verdict;
+    facts.backlog = BACKLOG_BYTES;
+    return verdict_decide(service, &facts, occasion);
+}
+
+/* A lane is never held or refused, because it can move. gateway_status.c moves the idle ones. */
 struct port_verdict steering_verdict(const struct clients *clients, struct connection *connection,
                                      enum occasion occasion)
 {
-    struct connection_facts facts = facts_of(clients, connection, occasion);
-    struct port_verdict verdict = verdict_decide(&clients->service, &facts, occasion);
-    if (occasion != AT_SWEEP || verdict.action == ACTION_RUN || facts.backlog != BACKLOG_NONE ||
-        !has_unread_bytes(connection))
-        return verdict;
-    facts.backlog = BACKLOG_BYTES;
-    return verdict_decide(&clients->service, &facts, occasion);
+    if (!connection_is_lane(connection))
+        return steering_judge(clients, &clients->service, connection, occasion);
+    return occasion == AT_INPUT || occasion == AT_SWEEP
+               ? (struct port_verdict){ACTION_RUN, END_NONE}
+               : (struct port_verdict){ACTION_CLOSE, END_MOVED};
 }
 
 /* ---- replies ---- */
 
 void steering_release_refusals(struct clients *clients, struct connection *connection)
 {
-    if (connection_is_lane(connection) && replies_refusal_is_due(&connection->replies))
-        connection_end(connection, END_MOVED);
     while (replies_refusal_is_due(&connection->replies)) {
         struct port_verdict verdict = steering_verdict(clients, connection, AT_REFUSAL);
         connection_end(connection, verdict.why);
@@ -125,15 +128,16 @@ void steering_note_reply(struct clients *clients, struct connection *connection)
 {
     bool awaits_end =
         connection->replies.phase == PHASE_OPEN && connection->replies.effect != EFFECT_NONE;
-    if (!clients->account.port_sends || (clients->service.period == PERIOD_NONE && !awaits_end))
+    if (!clients->account.port_sends || connection->is_link ||
+        (clients->service.period == PERIOD_NONE && !awaits_end))
         return;
     const struct replies_measures measures = replies_measure(&connection->replies);
     bool has_input = backlog_of(connection) != BACKLOG_NONE ||
-                     connection_is_in_transaction(connection) || has_unread_bytes(connection);
+                     connection_is_in_transaction(connection) || connection_has_input(connection);
     connection->departure.quiet_ns = 0;
     if (clients->service.period != PERIOD_IDLE && measures.slots == 0 &&
         measures.output_bytes > 0 && (!has_input || connection->blocked != NULL) &&
-        sockets_cork(connection->replies.fd, true))
+        connection_cork(connection, true))
         connection->departure.held_at = connection->input.received;
 }
 
@@ -141,11 +145,11 @@ static void release_reply(struct connection *connection)
 {
     if (connection->departure.held_at != 0 && connection->replies.phase != PHASE_LINGERING) {
         connection->departure.held_at = 0;
-        (void)sockets_cork(connection->replies.fd, false);
+        (void)connection_cork(connection, false);
     }
 }
 
-static void follow_replies(const struct clients *clients, struct connection *connection)
+void steering_follow_replies(const struct clients *clients, struct connection *connection)
 {
     struct departure *departure = &connection->departure;
     if (departure->held_at != connection->input.received || !clients->account.port_sends)
@@ -161,7 +165,7 @@ static void follow_replies(const struct clients *clients, struct connection *con
 
 static void steer(struct clients *clients, struct connection *connection)
 {
-    follow_replies(clients, connection);
+    steering_follow_replies(clients, connection);
     struct port_verdict verdict = steering_verdict(clients, connection, AT_SWEEP);
     if (verdict.action == ACTION_RUN ||
         (verdict.why != END_NONE && drain_spares(clients, connection)))

@@ -8,13 +8,25 @@ enum { SEED_AGAIN_MS = 1000 };
 
 static const struct kv_argument default_name = {(const u8 *)"default", 7};
 
+bool users_are_protected(const struct clients *clients)
+{
+    return clients->access.is_open &&
+           atomic_load_explicit(&clients->users.is_protected, memory_order_relaxed);
+}
+
+const char *users_refuse_remote(struct clients *clients)
+{
+    REPORT_LIMITED(
+        clients->report, &clients->lines.denials, REPORT_WARN, "clients",
+        "remote client refused: no password is set (requirepass) and protected-mode is on");
+    return "-DENIED This server is in protected mode: no password is set, so it accepts loopback "
+           "connections only. Set requirepass in its cluster.conf or, on a trusted network only, "
+           "protected-mode no.\r\n";
+}
+
 bool users_keep_out(struct clients *clients, int fd)
 {
-    static const char text[] = "-DENIED This server is in protected mode: no password is set, so "
-                               "it accepts loopback connections only. Set requirepass in its "
-                               "cluster.conf or, on a trusted network only, protected-mode no.\r\n";
-    if (!clients->access.is_open ||
-        !atomic_load_explicit(&clients->users.is_protected, memory_order_relaxed))
+    if (!users_are_protected(clients))
         return false;
     struct sockaddr_storage peer;
     if (!sockets_address(fd, true, &peer)) { /* it was reset before it was accepted */
@@ -23,11 +35,9 @@ bool users_keep_out(struct clients *clients, int fd)
     }
     if (hosts_is_local(&peer))
         return false;
-    (void)sockets_send(fd, text, sizeof(text) - 1);
+    const char *error = users_refuse_remote(clients);
+    (void)sockets_send(fd, error, strlen(error));
     sockets_close(fd);
-    REPORT_LIMITED(
-        clients->report, &clients->lines.denials, REPORT_WARN, "clients",
-        "remote client refused: no password is set (requirepass) and protected-mode is on");
     return true;
 }
 

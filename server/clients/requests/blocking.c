@@ -43,7 +43,7 @@ static void submit_step(struct clients *clients, struct blocked *blocked)
 static bool is_late(const struct clients *clients, const struct blocked *blocked)
 {
     u64 elapsed_ns = u64_max(clients->now_ns - blocked->received_ns,
-                             sockets_input_age_ns(blocked->connection->replies.fd));
+                             sockets_input_age_ns(connection_socket(blocked->connection)));
     if (elapsed_ns <= PROMPT_MIN_NS || clients->options.liveness == NULL)
         return false;
     struct server_status status;
@@ -83,8 +83,8 @@ static bool proceed(struct clients *clients, struct blocked *blocked, struct rep
 static void prompt_for_close(const struct connection *connection)
 {
     if (connection->input.follows_silence && connection->input.takes_turns &&
-        connection->departure.held_at == 0 && sockets_cork(connection->replies.fd, true))
-        (void)sockets_cork(connection->replies.fd, false);
+        connection->departure.held_at == 0 && connection_cork(connection, true))
+        (void)connection_cork(connection, false);
 }
 
 /* A command that was sent to another server first continues where it was. */

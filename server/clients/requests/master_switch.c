@@ -41,7 +41,8 @@ static bool is_served(struct connection *connection)
 static bool has_served_all(const struct clients *clients)
 {
     for (struct connection *at = clients->connections; at != NULL; at = at->next) {
-        if (at->input.uses_data && !at->input.asks_master && !is_served(at))
+        if (at->input.uses_data && !at->input.asks_master && !connection_is_lane(at) &&
+            !is_served(at))
             return false;
     }
     return true;

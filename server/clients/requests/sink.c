@@ -11,6 +11,8 @@
 #include "server/clients/requests/locations.h"
 #include "server/clients/requests/timing.h"
 
+constexpr u32 FLUSHED_LINKS_MAX = 32;
+
 static struct clients *clients_of(struct command_sink *sink)
 {
     return CONTAINER_OF(sink, struct clients, sink);
@@ -152,8 +154,35 @@ static struct connection *oldest_first(struct connection *dirty)
     return first;
 }
 
+/* Links that have got their lanes' output. Few gateways share a pile of replies. */
+struct flushed_links {
+    struct connection *links[FLUSHED_LINKS_MAX]; /* each with a reference */
+    u32 count;
+};
+
+static void flush_links(struct clients *clients, struct flushed_links *flushed, u64 *sent_bytes)
+{
+    for (u32 i = 0; i < flushed->count; i++) {
+        struct connection *link = flushed->links[i];
+        clients_notice(clients, link, replies_flush(&link->replies, sent_bytes));
+        connection_release(link, 1);
+    }
+    flushed->count = 0;
+}
+
+static void note_link(struct flushed_links *flushed, struct connection *link)
+{
+    for (u32 i = flushed->count; i > 0; i--)
+        if (flushed->links[i - 1] == link)
+            return;
+    connection_hold(link, 1);
+    flushed->links[flushed->count++] = link;
+}
+
 void clients_flush(struct clients *clients)
 {
+    struct flushed_links flushed;
+    flushed.count = 0;
     mutex_lock(&clients->shared.lock);
     struct connection *first = clients->shared.dirty_first;
     clients->shared.dirty_first = NULL;
@@ -164,9 +193,14 @@ void clients_flush(struct clients *clients)
         struct connection *connection = first;
         first = connection->dirty_next;
         u32 notice = replies_flush(&connection->replies, &sent_bytes);
-        clients_notice(clients, connection, notice);
+        clients_notice(clients, connection, notice & ~(u32)NOTICE_LINK);
+        if (notice & NOTICE_LINK)
+            note_link(&flushed, connection_link(connection));
+        if (flushed.count == FLUSHED_LINKS_MAX)
+            flush_links(clients, &flushed, &sent_bytes);
         connection_release(connection, 1);
     }
+    flush_links(clients, &flushed, &sent_bytes);
     atomic_fetch_add_explicit(&clients->account.output_bytes, sent_bytes, memory_order_relaxed);
     if (flow_wants_wake(&clients->flow))
         clients_wake(clients);

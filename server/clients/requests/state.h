@@ -220,8 +220,10 @@ struct clients {
     struct budget_settings budgets; /* in effect */
     struct connection *connections;
     u32 connection_count;
-    struct buffer reply; /* scratch */
-    u64 renewed_ns;      /* of the latest barrier of readonly.c */
+    u32 gateway_lane_count; /* of those */
+    u32 gateway_link_count; /* which are not among them */
+    struct buffer reply;    /* scratch */
+    u64 renewed_ns;         /* of the latest barrier of readonly.c */
     struct batch batch;
     struct flow flow;
     struct access access;

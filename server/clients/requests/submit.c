@@ -218,17 +218,17 @@ void submit(struct clients *clients, struct connection *connection,
     command->logged_read = submission->logged_read;
     command->is_probe = submission->is_probe;
     command->is_pop = submission->is_patient;
-    command->is_patient =
-        submission->is_patient || (class == COMMAND_WRITE && clients->service.has_patient_writes &&
-                                   !continuation_is_internal(submission->then));
+    bool has_patient_writes = clients->service.has_patient_writes || connection_is_lane(connection);
+    command->is_patient = submission->is_patient || (class == COMMAND_WRITE && has_patient_writes &&
+                                                     !continuation_is_internal(submission->then));
     command->takes_turns = connection->input.takes_turns;
     command->was_frozen = connection->input.heard_ns <= clients->thaw.old_input_ns;
     command->is_local_read = submission->is_local_read;
     command->by_own_log = submission->by_own_log;
     command->number = submission->number;
     command->arrived_ns = clients->now_ns;
-    command->may_redirect = connection->modes.redirect && !submission->by_own_log &&
-                            !continuation_is_internal(submission->then);
+    command->may_redirect = connection->modes.redirect && !connection_is_lane(connection) &&
+                            !submission->by_own_log && !continuation_is_internal(submission->then);
     if (in_block) {
         enum reply_kind kind = class == COMMAND_READ ? REPLY_DATA : submission->reply_kind;
         command->is_windowed = true;

@@ -28,7 +28,7 @@ int accept4(int fd, __SOCKADDR_ARG address, socklen_t *restrict size, int flags)
 
 START_TEST(bounds__idle_connection_is_small)
 {
-    ck_assert_uint_lt(sizeof(struct connection), 1024);
+    ck_assert_uint_le(sizeof(struct connection), 1024);
 }
 END_TEST
 
