@@ -188,11 +188,19 @@ static void mark(struct connection *connection)
     connection_mark(connection, lane->current, keeps);
 }
 
+/* Call when the current command has its reply: until then it may submit further attempts. */
+static void await_delivery_unless_kept(struct gateway_lane *lane)
+{
+    if (!lane->is_kept)
+        lane->needs_delivery = lane->current;
+}
+
 bool gateway_settle(struct connection *connection)
 {
     if (connection->replies.gateway->step != GATEWAY_UNMARKED || connection->blocked != nullptr ||
         connection->replies.ending != END_NONE || replies_measure(&connection->replies).slots > 0)
         return false;
+    await_delivery_unless_kept(connection->replies.gateway);
     mark(connection);
     return true;
 }
@@ -250,11 +258,11 @@ void gateway_end_command(const struct clients *clients, struct connection *conne
     }
     /* MULTI and each queued command get the same reply again. */
     bool is_queued = connection->transaction != nullptr && !lane->has_error;
-    if (name != nullptr && !lane->is_kept && !is_queued)
-        lane->needs_delivery = lane->current;
     bool watches = name != nullptr && connection->transaction == nullptr &&
                    connection->input.has_watch && kv_word_is(name, "watch");
     if (connection->blocked == nullptr && !connection->is_suspended && !watches) {
+        if (name != nullptr && !is_queued)
+            await_delivery_unless_kept(lane);
         mark(connection);
         return;
     }
