@@ -177,6 +177,8 @@ $(B)/libworld.a: $(WORLD)
 $(B)/libsim.a: $(SIM) $(SCENARIO)
 $(B)/libhistory.a: $(HISTORY)
 $(B)/libexplain.a: $(call object,$(wildcard tools/lib/explain/*.c))
+$(B)/libgateway.a: $(call object,$(wildcard tools/lib/gateway/*.c))
+$(B)/libcommon.a: $(call object,$(COMMON_SOURCES))
 $(B)/libfuzz.a: $(call object,$(FUZZ_SOURCES))
 
 $(B)/raftd: $(B)/server/raftd/main.o $(call object,$(WEB_SOURCES)) $(B)/librooms.a $(B)/libworld.a
@@ -214,11 +216,15 @@ LIBS_raftdump := -ljansson
 LIBS_raftpipe := -ljansson
 # A tool is the files of its folder.
 $(foreach tool,$(TOOLS_C),$(eval $(B)/$(tool): $(call object,$(wildcard tools/$(tool)/*.c))))
-$(addprefix $(B)/,$(filter-out raftpipe,$(TOOLS_C))): $(B)/librooms.a
+$(addprefix $(B)/,$(filter-out raftgate raftpipe,$(TOOLS_C))): $(B)/librooms.a
+$(addprefix $(B)/,$(filter-out raftgate,$(TOOLS_C))): $(B)/libhistory.a $(B)/libexplain.a
+# raftgate gets nothing of server/, so a call into the store or Raft fails to link.
+$(B)/raftgate: $(B)/tools/raftgate/http/$(if $(MICROHTTPD),http,http_absent).o $(B)/libgateway.a $(B)/libcommon.a
+LIBS_raftgate := $(WEB_LIBS)
 # raftpipe defines its own struct storage, so a call into code that uses the real one must fail to link.
 $(B)/libpipe.a: $(filter-out $(call object,$(shell grep -l storage/inside.h server/storage/*.c)),$(ROOMS))
 $(B)/raftpipe: $(B)/libpipe.a
-$(addprefix $(B)/,$(TOOLS_C)): $(B)/%: $(B)/libhistory.a $(B)/libexplain.a
+$(addprefix $(B)/,$(TOOLS_C)): $(B)/%:
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $(filter %.o,$^) $(call GROUP,$(filter %.a,$^)) $(LIBS) $(LIBS_$*) -o $@
 # The simulator links its own world instead of the real one.

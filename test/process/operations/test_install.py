@@ -23,6 +23,7 @@ JOBS = {
     "raftctl": (SINGLE + "raftctl backup backup.snap; raftdump backup.snap", "^snapshot "),
     "raftdump": ("raftdump log single", 'incrby "n" "42"'),
     "raftrecord": (SINGLE + "raftrecord --listen 7777 --to 6001 -- redis-cli -p 7777 incr n", "^43$"),
+    "raftgate": (SINGLE + "raftgate localhost & until redis-cli get n; do sleep 0.1; done; kill $!; wait $!", "^43$"),
     "raftcheck": ("grep incr history.jsonl; raftcheck history.jsonl", "linearizable"),
     "raftsim": ('raftsim play "$SHARE/scenarios/12-fail-over.scn"', "all held"),
     "raftpipe": ("raftlab new 1 piped --command 'raftpipe --json'; raftlab play piped first-election", "^ok "),

@@ -17,7 +17,7 @@ from cluster import BUILD, PATIENCE, RAFTCLUSTER, TOP, run
 
 pytestmark = pytest.mark.extended
 
-PROGRAMS = ["raftd", "raftctl", "raftdump", "raftcheck", "raftpipe", "raftsim"]
+PROGRAMS = ["raftd", "raftctl", "raftdump", "raftcheck", "raftgate", "raftpipe", "raftsim"]
 
 
 class Manuals(unittest.TestCase):

@@ -16,7 +16,7 @@ from cluster import BUILD, CALM, RAFTCTL, RAFTDUMP, TOP, Cluster, free_http_base
 
 LIST = Path(TOP, "test", "compat", "interface.txt")
 TREE = Path(BUILD).parent.parent
-PROGRAMS = "raftd raftdump raftcheck raftpipe raftsim raftcluster raftbench raftcompare raftrecord".split()
+PROGRAMS = "raftd raftdump raftcheck raftgate raftpipe raftsim raftcluster raftbench raftcompare raftrecord".split()
 # Where each of the other programs lists its commands.
 COMMANDS = {"raftctl": r"^  ([a-z][a-z-]+) +[a-z]", "raftlab": r"^    ([a-z]+)  +[a-z]",
             "raftstress": r"^    ([a-z][a-z-]+)\s\s+[a-z]"}
