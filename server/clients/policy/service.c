@@ -1,7 +1,7 @@
 /* service.c - see service.h. */
 #include "server/clients/policy/service.h"
 
-/* A failure is brief for this long, or for four election timeouts. */
+/* For a balancer, a failure is brief for this long, or for four election timeouts. */
 static constexpr u64 BRIEF_MIN_NS = 1500 * NS_PER_MS;
 /* A balancer that checks twice a second must know before shedding begins. */
 static constexpr u64 BALANCER_NOTICE_NS = 800 * NS_PER_MS;
@@ -47,15 +47,26 @@ static enum drain_period period_at(const struct drain_times *drain, u64 extensio
                                                            : PERIOD_LAST;
 }
 
-static void set_deadlines(struct service *service, const struct conditions *conditions)
+/* A balancer that has withdrawn all servers refuses connections, whereas Sentinel's clients only
+ * ask again. */
+static u64 longest_brief_ns(const struct conditions *conditions)
+{
+    return conditions->uses_sentinel && !conditions->has_patient_balancer
+               ? 3 * conditions->election_ns
+               : u64_max(BRIEF_MIN_NS, 4 * conditions->election_ns);
+}
+
+static void set_deadlines(struct service *service, const struct conditions *conditions, u64 now_ns)
 {
     u64 limit_ns = conditions->election_ns + conditions->leader_wait_ns;
-    u64 brief_ns = u64_min(u64_max(BRIEF_MIN_NS, 4 * conditions->election_ns),
-                           limit_ns - u64_min(BALANCER_NOTICE_NS, limit_ns / 2));
+    u64 brief_ns =
+        u64_min(longest_brief_ns(conditions), limit_ns - u64_min(BALANCER_NOTICE_NS, limit_ns / 2));
     bool may_be_brief = service->has_served && service->failure.why != COMMAND_DIVERGED;
     service->deadline_ns = service->failing_since_ns + limit_ns;
     if (conditions->sheds_clients)
         service->unready_ns = service->failing_since_ns + (may_be_brief ? brief_ns : 0);
+    service->sheds_idle = conditions->uses_sentinel && service->has_served &&
+                          !conditions->is_stopped && now_ns >= service->failing_since_ns + brief_ns;
 }
 
 static bool is_leaderless(const struct service *service)
@@ -83,7 +94,7 @@ struct service service_decide(const struct service *before, const struct conditi
     next.leaderless_ns =
         is_leaderless(before) || is_leaderless(&next) ? now_ns : before->leaderless_ns;
     if (next.failure.failed && conditions->election_ns != 0)
-        set_deadlines(&next, conditions);
+        set_deadlines(&next, conditions, now_ns);
     next.state = conditions->is_stopped       ? SERVICE_STOPPED
                  : now_ns >= next.deadline_ns ? SERVICE_CUT_OFF
                  : next.period != PERIOD_NONE ? SERVICE_DRAINING
@@ -93,6 +104,7 @@ struct service service_decide(const struct service *before, const struct conditi
     /* Sentinel clients look for the master again only when their connection closes. */
     next.sheds =
         service_is_cut_off(&next) && (conditions->sheds_clients || conditions->uses_sentinel);
+    next.sheds_idle |= next.sheds;
     /* A refusal can reach the port just after the server has recovered. */
     bool has_failed = next.has_served && now_ns < next.failed_ns + conditions->election_ns;
     next.closes_refused = (has_failed && next.sheds) ||

@@ -4,6 +4,10 @@
  * election timeout plus leader-wait of that. It then stops reporting the role master, and *sheds*
  * its data and pub/sub connections, because a balancer or Sentinel steers only new ones.
  *
+ * Clients that can move are sent away earlier, once the failure is no longer *brief*: a balancer
+ * is told, and Sentinel's clients lose their idle connections. redis-py does not retry in Sentinel
+ * mode, so each command that still comes to this server costs RQ a job or a worker.
+ *
  * Rejected: shedding whenever the applied state is stale (freshness.h). That includes a server that
  * applies a backlog, so a bulk load would disconnect the clients of all servers. */
 #ifndef MAILRAFT_CLIENTS_SERVICE_H
@@ -70,6 +74,7 @@ struct service {
     struct command_outcome failure; /* why the server fails, in any state */
     struct command_outcome refusal; /* of each new command */
     bool sheds;
+    bool sheds_idle;         /* also before it `sheds`; nothing is refused for that */
     bool closes_refused;     /* a close may replace a -CLUSTERDOWN, which stops many workers */
     bool has_patient_writes; /* they get no -TIMEOUT, and wait for their outcome */
     bool has_served;         /* at some time since the start */

@@ -27,12 +27,12 @@ static struct port_verdict give_up(const struct connection_facts *facts)
     return facts->is_overdue && (is_lone_pop || facts->has_left) ? close_for(END_OVERDUE) : RUN;
 }
 
-static struct port_verdict shed(const struct connection_facts *facts)
+static struct port_verdict shed(const struct service *service, const struct connection_facts *facts)
 {
     if (!facts->uses_cluster)
         return RUN;
     if (facts->pending == PENDING_DATA)
-        return REFUSE;
+        return service->sheds ? REFUSE : RUN;
     bool has_ended_pipeline = facts->backlog == BACKLOG_NONE && facts->is_paused;
     if (facts->pending != PENDING_NONE || facts->context != CONTEXT_NONE ||
         (facts->effect >= EFFECT_SUBMITTED && !has_ended_pipeline))
@@ -88,8 +88,8 @@ static struct port_verdict sweep(const struct service *service,
     if (facts->phase == PHASE_REFUSING && facts->effect != EFFECT_DONE &&
         facts->backlog == BACKLOG_NONE)
         return close_for(END_SHED);
-    if (verdict.action == ACTION_RUN && service->sheds && facts->phase < PHASE_FINISHING)
-        verdict = shed(facts);
+    if (verdict.action == ACTION_RUN && service->sheds_idle && facts->phase < PHASE_FINISHING)
+        verdict = shed(service, facts);
     if (verdict.action == ACTION_RUN && facts->phase < PHASE_LINGERING)
         verdict = drain(service, facts);
     return verdict.action == ACTION_RUN ? hold(service, facts) : verdict;

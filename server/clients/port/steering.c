@@ -70,7 +70,7 @@ static struct connection_facts facts_of(const struct clients *clients,
                    now_ns >= u64_max(departure->quiet_ns, heard_ns) + IDLE_MIN_NS,
         .has_held_reply = departure->held_at != 0};
     u64 waited_ns = 0;
-    if (occasion == AT_SWEEP && (service->sheds || clients->port->swept_ns == now_ns) &&
+    if (occasion == AT_SWEEP && (service->sheds_idle || clients->port->swept_ns == now_ns) &&
         replies_await_outcome(&connection->replies, now_ns, &waited_ns))
         facts.pending = PENDING_OUTCOME;
     facts.is_overdue = waited_ns != 0 && waited_ns >= outcome_patience_ns(clients);
@@ -202,8 +202,8 @@ void steering_work(struct clients *clients)
     if (hold != service->hold)
         conditions_refresh(clients);
     bool may_await = clients->feeds.waiters.count > 0 || port->balancer.patient_ns != 0;
-    if ((service->sheds || may_await) &&
-        clients->now_ns >= port->swept_ns + (service->sheds ? SHED_INTERVAL_NS : NS_PER_S)) {
+    if ((service->sheds_idle || may_await) &&
+        clients->now_ns >= port->swept_ns + (service->sheds_idle ? SHED_INTERVAL_NS : NS_PER_S)) {
         port->swept_ns = clients->now_ns;
         is_due = true;
     }

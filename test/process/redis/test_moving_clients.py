@@ -181,6 +181,22 @@ class MasterSwitch(Case):
             other.kill()
         self.assertEqual([wire.read()[:12] for _ in range(4)], ["-CLUSTERDOWN"] * 3 + [""])
 
+    def test_idle_clients_leave_before_the_server_is_cut_off(self):
+        """redis-py does not retry in Sentinel mode, so RQ fails a job that ends while its connection is here."""
+        idle, blocked = Wire(self, self.old), Wire(self, self.old)
+        self.assertEqual(idle("INCR n"), 1)
+        self.assertEqual(blocked("CONFIG SET leader-wait 1m election-timeout 300ms..400ms"), "+OK")
+        blocked.send("BLPOP jobs 0")
+        wait_until("it is blocked", lambda: self.old.client().info("clients")["blocked_clients"] == 1)
+        others = self.group.others(self.old)
+        for other in others:
+            other.signal(signal.SIGSTOP)
+        self.assertEqual(idle.read(), "")
+        for other in others:
+            other.signal(signal.SIGCONT)
+        self.group.wait_for_leader().client().rpush("jobs", "job")
+        self.assertEqual(blocked.read(), ["jobs", "job"])
+
     def test_node_redis_gets_more_time_to_move(self):
         wire = Wire(self, self.old)
         self.assertEqual(wire.pipeline("CLIENT SETINFO LIB-NAME node-redis", "GET key"), ["+OK", None])

@@ -54,6 +54,9 @@ static bool is_right(const struct service *service, const struct conditions *con
                    (conditions->stalled_ns != 0 && age_ns >= LEADER_WAIT_NS);
     bool serves = !fails && !drains && !conditions->is_stopped && conditions->hold == HOLD_NOBODY;
     bool is_announced = service->unready_ns != 0 && service->unready_ns < service->deadline_ns;
+    u64 brief_ns = conditions->has_patient_balancer ? 1500 * NS_PER_MS : 3 * ELECTION_NS;
+    bool moves_clients =
+        fails && conditions->uses_sentinel && age_ns >= brief_ns && !conditions->is_stopped;
     return service->failure.failed == fails && service_is_cut_off(service) == is_cut_off &&
            service_is_stopped(service) == conditions->is_stopped &&
            service_is_stalled(service) == (conditions->stalled_ns != 0) &&
@@ -62,6 +65,7 @@ static bool is_right(const struct service *service, const struct conditions *con
            service->extended_period <= service->period &&
            service->sheds ==
                (is_cut_off && (conditions->sheds_clients || conditions->uses_sentinel)) &&
+           service->sheds_idle == (service->sheds || moves_clients) &&
            (!service->sheds || service->closes_refused) &&
            (conditions->sheds_clients || service->sheds || !service->closes_refused) &&
            is_announced == (fails && conditions->sheds_clients);

@@ -16,7 +16,9 @@ static u8 digit(u32 *number, u32 radix)
 static bool nth_service(u32 number, struct service *service)
 {
     *service = (struct service){.hold = digit(&number, HOLD_ALL + 1)};
-    service->sheds = digit(&number, 2);
+    u8 shedding = digit(&number, 3);
+    service->sheds_idle = shedding >= 1;
+    service->sheds = shedding == 2;
     service->closes_refused = digit(&number, 2);
     static const enum drain_period periods[][2] = {
         {PERIOD_NONE, PERIOD_NONE},    {PERIOD_IDLE, PERIOD_IDLE},   {PERIOD_GRACE, PERIOD_GRACE},
@@ -144,10 +146,13 @@ static const char *judge_progress(const struct example *example)
     const struct service *service = &example->service;
     const struct port_verdict verdict = example->verdict;
     bool sweeps = example->occasion == AT_SWEEP;
-    if (sweeps && service->sheds && facts->phase == PHASE_OPEN && facts->uses_cluster &&
+    if (sweeps && service->sheds_idle && facts->phase == PHASE_OPEN && facts->uses_cluster &&
         facts->is_idle && facts->pending == PENDING_NONE && facts->backlog == BACKLOG_NONE &&
         facts->context == CONTEXT_NONE && verdict.action != ACTION_CLOSE)
         return "an idle client is shed";
+    if (sweeps && !service->sheds && service->period == PERIOD_NONE &&
+        verdict.action == ACTION_REFUSE)
+        return "a blocked client waits until the server is cut off";
     if (sweeps && !service->sheds && service->extended_period == PERIOD_LAST &&
         facts->phase < PHASE_LINGERING && verdict.action != ACTION_CLOSE &&
         verdict.action != ACTION_DROP)
@@ -158,7 +163,7 @@ static const char *judge_progress(const struct example *example)
     if (example->occasion == AT_REFUSAL && service->closes_refused && facts->uses_cluster &&
         !facts->is_new && facts->effect != EFFECT_DONE && verdict.why == END_NONE)
         return "no worker gets -CLUSTERDOWN if nothing has happened";
-    bool is_calm = !service->sheds && service->period == PERIOD_NONE &&
+    bool is_calm = !service->sheds_idle && service->period == PERIOD_NONE &&
                    service->hold == HOLD_NOBODY && facts->phase == PHASE_OPEN && !facts->is_overdue;
     return (sweeps || example->occasion == AT_INPUT) && is_calm && verdict.action != ACTION_RUN
                ? "a server that serves leaves its clients alone"
