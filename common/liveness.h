@@ -28,6 +28,7 @@ struct liveness {
     _Atomic u64 election_ns_max;
     _Atomic u64 stalled_ns;   /* the watcher's: since when it has stalled */
     _Atomic u64 stale_ns;     /* from then on the applied state counts as stale; 0: never */
+    _Atomic u64 fresh_ns;     /* all that was known to be committed by then is applied */
     _Atomic u64 recovered_ns; /* when `stale_ns` last moved after it had passed; 0: never */
     _Atomic u64 confirmed_ns; /* the applied state has all writes that completed before then */
     _Atomic u64 paused_ns;    /* total time that did not count against clients' timeouts */

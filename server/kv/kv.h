@@ -197,6 +197,17 @@ void kv_show_quota(struct machine *machine, struct kv_quota_view *view);
 /* Marks the event classes of RAFT.NOTIFY, which are the lower bits. */
 enum { KV_NOTIFY_IS_SET = 1 << 14 };
 
+/* A message that an entry has published. */
+struct kv_message {
+    struct kv_argument channel;
+    struct kv_argument text;
+    bool sharded;
+    u64 index;  /* of the entry */
+    u64 number; /* in the order of the log, from 1; 0: the level does not count messages */
+};
+
+struct kv_messages;
+
 /* What the store shows to the rest of the server. It is borrowed like a kv_quota_view. */
 struct kv_view {
     _Atomic u64 keys[KV_DATABASES];
@@ -209,9 +220,12 @@ struct kv_view {
     _Atomic u64 misses;  /* and have not found */
     _Atomic u64 expired; /* keys, in entries after replayed_index */
     _Atomic u64 evicted; /* likewise */
-    /* Called at apply, for entries after replayed_index. Only `publish` may block. May be NULL. */
-    void (*publish)(void *context, const struct kv_argument *channel,
-                    const struct kv_argument *message, bool sharded, u64 index);
+    /* Called at apply. It may block, and may be NULL. */
+    void (*publish)(void *context, const struct kv_message *message);
+    /* The state has messages that `publish` was not given. The next one follows these. */
+    void (*messages_replaced)(void *context, const struct kv_messages *messages);
+    u64 message_count; /* through which those two have reported */
+    /* Called at apply, for entries after replayed_index. These must not block. May be NULL. */
     void (*log)(void *context, u32 level, const struct kv_argument *message); /* redis.log */
     /* The ACL has denied a script a "command", "key" or "channel". Also called for reads. */
     void (*denied)(void *context, const struct kv_argument *user, const char *reason,

@@ -174,14 +174,39 @@ void kv_journal_scripts(struct kv *kv)
     kv->journal.scripts = kv_scripts_copy(&kv->scripts);
 }
 
+void kv_show_messages(const struct kv *kv)
+{
+    struct kv_view *view = kv->view;
+    if (view == NULL || view->messages_replaced == NULL ||
+        view->message_count == kv->messages.count)
+        return;
+    view->message_count = kv->messages.count;
+    view->messages_replaced(view->context, &kv->messages);
+}
+
+static void publish(struct kv *kv, const struct kv_change *change)
+{
+    struct kv_message message = {.channel = change->key,
+                                 .text = change->value,
+                                 .sharded = change->command == KV_RAFT_SPUBLISH,
+                                 .index = change->revision};
+    kv_show_messages(kv);
+    if (kv_level(kv)->counts_messages) {
+        message.number = ++kv->messages.count;
+        kv_channels_note(&kv->messages.channels, &message.channel, message.sharded, message.number);
+    }
+    if (kv->view == NULL || kv->view->publish == NULL)
+        return;
+    kv->view->message_count = kv->messages.count;
+    kv->view->publish(kv->view->context, &message);
+}
+
 static void deliver(struct kv *kv, const struct kv_change *change, struct block *block)
 {
-    const struct kv_view *view = kv->view;
     if (change->kind != 0)
         kv_history_note(kv->history, change, block);
-    else if (view != NULL && view->publish != NULL && change->revision > view->replayed_index)
-        view->publish(view->context, &change->key, &change->value,
-                      change->command == KV_RAFT_SPUBLISH, change->revision);
+    else
+        publish(kv, change);
 }
 
 void kv_emit(struct kv *kv, const struct kv_change *change, struct block *block)

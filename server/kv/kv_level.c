@@ -89,6 +89,7 @@
     .renews_scripts = true
 
 #define LEVEL_13 LEVEL_12, \
+    .counts_messages = true, \
     .draws_independently = true, \
     .has_lanes = true, \
     .has_eviction = true

@@ -48,6 +48,7 @@ struct kv_level {
     bool completes_info;         /* see kv_key_counts.h */
     bool rewords_errors;         /* see kv_wording.h */
     bool has_lanes;              /* see lanes/kv_lane_entry.h */
+    bool counts_messages;        /* see struct kv_messages */
     bool draws_independently;    /* see kv_random.h */
 
     /* Users */

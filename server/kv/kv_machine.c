@@ -174,6 +174,7 @@ static void kv_applied(struct machine *machine, u64 index)
     kv_quota_publish(kv);
     update_view(kv);
     kv_show_notify(kv, index);
+    kv_show_messages(kv);
     report_skipped_entries(kv, index);
     if (!kv->announced && kv->view != NULL && kv->view->ready != NULL) {
         kv->announced = true;
@@ -221,6 +222,7 @@ static void free_shell(struct kv *kv)
     kv_lanes_deinit(&kv->lanes);
     kv_sessions_deinit(&kv->sessions);
     kv_scripts_clear(&kv->scripts);
+    kv_channels_deinit(&kv->messages.channels);
     buffer_deinit(&kv->journal.undo);
     buffer_deinit(&kv->journal.events);
     buffer_deinit(&kv->journal.removed);
@@ -626,7 +628,7 @@ static u64 kv_digest(const struct machine *machine)
     u64 users = kv->users != NULL ? kv->users->digest : 0;
     return kv_hash_pair(kv->digest_sum + kv->sessions.digest + users + kv->scripts.digest +
                             kv_quota_digest(kv) + kv->notify + kv->passed.date_ms +
-                            kv_lanes_digest(&kv->lanes),
+                            kv_lanes_digest(&kv->lanes) + kv->messages.count,
                         kv->count);
 }
 

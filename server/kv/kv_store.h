@@ -24,6 +24,7 @@
 #include "common/memory.h"
 #include "server/kv/acl/kv_users.h"
 #include "server/kv/kv.h"
+#include "server/kv/kv_channels.h"
 #include "server/kv/kv_dues.h"
 #include "server/kv/kv_history.h"
 #include "server/kv/kv_item.h"
@@ -342,6 +343,7 @@ struct kv {
     bool announced;       /* view->ready was told that this is a new state */
     bool is_replacement;  /* of another state, and not in use yet */
     u32 notify; /* KV_NOTIFY_IS_SET and the event classes; 0: each server uses its setting */
+    struct kv_messages messages;
     struct kv_estimate estimates[KV_ESTIMATES]; /* by the hash of the key */
 };
 
@@ -578,6 +580,8 @@ bool kv_maxmemory_parse(const struct kv_argument *word, u64 *maxmemory);
 
 /* Updates the view. */
 void kv_quota_publish(const struct kv *kv);
+/* Tells the view of the messages that it has not been given, if there are any. */
+void kv_show_messages(const struct kv *kv);
 /* Updates view->notify, as of the entry with this index. */
 void kv_show_notify(const struct kv *kv, u64 index);
 

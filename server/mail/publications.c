@@ -79,6 +79,14 @@ void publications_serve(struct publications *publications, void (*wake)(void *co
     }
 }
 
+void publications_observe(struct publications *publications,
+                          void (*observe)(void *context, const struct publication *publication))
+{
+    mutex_lock(&publications->lock);
+    publications->observe = observe;
+    mutex_unlock(&publications->lock);
+}
+
 u64 publication_weight(const struct publication *publication)
 {
     return sizeof(*publication) + publication->bytes.size;
@@ -128,6 +136,8 @@ static bool is_needless_locked(const struct publications *publications,
 void publications_put(struct publications *publications, struct publication *publication)
 {
     mutex_lock(&publications->lock);
+    if (publications->wake != NULL && publications->observe != NULL)
+        publications->observe(publications->context, publication);
     if (publication->kind != PUBLICATION_GAP &&
         !await_space_locked(publications, queue_of(publications, publication))) {
         publications->dropped++;

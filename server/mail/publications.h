@@ -5,7 +5,7 @@
  * Control messages, which are receipts or have `counts` set, have deadlines and therefore a queue
  * of their own.
  *
- * Thread: any. Locks: its own, a leaf. */
+ * Thread: any. Locks: its own. */
 #ifndef MAILRAFT_MAIL_PUBLICATIONS_H
 #define MAILRAFT_MAIL_PUBLICATIONS_H
 
@@ -36,11 +36,13 @@ struct publication {
     u64 stream;        /* these three number a batch: see proto/raft.proto */
     u64 sequence;
     u64 age_ns;
-    u64 lost_ns;    /* of a gap: no lost message is newer, by the monotonic clock */
-    u64 receipt;    /* the number that a batch asks for, or that a receipt confirms; 0: none */
-    u64 index;      /* of the entry that has published it, or that a batch must follow; 0: none */
-    u64 held_ns;    /* since when the port has held it back */
-    server_id from; /* of one that was received */
+    u64 lost_ns;      /* of a gap: no lost message is newer, by the monotonic clock */
+    u64 receipt;      /* the number that a batch asks for, or that a receipt confirms; 0: none */
+    u64 index;        /* of the entry that has published it, or that a batch must follow; 0: none */
+    u64 held_ns;      /* since when the port has held it back */
+    u64 number;       /* of a message from an entry, as in struct kv_message */
+    bool is_replayed; /* that entry may precede this server's start */
+    server_id from;   /* of one that was received */
     /* Of one that is to be sent: the servers to which `receipt` applies. A batch also goes to all
      * others, and a receipt does not. Borrowed. */
     const server_id *addressees;
@@ -76,6 +78,7 @@ struct publications {
     void *context;
     /* While the port keeps this false, a batch that asks for no receipt is dropped. May be NULL. */
     const _Atomic bool *has_subscribers;
+    void (*observe)(void *context, const struct publication *publication); /* may be NULL */
 };
 
 void publications_init(struct publications *publications, u64 bytes_max);
@@ -85,6 +88,11 @@ void publications_deinit(struct publications *publications);
  * waits, it never is again when this has returned. It must not block, or come back here. */
 void publications_serve(struct publications *publications, void (*wake)(void *context),
                         void *context, const _Atomic bool *has_subscribers);
+
+/* While there is a `wake`, this is called with its context for all that is put, even if it is then
+ * dropped. It may take only a lock that is a leaf. */
+void publications_observe(struct publications *publications,
+                          void (*observe)(void *context, const struct publication *publication));
 
 /* Consumes the message. Blocks while the queue is full, so the port must not call it. */
 void publications_put(struct publications *publications, struct publication *publication);

@@ -167,13 +167,17 @@ void peer_take_publication(struct peer *peer, struct publication *publication)
     bool is_after_gap = false;
     publication->from = peer->id;
     mutex_lock(&peer->lock);
+    bool is_first = peer->stream.incoming_id == 0;
     bool delivers = publications != NULL && peer->member &&
                     follow_stream(&peer->stream, publication, &is_after_gap);
     mutex_unlock(&peer->lock);
     if (is_after_gap) {
         u64 now_ns = clock_monotonic_ns();
-        publications_put(publications,
-                         publication_create_gap(now_ns - u64_min(now_ns, publication->age_ns)));
+        struct publication *gap =
+            publication_create_gap(now_ns - u64_min(now_ns, publication->age_ns));
+        gap->from =
+            is_first ? SERVER_NONE : peer->id; /* else it covers the time before the start */
+        publications_put(publications, gap);
     }
     if (delivers)
         publications_put(publications, publication);

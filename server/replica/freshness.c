@@ -32,6 +32,7 @@ void freshness_note_round(struct server *server, bool leads, u64 now_ns)
     mark->time_ns = u64_max(server->fresh_ns, leads ? now_ns : raft->leader_heard_ns);
     if (raft->last_applied >= mark->number)
         server->fresh_ns = mark->time_ns;
+    atomic_store_explicit(&server->liveness.fresh_ns, server->fresh_ns, memory_order_relaxed);
     /* A lone leader has no heartbeats that would renew the deadline, and misses nothing. */
     publish(server, leads && raft->configuration.count == 1 ? 0 : deadline_ns(server), now_ns);
 }

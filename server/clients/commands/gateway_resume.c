@@ -6,6 +6,7 @@
 #include "server/clients/connection/transaction.h"
 #include "server/clients/requests/checks.h"
 #include "server/clients/requests/gateway_entries.h"
+#include "server/clients/requests/gateway_feeds.h"
 #include "server/clients/requests/gateway_marks.h"
 #include "server/clients/requests/login.h"
 #include "server/clients/requests/permissions.h"
@@ -86,7 +87,8 @@ static enum gateway_handling resume(struct clients *clients, struct connection *
     }
     connection->modes.replays = false;
     lane->step = GATEWAY_BETWEEN;
-    /* FEEDS */
+    if (!gateway_resume_feeds(clients, connection))
+        return end(connection, END_GAP);
     gateway_end_preamble(connection);
     return HANDLING_DONE;
 }

@@ -8,6 +8,7 @@
 #include "server/clients/commands/status_text.h"
 #include "server/clients/connection/gateway_lane.h"
 #include "server/clients/connection/transaction.h"
+#include "server/clients/push/lane_cookies.h"
 #include "server/clients/requests/login.h"
 #include "server/status/health.h"
 
@@ -200,6 +201,8 @@ void command_run_hello(struct call *call)
     if (name != NULL && !connection_set_name(call, name))
         return;
     replies_set_protocol(&call->connection->replies, (u8)version);
+    if (connection_is_lane(call->connection) && call->connection->tracked != NULL)
+        lane_cookies_note_tracking(call->connection);
     /* The protocol has changed already, so the reply must not be an error. */
     static const struct continuation then = {.resume = write_hello, .status_is_optional = true};
     call_request_status(call, &then, 0);

@@ -7,7 +7,10 @@
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/clients/commands/commands.h"
+#include "server/clients/connection/gateway_lane.h"
 #include "server/clients/push/audience.h"
+#include "server/clients/push/lane_cookies.h"
+#include "server/clients/requests/gateway_feeds.h"
 #include "server/clients/requests/publishing.h"
 #include "server/clients/requests/suspension.h"
 
@@ -37,21 +40,57 @@ static void confirm(struct call *call, enum topic_kind kind, const char *what,
     push_send(&call->clients->feeds.push, call->connection);
 }
 
+static bool is_resuming(const struct connection *connection)
+{
+    return connection_is_lane(connection) && connection->replies.gateway->is_resuming;
+}
+
+/* Delivers the logged messages that precede the command. Returns whether it may continue. */
+static bool catch_up(struct call *call)
+{
+    if (is_resuming(call->connection)) /* a barrier ends the preamble */
+        return true;
+    if (!prerequisite_barrier(call))
+        return false;
+    publishing_receive(call->clients, true);
+    return true;
+}
+
+static bool prepare_lane(struct call *call)
+{
+    return !connection_is_lane(call->connection) ||
+           lane_subscribers_prepare(&call->clients->feeds.pubsub.lanes, call->connection);
+}
+
+static void set_subscription(struct call *call, enum topic_kind kind,
+                             const struct kv_argument *name, bool is_wanted)
+{
+    struct connection *connection = call->connection;
+    bool has_changed =
+        is_wanted ? subscribers_add(own_subscribers(call), &connection->listens, kind, name)
+                  : subscribers_remove(own_subscribers(call), &connection->listens, kind, name);
+    if (has_changed && connection_is_lane(connection))
+        lane_cookies_note_topic(connection, kind, name, is_wanted);
+}
+
 static void subscribe(struct call *call, enum topic_kind kind, const char *what)
 {
-    if (call->clients->options.publish_path == PUBLISH_LOG && !call->connection->is_sentinel) {
-        if (!prerequisite_barrier(call))
-            return;
-        publishing_receive(call->clients, true); /* these messages precede the subscription */
-    }
+    struct connection *connection = call->connection;
+    if (publishing_is_logged(call->clients, connection) && !connection->is_sentinel &&
+        !catch_up(call))
+        return;
     feeds_pubsub(&call->clients->feeds, call->connection)->has_subscribers = true;
+    if (!prepare_lane(call)) /* second, so that no message falls between the ring and the queue */
+        return;
     keyspace_work(&call->clients->feeds.keyspace);
     for (u32 i = 1; i < call->count; i++) {
-        (void)subscribers_add(own_subscribers(call), &call->connection->listens, kind,
-                              &call->arguments[i]);
+        set_subscription(call, kind, &call->arguments[i], true);
         confirm(call, kind, what, &call->arguments[i]);
     }
-    census_send_changes(&call->clients->feeds.census); /* before the client can act on the reply */
+    if (connection_is_lane(connection))
+        lane_cookies_note_subscriptions(&call->clients->feeds, connection);
+    if (!is_resuming(connection)) /* before the client can act on the reply */
+        census_send_changes(&call->clients->feeds.census);
 }
 
 void command_run_subscribe(struct call *call)
@@ -73,8 +112,8 @@ static void unsubscribe_all(struct call *call, enum topic_kind kind, const char 
     while (subscriber_oldest(subscriber, kind, &name)) {
         u8 *copy = memory_alloc(name.size + 1U); /* the name goes with the last who listens */
         memcpy(copy, name.data, name.size);
-        (void)subscribers_remove(own_subscribers(call), subscriber, kind, &name);
         const struct kv_argument told = {copy, name.size};
+        set_subscription(call, kind, &told, false);
         confirm(call, kind, what, &told);
         memory_free(copy);
     }
@@ -82,13 +121,17 @@ static void unsubscribe_all(struct call *call, enum topic_kind kind, const char 
 
 static void unsubscribe(struct call *call, enum topic_kind kind, const char *what)
 {
+    bool is_lane = connection_is_lane(call->connection);
+    if (is_lane && connection_listens(call->connection) && !(catch_up(call) && prepare_lane(call)))
+        return;
     if (call->count == 1)
         unsubscribe_all(call, kind, what);
     for (u32 i = 1; i < call->count; i++) {
-        (void)subscribers_remove(own_subscribers(call), &call->connection->listens, kind,
-                                 &call->arguments[i]);
+        set_subscription(call, kind, &call->arguments[i], false);
         confirm(call, kind, what, &call->arguments[i]);
     }
+    if (is_lane)
+        lane_cookies_note_subscriptions(&call->clients->feeds, call->connection);
 }
 
 void command_run_unsubscribe(struct call *call)
@@ -113,31 +156,45 @@ void command_run_sunsubscribe(struct call *call)
 
 /* ---- PUBLISH ---- */
 
-static void publish_through_log(struct call *call, bool sharded)
+/* Returns false, without a reply, if a lane's message is too large for the log. */
+static bool publish_through_log(struct call *call, const struct pubsub_message *message)
 {
     struct clients *clients = call->clients;
+    bool is_lane = connection_is_lane(call->connection);
+    bool sharded = message->sharded;
     const struct kv_command_info *info =
         kv_command_info(sharded ? KV_RAFT_SPUBLISH : KV_RAFT_PUBLISH);
     u8 digits[VALUE_NUMBER_SIZE];
     u32 receivers = audience_count(&clients->feeds.census, &call->arguments[1], sharded);
     const struct kv_argument arguments[] = {
         call->arguments[1], call->arguments[2], {digits, value_format_number(receivers, digits)}};
-    if (!dispatch_check_level(clients, "publish-path log", info->level, call->reply.to) ||
-        !kv_command_check_sizes(&clients->options.limits, info, arguments, 3, call->reply.to))
-        return;
+    if (!dispatch_check_level(clients, "publish-path log", info->level, call->reply.to))
+        return true;
+    if (!kv_command_check_sizes(&clients->options.limits, info, arguments, 3, call->reply.to)) {
+        if (is_lane)
+            buffer_clear(call->reply.to);
+        return !is_lane;
+    }
+    if (call_is_refused(call))
+        return true;
     struct prepared prepared;
     dispatch_prepare(clients, call->connection, 0, info, arguments, 3, &prepared);
-    call_submit(call, (struct submission){.class = COMMAND_WRITE,
-                                          .body = dispatch_encode(clients, &prepared),
-                                          .reply_kind = REPLY_SHORT});
+    struct submission submission = {.class = COMMAND_WRITE,
+                                    .body = dispatch_encode(clients, &prepared),
+                                    .reply_kind = REPLY_SHORT};
+    if (is_lane)
+        gateway_keep_message(call->connection, message, &submission);
+    call_submit(call, submission);
+    return true;
 }
 
 static void publish(struct call *call, bool sharded)
 {
     const struct pubsub_message message = {call->arguments[1], call->arguments[2], sharded};
-    if (call->clients->options.publish_path == PUBLISH_LOG) {
-        publish_through_log(call, sharded);
-    } else if (!publishing_begin(call, &message)) {
+    if (publishing_is_logged(call->clients, call->connection) &&
+        publish_through_log(call, &message))
+        return;
+    if (!publishing_begin(call, &message)) {
         call_note(call, 0);
         call->submitted = true;
     }

@@ -2,6 +2,7 @@
  * Errors that Redis has too use its texts. */
 #include "server/clients/commands/client_ids.h"
 #include "server/clients/commands/commands.h"
+#include "server/clients/push/lane_cookies.h"
 
 enum { PREFIXES_MAX = 1024, PREFIX_BYTES_MAX = 64 * 1024, PREFIX_SHOWN_MAX = 128 };
 
@@ -173,6 +174,8 @@ void client_run_tracking(struct call *call)
         enable(call, &request);
     else
         tracking_disable(call->connection);
+    if (connection_is_lane(call->connection))
+        lane_cookies_note_tracking(call->connection);
     reply_simple(&call->reply, "OK");
 }
 

@@ -19,6 +19,10 @@ void gateway_lane_destroy(struct gateway_lane *lane)
 {
     if (lane == nullptr)
         return;
+    for (struct gateway_message *at = lane->feed.first_message, *next; at != nullptr; at = next) {
+        next = at->next;
+        memory_free(at);
+    }
     buffer_deinit(&lane->records);
     buffer_deinit(&lane->queued_login);
     buffer_deinit(&lane->stream_ids);

@@ -8,6 +8,7 @@
 #define MAILRAFT_CLIENTS_GATEWAY_LANE_H
 
 #include "common/gateway_protocol.h"
+#include "server/clients/connection/gateway_feed.h"
 #include "server/clients/connection/gateway_stream.h"
 #include "server/clients/policy/phase.h"
 
@@ -54,6 +55,7 @@ struct gateway_lane {
     struct gateway_stream stream;
 
     /* ---- subscriptions ---- */
+    struct gateway_feed feed;
 
     /* ---- marks and resends ---- */
     u64 parsed;         /* the offset at which the unparsed input begins */
@@ -97,6 +99,12 @@ void gateway_lane_set_cookie(struct gateway_lane *lane, enum gateway_cookie kind
                              size_t name_size, const void *commands, size_t size);
 /* What the client gets whenever an attachment ends; a size of 0: nothing. */
 void gateway_lane_set_farewell(struct gateway_lane *lane, const void *bytes, size_t size);
+static inline void gateway_lane_set_pin(struct gateway_lane *lane, enum gateway_pin pin,
+                                        bool is_set)
+{
+    lane->pins = is_set ? lane->pins | pin : lane->pins & ~pin;
+}
+
 /* For RESET: deletes all cookies, the farewell and the pins. */
 void gateway_lane_reset(struct gateway_lane *lane);
 /* Appends the head of a record to those of the next mark. */

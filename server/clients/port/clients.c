@@ -173,6 +173,8 @@ static void init_push(struct clients *clients)
                                             .send_context = options->peers.publish_context,
                                             .incoming = options->peers.publications};
     subscribers_init(&clients->feeds.pubsub.subscribers);
+    lane_subscribers_init(&clients->feeds.pubsub.lanes, &clients->feeds.push,
+                          &clients->feeds.pubsub.subscribers);
     receipts_init(&clients->feeds.pubsub.receipts, seed_draw());
     clients->feeds.sentinel_pubsub = (struct pubsub){
         .push = &clients->feeds.push, .may_deliver = login_has_caught_up, .clients = clients};
@@ -296,11 +298,21 @@ static void note_key_ready(void *context, u8 database, const struct kv_argument 
         clients_wake(clients);
 }
 
-static void publish_applied(void *context, const struct kv_argument *channel,
-                            const struct kv_argument *message, bool sharded, u64 index)
+static void observe_publication(void *context, const struct publication *publication)
 {
     struct clients *clients = context;
-    pubsub_queue(&clients->feeds.pubsub, channel, message, sharded, index);
+    pubsub_observe(&clients->feeds.pubsub, publication);
+}
+
+static void publish_applied(void *context, const struct kv_message *message)
+{
+    publishing_note_applied(context, message);
+}
+
+static void replace_messages(void *context, const struct kv_messages *messages)
+{
+    struct clients *clients = context;
+    message_ring_restart(&clients->feeds.pubsub.lanes.ring, messages);
 }
 
 static void note_applied(void *context, u64 index)
@@ -383,15 +395,19 @@ enum error_code clients_create(const struct clients_options *options, struct mai
         free_clients(clients);
         return code;
     }
-    if (options->peers.publications != NULL)
+    if (options->peers.publications != NULL) {
+        publications_observe(options->peers.publications, observe_publication);
         publications_serve(options->peers.publications, note_publication, clients,
                            &clients->feeds.pubsub.has_subscribers);
+    }
     if (options->history != NULL)
         kv_history_serve(options->history, clients_wake, clients);
     if (options->logins.users != NULL)
         kv_users_board_serve(options->logins.users, clients_wake, clients);
     if (options->store != NULL) { /* the server thread has not started yet */
         options->store->publish = publish_applied;
+        options->store->messages_replaced = replace_messages;
+        options->store->message_count = 0;
         options->store->applied = note_applied;
         options->store->skipped = note_skipped_entries;
         options->store->notify_changed = follow_notify;

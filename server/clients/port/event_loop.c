@@ -6,6 +6,7 @@
 #include "server/clients/port/gateway.h"
 #include "server/clients/port/pushes.h"
 #include "server/clients/requests/conditions.h"
+#include "server/clients/requests/gateway_feeds.h"
 #include "server/clients/requests/master_switch.h"
 #include "server/clients/requests/peer_health.h"
 #include "server/clients/requests/publishing.h"
@@ -131,6 +132,7 @@ static const struct chore chores[] = {
 
     /* The round's commands go to the server in one mail. Later chores submit none. */
     {users_seed, users_timeout_ms},
+    {gateway_feeds_work, gateway_feeds_timeout_ms},
     {readonly_renew, readonly_timeout_ms},
     {dispatch_post, NULL},
 

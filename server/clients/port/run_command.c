@@ -13,6 +13,7 @@
 #include "server/clients/requests/gateway_entries.h"
 #include "server/clients/requests/key_listing.h"
 #include "server/clients/requests/login.h"
+#include "server/clients/requests/publishing.h"
 #include "server/clients/requests/revocation.h"
 #include "server/kv/types/kv_group_arguments.h"
 #include "server/kv/types/kv_sort_arguments.h"
@@ -133,7 +134,7 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
                                       const struct local_command *command,
                                       const struct kv_argument *arguments, u32 count)
 {
-    bool is_logged = clients->options.publish_path == PUBLISH_LOG &&
+    bool is_logged = publishing_is_logged(clients, connection) &&
                      (command->run == command_run_publish || command->run == command_run_spublish);
     enum connection_take take = is_logged ? TAKE_WRITE : take_of(command, arguments, count);
     if (command->run == command_run_exec ? !exec_may_submit(clients, connection)

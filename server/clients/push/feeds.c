@@ -1,9 +1,21 @@
 /* feeds.c - see feeds.h. */
 #include "server/clients/push/feeds.h"
 
+#include "server/clients/connection/gateway_lane.h"
+
+/* RESET deletes the cookies and pins, but the lane stays the target of other clients. */
+static void forget_lane(struct feeds *feeds, struct connection *connection)
+{
+    connection->replies.gateway->feed.keyspace_topics = 0;
+    lane_subscribers_update(&feeds->pubsub.lanes, connection);
+    tracking_pin_lane(connection);
+}
+
 void feeds_forget(struct feeds *feeds, struct connection *connection)
 {
     subscribers_remove_all(&feeds_pubsub(feeds, connection)->subscribers, &connection->listens);
+    if (connection_is_lane(connection))
+        forget_lane(feeds, connection);
     watch_forget(&feeds->watches, connection);
     tracking_disable(connection);
     watched_keys_remove(&feeds->watched_keys,
@@ -38,6 +50,7 @@ void feeds_hold_history(struct feeds *feeds, u64 now_ns)
 void feeds_deinit(struct feeds *feeds)
 {
     buffer_deinit(&feeds->watches.changes);
+    lane_subscribers_deinit(&feeds->pubsub.lanes);
     subscribers_deinit(&feeds->pubsub.subscribers);
     subscribers_deinit(&feeds->sentinel_pubsub.subscribers);
     buffer_deinit(&feeds->pubsub.batch);

@@ -2,6 +2,7 @@
 #include "server/clients/push/pubsub.h"
 
 #include "common/clock.h"
+#include "server/clients/connection/gateway_lane.h"
 
 enum {
     BATCH_BYTES = 32 * 1024,  /* a larger batch is sent before the round ends */
@@ -19,6 +20,12 @@ struct gap {
     enum topic_kind kind;
 };
 
+/* Such a lane gets nothing yet. The ring will tell what it has missed. */
+static bool is_resuming(const struct connection *connection)
+{
+    return connection_is_lane(connection) && connection->replies.gateway->is_resuming;
+}
+
 static void mark_subscriber(void *context, struct subscriber *subscriber,
                             const struct kv_argument *pattern)
 {
@@ -27,19 +34,26 @@ static void mark_subscriber(void *context, struct subscriber *subscriber,
     struct connection *connection = CONTAINER_OF(subscriber, struct connection, listens);
     if (connection->created_ns > gap->lost_ns)
         return;
-    connection_end(connection, END_GAP);
+    if (is_resuming(connection))
+        return;
+    connection_end(connection, connection_is_lane(connection) ? END_MOVED : END_GAP);
     push_schedule(gap->pubsub->push, connection);
+}
+
+bool topic_may_begin(enum topic_kind kind, const struct kv_argument *name,
+                     const struct kv_argument *prefix)
+{
+    if (kind == TOPIC_PATTERN)
+        return kv_pattern_may_begin(name, prefix);
+    return name->size >= prefix->size &&
+           kv_argument_equals(&(struct kv_argument){name->data, prefix->size}, prefix);
 }
 
 static void mark_topic(void *context, const struct kv_argument *name)
 {
     const struct gap *gap = context;
-    for (u32 i = 0; i < gap->prefix->size; i++) {
-        if (i < name->size && gap->kind == TOPIC_PATTERN && strchr("*?[\\", name->data[i]) != NULL)
-            break;
-        if (i == name->size || name->data[i] != gap->prefix->data[i])
-            return;
-    }
+    if (!topic_may_begin(gap->kind, name, gap->prefix))
+        return;
     (void)subscribers_visit(&gap->pubsub->subscribers, gap->kind, name, mark_subscriber, context);
 }
 
@@ -61,6 +75,9 @@ struct delivery {
     const u8 *encoded_for; /* for this pattern; NULL: for the channel */
     /* The channel and the text of a large message, which all patterns share; otherwise NULL. */
     struct shared_bytes *tail;
+    struct lane_subscribers *lanes;
+    u64 number;       /* of a logged message; 0: it has none */
+    bool is_replayed; /* it is only for lanes */
 };
 
 static void write_tail(const struct delivery *delivery, struct reply *reply)
@@ -69,15 +86,21 @@ static void write_tail(const struct delivery *delivery, struct reply *reply)
     reply_bulk(reply, delivery->message->data, delivery->message->size);
 }
 
-static void encode(struct delivery *delivery, const struct kv_argument *pattern)
+static void share_tail(struct delivery *delivery)
 {
     struct push *push = delivery->push;
-    if (!delivery->encoded &&
+    if (delivery->tail == NULL &&
         (u64)delivery->channel->size + delivery->message->size >= PUSH_SHARED_MIN) {
         buffer_clear(&push->message);
         write_tail(delivery, &(struct reply){&push->message, 3});
         delivery->tail = shared_bytes_create(push->account, push->message.data, push->message.size);
     }
+}
+
+static void encode(struct delivery *delivery, const struct kv_argument *pattern)
+{
+    struct push *push = delivery->push;
+    share_tail(delivery);
     struct reply reply = pattern != NULL ? push_begin(push, 3, 4, "pmessage")
                                          : push_begin(push, 3, 3, delivery->kind);
     if (pattern != NULL)
@@ -91,23 +114,34 @@ static void deliver_to(void *context, struct subscriber *subscriber,
                        const struct kv_argument *pattern)
 {
     struct delivery *delivery = context;
+    struct connection *connection = CONTAINER_OF(subscriber, struct connection, listens);
+    if (delivery->number != 0 && connection_is_lane(connection)) {
+        share_tail(delivery);
+        lane_subscribers_match(delivery->lanes, connection, pattern);
+        return;
+    }
+    if (delivery->is_replayed || is_resuming(connection))
+        return;
     const u8 *name = pattern != NULL ? pattern->data : NULL;
     if (!delivery->encoded || delivery->encoded_for != name)
         encode(delivery, pattern);
     delivery->encoded_for = name;
-    push_send_with(delivery->push, CONTAINER_OF(subscriber, struct connection, listens),
-                   delivery->tail);
+    push_send_with(delivery->push, connection, delivery->tail);
 }
 
-u32 pubsub_deliver(struct pubsub *pubsub, const struct kv_argument *channel,
-                   const struct kv_argument *message, bool sharded)
+/* `logged` is the publication of a message from an entry, and otherwise NULL. */
+static u32 deliver_message(struct pubsub *pubsub, const struct pubsub_message *whole,
+                           const struct publication *logged)
 {
-    if (!pubsub->may_deliver(pubsub->clients))
-        return 0;
+    const struct kv_argument *channel = &whole->channel;
+    bool sharded = whole->sharded;
     struct delivery delivery = {.push = pubsub->push,
                                 .channel = channel,
-                                .message = message,
-                                .kind = sharded ? "smessage" : "message"};
+                                .message = &whole->text,
+                                .kind = sharded ? "smessage" : "message",
+                                .lanes = &pubsub->lanes,
+                                .number = logged != NULL ? logged->number : 0,
+                                .is_replayed = logged != NULL && logged->is_replayed};
     const struct subscribers *all = &pubsub->subscribers;
     bool missed = false;
     u32 count = sharded ? subscribers_visit(all, TOPIC_SHARD, channel, deliver_to, &delivery)
@@ -116,8 +150,23 @@ u32 pubsub_deliver(struct pubsub *pubsub, const struct kv_argument *channel,
     if (missed)
         subscribers_each_channel(all, TOPIC_PATTERN, mark_topic,
                                  &(struct gap){pubsub, channel, UINT64_MAX, TOPIC_PATTERN});
+    if (delivery.number != 0)
+        lane_subscribers_send(&pubsub->lanes,
+                              &(struct kv_message){.channel = *channel,
+                                                   .text = whole->text,
+                                                   .sharded = sharded,
+                                                   .number = delivery.number},
+                              delivery.tail);
     shared_bytes_release(delivery.tail);
     return count;
+}
+
+u32 pubsub_deliver(struct pubsub *pubsub, const struct kv_argument *channel,
+                   const struct kv_argument *message, bool sharded)
+{
+    if (!pubsub->may_deliver(pubsub->clients))
+        return 0;
+    return deliver_message(pubsub, &(struct pubsub_message){*channel, *message, sharded}, NULL);
 }
 
 static void ignore(void *context, struct subscriber *subscriber, const struct kv_argument *pattern)
@@ -273,14 +322,48 @@ void pubsub_send_control(struct pubsub *pubsub, const struct kv_argument *messag
 
 /* ---- from the peers and the log ---- */
 
-void pubsub_queue(struct pubsub *pubsub, const struct kv_argument *channel,
-                  const struct kv_argument *message, bool sharded, u64 index)
+/* The ring comes first: a lane that subscribes meanwhile finds the message there or in the queue.
+ */
+void pubsub_queue(struct pubsub *pubsub, const struct kv_message *message, bool is_replayed,
+                  u64 uncommitted_ns)
 {
-    if (!pubsub->has_subscribers)
+    if (message->number == 0 && (is_replayed || !pubsub->has_subscribers))
         return;
-    struct publication *publication = copy_message(channel, message, sharded);
-    publication->index = index;
-    publications_put(pubsub->incoming, publication);
+    struct publication *publication =
+        copy_message(&message->channel, &message->text, message->sharded);
+    if (message->number != 0)
+        message_ring_add(&pubsub->lanes.ring,
+                         (struct ring_message){.block = publication->bytes.block,
+                                               .uncommitted_ns = uncommitted_ns,
+                                               .channel_size = message->channel.size,
+                                               .sharded = message->sharded});
+    publication->index = message->index;
+    publication->number = message->number;
+    publication->is_replayed = is_replayed;
+    if (pubsub->has_subscribers)
+        publications_put(pubsub->incoming, publication);
+    else
+        publication_destroy(publication);
+}
+
+void pubsub_observe(struct pubsub *pubsub, const struct publication *publication)
+{
+    struct message_ring *ring = &pubsub->lanes.ring;
+    if (publication->kind == PUBLICATION_GAP && publication->from != SERVER_NONE)
+        message_ring_note_direct_loss(ring, publication->lost_ns);
+    if (publication->kind != PUBLICATION_BATCH)
+        return;
+    const struct span *batch = &publication->bytes;
+    u64 now_ns = clock_monotonic_ns();
+    struct pubsub_message message;
+    for (size_t at = 0, size = 0; at < batch->size; at += size) {
+        size = pubsub_decode(batch->data + at, batch->size - at, &message);
+        if (size == 0) {
+            message_ring_note_direct_loss(ring, now_ns);
+            return;
+        }
+        message_ring_note_direct(ring, &message.channel, message.sharded, now_ns);
+    }
 }
 
 bool pubsub_note_applied(struct pubsub *pubsub, u64 index)
@@ -351,12 +434,26 @@ static struct pubsub_message message_of(const struct publication *single)
         single->sharded};
 }
 
+static void deliver_numbered(struct pubsub *pubsub, const struct publication *publication)
+{
+    const struct pubsub_message message = message_of(publication);
+    if (pubsub->may_receive(pubsub->clients)) {
+        (void)deliver_message(pubsub, &message, publication);
+        return;
+    }
+    lane_subscribers_skip(&pubsub->lanes, publication->number);
+    if (!publication->is_replayed)
+        pubsub_note_gap(pubsub, &message.channel, UINT64_MAX);
+}
+
 /* Consumes a single message or a batch. */
 static void deliver(struct pubsub *pubsub, struct publication *publication)
 {
     const struct pubsub_message message = message_of(publication);
     if (publication->kind == PUBLICATION_BATCH)
         deliver_batch(pubsub, publication);
+    else if (publication->number != 0)
+        deliver_numbered(pubsub, publication);
     else
         deliver_received(pubsub, &message);
     publication_destroy(publication);
@@ -373,7 +470,8 @@ static bool receive_one(struct pubsub *pubsub, struct publication *publication,
     }
     const struct pubsub_message message = message_of(publication);
     bool is_signal = publication->kind == PUBLICATION_SINGLE && !publication->counts &&
-                     message.text.size == 0 && kv_word_is(&message.channel, signal_channel);
+                     publication->number == 0 && message.text.size == 0 &&
+                     kv_word_is(&message.channel, signal_channel);
     if (publication->kind == PUBLICATION_RECEIPT) {
         take_receipt(pubsub, publication->from, publication->receipt);
     } else if (publication->counts) {

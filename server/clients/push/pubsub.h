@@ -6,6 +6,7 @@
 #define MAILRAFT_CLIENTS_PUBSUB_H
 
 #include "server/clients/push/control.h"
+#include "server/clients/push/lane_subscribers.h"
 #include "server/clients/push/message_order.h"
 #include "server/clients/push/push.h"
 #include "server/clients/push/receipts.h"
@@ -14,6 +15,7 @@
 
 struct pubsub {
     struct subscribers subscribers;
+    struct lane_subscribers lanes; /* unused on the Sentinel port */
     struct push *push;
     server_id self;
     /* Messages are dropped while this returns false. */
@@ -67,8 +69,11 @@ u32 pubsub_count_waiting(const struct pubsub *pubsub, const struct pubsub_messag
 u32 pubsub_publish(struct pubsub *pubsub, const struct pubsub_message *message, bool is_held);
 void pubsub_flush(struct pubsub *pubsub);
 
+/* Whether a subscription can match a channel with this prefix. It errs towards true. */
+bool topic_may_begin(enum topic_kind kind, const struct kv_argument *name,
+                     const struct kv_argument *prefix);
 /* Messages on channels with this prefix were lost, up to `lost_ns`. Subscribers that may have
- * missed one receive nothing more, and are scheduled to be disconnected. */
+ * missed one receive nothing more, and are scheduled to be disconnected, or to move. */
 void pubsub_note_gap(struct pubsub *pubsub, const struct kv_argument *prefix, u64 lost_ns);
 
 /* Delivers a message on this server. Returns the number of deliveries. */
@@ -82,10 +87,13 @@ void pubsub_send_to_peers(struct pubsub *pubsub, const struct kv_argument *chann
 /* Sends a message to the peers' take_control. */
 void pubsub_send_control(struct pubsub *pubsub, const struct kv_argument *message);
 
-/* Queues an entry's message for pubsub_receive. Thread: the server's. Blocks as publications_put
- * does. */
-void pubsub_queue(struct pubsub *pubsub, const struct kv_argument *channel,
-                  const struct kv_argument *message, bool sharded, u64 index);
+/* Adds an entry's message to the ring, and queues it for pubsub_receive. One that `is_replayed`
+ * goes only to lanes. `uncommitted_ns` is as in struct ring_message. Thread: the server's. Blocks
+ * as publications_put does. */
+void pubsub_queue(struct pubsub *pubsub, const struct kv_message *message, bool is_replayed,
+                  u64 uncommitted_ns);
+/* Notes a peer's direct messages, or their loss, in the ring. Thread: any. */
+void pubsub_observe(struct pubsub *pubsub, const struct publication *publication);
 /* Returns whether the port must be woken. Thread: the server's. */
 bool pubsub_note_applied(struct pubsub *pubsub, u64 index);
 /* Whether pubsub_receive has work. */

@@ -10,8 +10,8 @@ struct reply push_begin(struct push *push, u8 protocol, size_t count, const char
     return reply;
 }
 
-static void queue(struct push *push, struct connection *connection,
-                  const struct push_message *message)
+void push_queue(struct push *push, struct connection *connection,
+                const struct push_message *message)
 {
     push_schedule(push, connection);
     if (end_is_abrupt(connection->replies.ending) ||
@@ -37,9 +37,9 @@ void push_send(struct push *push, struct connection *connection)
 void push_send_with(struct push *push, struct connection *connection, struct shared_bytes *tail)
 {
     set_type(push, connection);
-    queue(push, connection,
-          &(struct push_message){
-              .head = push->message.data, .head_size = push->message.size, .tail = tail});
+    push_queue(push, connection,
+               &(struct push_message){
+                   .head = push->message.data, .head_size = push->message.size, .tail = tail});
 }
 
 static bool holds(const struct shared_bytes *shared, const u8 *data, size_t size)
@@ -71,7 +71,7 @@ void push_bytes(struct push *push, struct connection *connection)
         message.tail = share(push, message.head + 1, message.head_size - 1);
         message.head_size = 1;
     }
-    queue(push, connection, &message);
+    push_queue(push, connection, &message);
 }
 
 void push_schedule(struct push *push, struct connection *connection)

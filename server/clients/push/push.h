@@ -45,6 +45,10 @@ void push_send_with(struct push *push, struct connection *connection, struct sha
 /* Sends `message` unchanged. */
 void push_bytes(struct push *push, struct connection *connection);
 
+/* Sends any message, and ends a connection that has no space for it. */
+void push_queue(struct push *push, struct connection *connection,
+                const struct push_message *message);
+
 /* Has the event loop serve the connection in this round. */
 void push_schedule(struct push *push, struct connection *connection);
 /* Removes the first scheduled connection, which must exist. Its reference passes to the caller. */

@@ -2,6 +2,7 @@
 #include "server/clients/push/tracking.h"
 
 #include "common/memory.h"
+#include "server/clients/connection/gateway_lane.h"
 #include "server/kv/acl/kv_users.h"
 #include "server/kv/kv_transaction.h"
 #include "server/kv/types/kv_sort_arguments.h"
@@ -98,14 +99,40 @@ static void note_memory(const struct tracked_client *client)
                                             tracker->reads.capacity + tracker->prefixes.memory;
 }
 
+void tracking_pin_lane(const struct connection *connection)
+{
+    struct gateway_lane *lane = connection->replies.gateway;
+    const struct tracked_client *client = connection->tracked;
+    gateway_lane_set_pin(lane, PIN_REDIRECT,
+                         lane->feed.redirects > 0 || (client != NULL && client->target != NULL));
+}
+
+static void count_redirect(struct push *push, struct connection *target, bool begins)
+{
+    if (target == NULL || !connection_is_lane(target))
+        return;
+    struct gateway_lane *lane = target->replies.gateway;
+    u8 pins = lane->pins;
+    lane->feed.redirects += begins ? 1 : -1U;
+    tracking_pin_lane(target);
+    if (lane->pins == pins || lane->step != GATEWAY_BETWEEN || connection_has_ended(target))
+        return; /* a command in progress brings its own mark */
+    connection_repeat_mark(target);
+    push_schedule(push, target);
+}
+
 static void set_target(struct tracked_client *client, struct connection *target)
 {
+    count_redirect(client->tracking->push, target, true);
+    count_redirect(client->tracking->push, client->target, false);
     if (target != NULL)
         connection_hold(target, 1);
     if (client->target != NULL)
         connection_release(client->target, 1);
     client->target = target;
     client->is_target_lost = false;
+    if (connection_is_lane(client->connection))
+        tracking_pin_lane(client->connection);
 }
 
 void tracking_enable(struct tracking *tracking, struct connection *connection,

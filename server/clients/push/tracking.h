@@ -50,6 +50,10 @@ void tracking_add_prefix(struct connection *connection, const struct kv_argument
 /* The connection need not track. */
 void tracking_disable(struct connection *connection);
 
+/* Pins a lane while it is either end of a REDIRECT, since a move changes its ID. It need not
+ * track. */
+void tracking_pin_lane(const struct connection *connection);
+
 /* Called before each attempt to dispatch a command. */
 void tracking_begin_command(struct connection *connection, const struct kv_argument *name);
 /* Notes the keys of a store command, if the client may cache its reply. Returns whether the command
@@ -74,6 +78,14 @@ enum connection_sent tracking_flush(struct connection *connection);
 
 /* Called in each round. Schedules the connections that have something to send. */
 void tracking_work(struct tracking *tracking, u64 now_ns, u64 stale_from_ns);
+
+/* Whether a CLIENT CACHING waits for the command that it applies to. The connection need not
+ * track. */
+static inline bool tracking_awaits_command(const struct connection *connection)
+{
+    const struct tracked_client *client = connection->tracked;
+    return client != NULL && client->caching && client->keeps_caching;
+}
 
 /* The connection need not track. */
 static inline bool tracking_is_broadcast(const struct connection *connection)

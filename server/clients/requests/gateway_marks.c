@@ -165,8 +165,7 @@ void gateway_note_stream_ids(struct connection *connection, const struct buffer 
 static bool is_open(const struct connection *connection)
 {
     return connection->transaction != nullptr || connection->modes.quiet_next ||
-           (connection->tracked != nullptr && connection->tracked->keeps_caching &&
-            connection->tracked->caching);
+           tracking_awaits_command(connection);
 }
 
 static void mark(struct connection *connection)

@@ -3,6 +3,7 @@
 
 #include "common/memory.h"
 #include "server/clients/requests/gateway_marks.h"
+#include "server/clients/requests/publishing.h"
 #include "server/clients/requests/revocation.h"
 
 /* By name, because the table of users can change in the meantime. */
@@ -131,7 +132,7 @@ static bool stays_confirmed(const struct clients *clients, const struct connecti
     if (!revocation_doubts_users(clients) || connection->transaction != NULL)
         return true;
     bool is_pubsub = local != NULL && strcmp(local->group, "pubsub") == 0 &&
-                     clients->options.publish_path != PUBLISH_LOG;
+                     !publishing_is_logged(clients, connection);
     return is_pubsub && !revocation_stops_pubsub(clients);
 }
 

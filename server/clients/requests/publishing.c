@@ -9,6 +9,9 @@ enum {
     WAITERS_LINGER_MS = 1000 /* a worker blocks again soon after each job */
 };
 
+/* For this long, a direct message may be overtaken by a later one from the log. */
+constexpr u64 OVERTAKING_NS = 100 * NS_PER_MS;
+
 /* ---- lists of connections, each with a reference ---- */
 
 static void list_append(struct buffer *list, struct connection *connection)
@@ -134,19 +137,9 @@ static void note_settled(struct feeds *feeds)
         feeds->pubsub.order.settled_index = u64_min(applied_index, feeds_notified_through(feeds));
 }
 
-/* Returns true if the reply must wait for `published`. Otherwise writes it to clients->reply. */
-static bool publish(struct clients *clients, const struct connection *connection,
-                    const struct pubsub_message *message, struct published *published,
-                    struct command_outcome *outcome)
+static struct published send_message(struct clients *clients, const struct pubsub_message *message)
 {
     struct pubsub *pubsub = &clients->feeds.pubsub;
-    enum command_failure why = COMMAND_STOPPING;
-    *outcome = (struct command_outcome){0};
-    if (replies_refuse_pipeline(&connection->replies, &why) ||
-        service_is_stopped(&clients->service)) {
-        *outcome = slot_reply_of_failure(&clients->reply, why).outcome;
-        return false;
-    }
     if (clients->publishing.peers_ns != clients->now_ns)
         follow_peers(clients);
     pubsub->sends_batches |= clients->configuration.feature >= FEATURE_VOLUME;
@@ -155,10 +148,33 @@ static bool publish(struct clients *clients, const struct connection *connection
     pubsub->batch_index = u64_max(pubsub->batch_index, index_to_follow(clients));
     if (pubsub->order.settled_index < pubsub->batch_index)
         note_settled(&clients->feeds);
+    message_ring_note_direct(&pubsub->lanes.ring, &message->channel, message->sharded,
+                             clients->now_ns);
     u32 waiting = pubsub_count_waiting(pubsub, message);
-    published->batch = pubsub->receipts.batch;
-    published->peers = ask_for_receipts(clients, match, waiting > 0);
-    published->receivers = pubsub_publish(pubsub, message, waiting > 0) + waiting + match.count;
+    struct published published = {.batch = pubsub->receipts.batch};
+    published.peers = ask_for_receipts(clients, match, waiting > 0);
+    published.receivers = pubsub_publish(pubsub, message, waiting > 0) + waiting + match.count;
+    return published;
+}
+
+u32 publishing_send_now(struct clients *clients, const struct pubsub_message *message)
+{
+    return send_message(clients, message).receivers;
+}
+
+/* Returns true if the reply must wait for `published`. Otherwise writes it to clients->reply. */
+static bool publish(struct clients *clients, const struct connection *connection,
+                    const struct pubsub_message *message, struct published *published,
+                    struct command_outcome *outcome)
+{
+    enum command_failure why = COMMAND_STOPPING;
+    *outcome = (struct command_outcome){0};
+    if (replies_refuse_pipeline(&connection->replies, &why) ||
+        service_is_stopped(&clients->service)) {
+        *outcome = slot_reply_of_failure(&clients->reply, why).outcome;
+        return false;
+    }
+    *published = send_message(clients, message);
     buffer_clear(&clients->reply);
     if (published->peers == 0)
         reply_integer(&(struct reply){&clients->reply, connection->replies.protocol},
@@ -244,6 +260,14 @@ void publishing_resume(struct clients *clients)
 
 /* ---- receiving ---- */
 
+void publishing_note_applied(struct clients *clients, const struct kv_message *message)
+{
+    const struct liveness *liveness = clients->options.liveness;
+    u64 fresh_ns = liveness != NULL ? liveness->fresh_ns : 0;
+    pubsub_queue(&clients->feeds.pubsub, message, message->index <= clients->options.keyspace_from,
+                 fresh_ns - u64_min(fresh_ns, OVERTAKING_NS));
+}
+
 bool publishing_note_event(struct clients *clients, const struct mailraft_event *event)
 {
     if (event->kind != MAILRAFT_EVENT_DISK_FULL)
@@ -254,10 +278,12 @@ bool publishing_note_event(struct clients *clients, const struct mailraft_event 
 
 /* With publish-path log, a server that cannot store entries delivers nothing. Its subscribers are
  * disconnected once its state is stale, and SUBSCRIBE then fails until it has caught up. A server
- * that only lags keeps them, because they lose nothing. UINT64_MAX: this is not to be expected. */
+ * that only lags keeps them, because they lose nothing. Lanes move, with either path.
+ * UINT64_MAX: this is not to be expected. */
 static u64 deaf_from_ns(const struct clients *clients)
 {
-    if (clients->options.publish_path != PUBLISH_LOG || !clients->publishing.disk_is_full)
+    if (!clients->publishing.disk_is_full ||
+        (clients->options.publish_path != PUBLISH_LOG && clients->feeds.pubsub.lanes.count == 0))
         return UINT64_MAX;
     u64 stale_ns = clients->service.stale_from_ns;
     return stale_ns != clients->publishing.deaf_since_ns ? stale_ns : UINT64_MAX;
@@ -269,7 +295,9 @@ static void disconnect_deaf_subscribers(struct clients *clients)
     if (clients->now_ns < deaf_ns)
         return;
     clients->publishing.deaf_since_ns = deaf_ns;
-    pubsub_note_gap(&clients->feeds.pubsub, &(struct kv_argument){0}, UINT64_MAX);
+    lane_subscribers_move_all(&clients->feeds.pubsub.lanes);
+    if (clients->options.publish_path == PUBLISH_LOG)
+        pubsub_note_gap(&clients->feeds.pubsub, &(struct kv_argument){0}, UINT64_MAX);
 }
 
 /* Time until a held message is delivered without its entry; -1: none is held. */
@@ -306,6 +334,7 @@ void publishing_receive(struct clients *clients, bool takes_all)
         return;
     take_receipts(clients);
     disconnect_deaf_subscribers(clients);
+    lane_subscribers_report(&clients->feeds.pubsub.lanes, clients->now_ns);
 }
 
 void publishing_end_round(struct clients *clients)
@@ -330,7 +359,7 @@ void publishing_end_round(struct clients *clients)
         liveness->has_waiters = publishing->waiters_until_ns != 0;
 }
 
-int publishing_timeout_ms(struct clients *clients)
+static int own_timeout_ms(struct clients *clients)
 {
     u64 until_ns = clients->publishing.waiters_until_ns;
     if (pubsub_has_incoming(&clients->feeds.pubsub))
@@ -345,6 +374,13 @@ int publishing_timeout_ms(struct clients *clients)
     if (deaf_ns != UINT64_MAX)
         return (int)u64_min(WAITERS_LINGER_MS, (u64)poller_timeout_ms(deaf_ns, clients->now_ns));
     return until_ns != 0 && until_ns != UINT64_MAX ? WAITERS_LINGER_MS : -1;
+}
+
+int publishing_timeout_ms(struct clients *clients)
+{
+    int own_ms = own_timeout_ms(clients);
+    int lanes_ms = lane_subscribers_timeout_ms(&clients->feeds.pubsub.lanes, clients->now_ns);
+    return (unsigned)own_ms < (unsigned)lanes_ms ? own_ms : lanes_ms; /* -1 is the latest */
 }
 
 void publishing_deinit(struct clients *clients)

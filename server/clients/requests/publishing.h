@@ -10,11 +10,23 @@
 
 #include "server/clients/requests/call.h"
 
+/* Whether the connection's PUBLISH goes through the log. */
+static inline bool publishing_is_logged(const struct clients *clients,
+                                        const struct connection *connection)
+{
+    return clients->options.publish_path == PUBLISH_LOG || connection_is_lane(connection);
+}
+
 /* Publishes and writes the call's reply, or gives the call a slot and returns false. */
 bool publishing_begin(struct call *call, const struct pubsub_message *message);
 /* Publishes the connection's messages whose turn has come. Returns whether there were any. */
 bool publishing_release(struct clients *clients, struct connection *connection);
 
+/* Publishes without waiting for anything. Returns the number of receivers. */
+u32 publishing_send_now(struct clients *clients, const struct pubsub_message *message);
+
+/* An entry has published a message. Thread: the server's. */
+void publishing_note_applied(struct clients *clients, const struct kv_message *message);
 /* Returns whether the port must be woken. Thread: the server's. */
 bool publishing_note_event(struct clients *clients, const struct mailraft_event *event);
 

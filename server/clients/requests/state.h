@@ -85,6 +85,7 @@ struct publishing {
     u64 check_ns; /* when silent peers are looked for next, while `unconfirmed` is not empty */
     _Atomic bool disk_is_full; /* set by the server thread */
     u64 deaf_since_ns;    /* the liveness.stale_ns for which subscribers were last disconnected */
+    u64 tick_ns;          /* when gateway_feeds.c may next log a message; 0: none is wanted */
     u64 waiters_until_ns; /* liveness.has_waiters stays set until then */
 };
 

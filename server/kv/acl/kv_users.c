@@ -467,6 +467,7 @@ static struct kv_user_item *make_item(const struct kv_user *user, u64 since, boo
     size_t decoded = decode_user(item->data, size, &item->user);
     ASSERT(decoded == size);
     kv_rules_compile(&item->user.rules);
+    item->user.messages_before = user->messages_before;
     item->user.since = since;
     item->user.is_restored = is_restored;
     return item;
@@ -646,6 +647,33 @@ struct kv_users *kv_users_decode(const u8 *data, size_t size)
         return finish_table(users);
     kv_users_release(users);
     return NULL;
+}
+
+static bool any_follows_messages(const struct kv_users *users)
+{
+    for (u32 i = 0; users != NULL && i < users->count; i++)
+        if (users->items[i]->user.messages_before != 0)
+            return true;
+    return false;
+}
+
+void kv_users_encode_messages(const struct kv_users *users, struct buffer *to)
+{
+    if (!any_follows_messages(users))
+        return;
+    for (u32 i = 0; i < users->count; i++) {
+        store_u64(buffer_reserve(to, sizeof(u64)), users->items[i]->user.messages_before);
+        to->size += sizeof(u64);
+    }
+}
+
+bool kv_users_decode_messages(struct kv_users *users, const u8 *data, size_t size)
+{
+    if (users == NULL || size != users->count * sizeof(u64))
+        return false;
+    for (u32 i = 0; i < users->count; i++)
+        users->items[i]->user.messages_before = load_u64(data + i * sizeof(u64));
+    return any_follows_messages(users);
 }
 
 /* ---- the board ---- */

@@ -73,6 +73,8 @@ struct kv_user {
      * that of the table in the snapshot if `is_restored`. */
     u64 since;
     bool is_restored;
+    /* The count of struct kv_messages when its rights last changed. A snapshot has it apart. */
+    u64 messages_before;
 };
 
 /* What "default" is before anybody has said otherwise: whoever connects may do everything. */
@@ -154,6 +156,11 @@ struct kv_users *kv_users_without(const struct kv_users *users, const struct kv_
 void kv_users_encode(const struct kv_users *users, struct buffer *to);
 /* NULL: the bytes are no table. */
 struct kv_users *kv_users_decode(const u8 *data, size_t size);
+
+/* Appends each user's u64 `messages_before`, unless all are 0. */
+void kv_users_encode_messages(const struct kv_users *users, struct buffer *to);
+/* Reads that into a table that was just decoded, and may be NULL. */
+bool kv_users_decode_messages(struct kv_users *users, const u8 *data, size_t size);
 
 /* Gives a new key-value machine the users that its cluster is founded with; consumes the table. */
 void kv_give_users(struct machine *machine, struct kv_users *users);

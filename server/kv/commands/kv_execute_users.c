@@ -32,6 +32,15 @@ const struct kv_users *kv_users_of(struct machine *machine)
     return kv_of(machine)->users;
 }
 
+/* A subscriber that moves gets no message that is older than its user's rights. */
+static u64 messages_before(const struct kv *kv, const struct kv_user *user)
+{
+    struct kv_user before;
+    kv_users_before_change(kv->users, &user->name, &before);
+    return before.is_on == user->is_on && kv_user_is_alike(&before, user) ? before.messages_before
+                                                                          : kv->messages.count;
+}
+
 /* Replaces `*users` by a table that has the user after these words, and "default". */
 static const char *put_user(const struct kv *kv, struct kv_users **users, struct kv_user *user,
                             const struct kv_argument *words, u32 count)
@@ -47,6 +56,7 @@ static const char *put_user(const struct kv *kv, struct kv_users **users, struct
         if (kv_level(kv)->denies_new_channels && kv_word_is(&words[i], "reset"))
             user->has_channel_rules = true;
     }
+    user->messages_before = messages_before(kv, user);
     struct kv_users *made = kv_users_with(*users, user, kv->now.id.index);
     if (made == NULL)
         return "there are too many users";

@@ -23,6 +23,9 @@
  *  16 from FEATURE_EVICTION on, unless all is 0: u8 policy and u16 spared databases of
  *     RAFT.EVICTION, u8 whether it has set the first, u8 the same for the second, u64 mark
  *  17 from FEATURE_EVICTION on: the lanes of gateways (lanes/kv_lanes.h)
+ *  18 from FEATURE_EVICTION on: the channels of published messages (kv_channels.h), whose newest
+ *     stamp is their count
+ *  19 from FEATURE_EVICTION on, unless all are 0: u64 `messages_before` of each user
  *
  * A kind that is not known makes the state one that cannot be read: it would be lost. */
 #include "server/kv/snapshot/kv_snapshot.h"
@@ -43,6 +46,7 @@ enum {
     SESSIONS_SIZE_MAX =
         KV_SESSIONS_MAX * (FIXED_SIZE_MAX + KV_USER_NAME_MAX) + KV_SESSIONS_COST_MAX,
     SCRIPTS_SIZE_MAX = KV_SCRIPTS_MAX * FIXED_SIZE_MAX + KV_SCRIPTS_BYTES_MAX,
+    MESSAGES_SIZE_MAX = KV_CHANNELS_SIZE_MAX + KV_USERS_MAX * 8,
     CONTENTS_SIZE_MAX = SCRIPTS_SIZE_MAX + KV_DATABASES * 8 + KV_REMOVED_GROUPS * REMOVAL_SIZE +
                         KV_RECENT_REMOVALS_MAX * (RECENT_SIZE + WRITTEN_SIZE) +
                         KV_USERS_MAX * USER_SIZE_MAX + SESSIONS_SIZE_MAX +
@@ -66,7 +70,9 @@ enum section_kind {
     SECTION_PASSED = 14,
     SECTION_WRITTEN = 15,
     SECTION_EVICTION = 16,
-    SECTION_LANES = 17
+    SECTION_LANES = 17,
+    SECTION_MESSAGES = 18,
+    SECTION_USER_MESSAGES = 19
 };
 
 struct section {
@@ -400,6 +406,30 @@ static bool read_notify(struct kv *kv, const u8 *data, size_t size)
     return true;
 }
 
+/* ---- published messages ---- */
+
+static void write_messages(const struct kv *kv, struct buffer *to)
+{
+    kv_channels_encode(&kv->messages.channels, to);
+}
+
+static bool read_messages(struct kv *kv, const u8 *data, size_t size)
+{
+    bool is_sound = kv_channels_decode(&kv->messages.channels, data, size);
+    kv->messages.count = kv->messages.channels.newest;
+    return is_sound && kv->messages.count > 0;
+}
+
+static void write_user_messages(const struct kv *kv, struct buffer *to)
+{
+    kv_users_encode_messages(kv->users, to);
+}
+
+static bool read_user_messages(struct kv *kv, const u8 *data, size_t size)
+{
+    return kv_users_decode_messages(kv->users, data, size);
+}
+
 /* ---- all of them ---- */
 
 static const struct section sections[] = {
@@ -419,9 +449,12 @@ static const struct section sections[] = {
     {SECTION_PASSED, write_passed, read_passed},
     {SECTION_WRITTEN, write_written, read_written},
     {SECTION_EVICTION, write_eviction, read_eviction},
-    {SECTION_LANES, write_lanes, read_lanes}};
+    {SECTION_LANES, write_lanes, read_lanes},
+    {SECTION_MESSAGES, write_messages, read_messages},
+    {SECTION_USER_MESSAGES, write_user_messages, read_user_messages}};
 
-static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
+static_assert(CONTENTS_SIZE_MAX + MESSAGES_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <=
+                  KV_SECTIONS_SIZE_MAX,
               "a state that reaches all its limits at once must fit in a snapshot");
 
 void kv_sections_write(const struct kv *kv, struct buffer *to)

@@ -16,10 +16,9 @@ static u32 memory_bytes;
 /* The first builds replies. The second does not, and has its keys in other tables. */
 static struct machine *servers[2];
 
-static void count_message(void *unused, const struct kv_argument *channel,
-                          const struct kv_argument *message, bool sharded, u64 index)
+static void count_message(void *unused, const struct kv_message *message)
 {
-    (void)unused, (void)channel, (void)message, (void)sharded, (void)index;
+    (void)unused, (void)message;
     messages++;
 }
 
