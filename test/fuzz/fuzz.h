@@ -35,6 +35,7 @@
     X(handshake)        \
     X(publication)      \
     X(resp)             \
+    X(link)             \
     X(command)          \
     X(collections)      \
     X(script)           \
