@@ -4,6 +4,7 @@
  * in the same round. Lag and a full disk come from the health checks, which it polls. */
 #include "common/quantity.h"
 #include "server/clients/port/gateway.h"
+#include "server/clients/requests/login.h"
 #include "server/clients/requests/submit.h"
 #include "server/status/health.h"
 
@@ -18,23 +19,28 @@ bool gateway_turns_away(const struct clients *clients)
 
 /* ---- the status ---- */
 
-/* Without a leader the checks would fail, and their verdict would outlast the election. */
+/* Without a leader the checks would fail, and their verdict would outlast the election.
+ *
+ * A server that replays its log would report an old index, with which a new gateway's first writes
+ * look like those of a forgotten lane (kv_lane_entry.h). */
 static void check_health(struct clients *clients)
 {
-    struct gateways *gateways = &clients->port->gateways;
     const struct clients_options *options = &clients->options;
-    if (options->peers.judge == nullptr || options->liveness == nullptr ||
-        clients->service.failure.failed)
+    struct gateways *gateways = &clients->port->gateways;
+    server_id leader = clients->sentinel.leader;
+    if (options->peers.judge == nullptr || options->liveness == nullptr) {
+        gateways->is_healthy = true;
+        return;
+    }
+    if (clients->service.failure.failed || leader == SERVER_NONE || !login_has_caught_up(clients))
         return;
     struct server_status status;
     struct health health;
     status_take_stalled(options->liveness, clients->now_ns, &status);
     status.head.parts &= ~(u32)STATUS_STALL;
-    status.raft_leader_id = clients->sentinel.leader;
-    if ((status.head.parts & STATUS_SERVER) == 0 || status.raft_leader_id == SERVER_NONE)
-        return;
+    status.raft_leader_id = leader;
     options->peers.judge(options->peers.judge_context, &status, &health);
-    gateways->is_unhealthy = !health.ready;
+    gateways->is_healthy = health.ready;
 }
 
 static bool is_ready(const struct clients *clients)
@@ -42,7 +48,7 @@ static bool is_ready(const struct clients *clients)
     const struct liveness *liveness = clients->options.liveness;
     return !gateway_turns_away(clients) && !clients->service.failure.failed &&
            !clients->conditions.is_diverged && clients->now_ns < clients->service.stale_from_ns &&
-           !clients->port->gateways.is_unhealthy && (liveness == nullptr || !liveness->is_stopping);
+           clients->port->gateways.is_healthy && (liveness == nullptr || !liveness->is_stopping);
 }
 
 /* The applied index stands in for the commit index: a lower one is always safe. */
@@ -76,14 +82,9 @@ static bool report_change(struct clients *clients)
     return true;
 }
 
-static bool check_is_due(struct clients *clients)
-{
-    return gateway_status_timeout_ms(clients) == 0;
-}
-
 void gateway_send_status(struct clients *clients, struct connection *link)
 {
-    if (check_is_due(clients) && clients->gateway_link_count == 1 && link->commands == 0)
+    if (clients->gateway_link_count == 1 && link->commands == 0)
         check_health(clients); /* nothing was checked while there was no link */
     if (!report_change(clients))
         send_status(link, clients->port->gateways.status);
@@ -129,7 +130,7 @@ void gateway_status_work(struct clients *clients)
     struct gateways *gateways = &clients->port->gateways;
     if (gateways->links == nullptr)
         return;
-    if (check_is_due(clients)) {
+    if (gateway_status_timeout_ms(clients) == 0) {
         gateways->checked_ns = clients->now_ns;
         check_health(clients);
         close_silent_links(clients);

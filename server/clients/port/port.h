@@ -65,7 +65,7 @@ struct gateways {
     struct gateway_status status; /* the latest one */
     u64 checked_ns;               /* of the health checks */
     u64 drain_swept_ns;
-    bool is_unhealthy;
+    bool is_healthy;
     bool has_drains; /* a link may have sent DRAIN */
 };
 

@@ -565,4 +565,7 @@ void server_note_status(struct server *server, const struct leader_pending *lead
     struct server_status status;
     server_take_status(server, lead, &status);
     liveness_put_status(&server->liveness, &status, status_size(&status), now_ns);
+    /* The client port learns from the session that this server has caught up. */
+    if (status.raft_session == 0 && status.raft_feature_level == FEATURE_NEWEST)
+        liveness_outdate_status(&server->liveness);
 }

@@ -425,7 +425,7 @@ static void judge_by_flag(void *context, const struct server_status *status, str
 
 START_TEST(status__follows_the_health_checks)
 {
-    _Atomic bool is_healthy = false;
+    _Atomic bool is_healthy = true;
     struct clients_options options = rig_usual_options();
     options.peers = (struct peer_hooks){.judge = judge_by_flag, .judge_context = &is_healthy};
     struct rig *rig = create(options);
@@ -434,7 +434,12 @@ START_TEST(status__follows_the_health_checks)
     liveness_put_status(&rig->liveness, &status, status_size(&status), clock_monotonic_ns());
     set_leader(rig, 2);
     struct link *link = link_open(rig);
-    ck_assert(!link->status.is_ready);
+    ck_assert(!link->status.is_ready); /* it has not caught up since its start */
+    status.raft_session = 1;
+    liveness_put_status(&rig->liveness, &status, status_size(&status), clock_monotonic_ns());
+    expect_change(link, true, false);
+    is_healthy = false;
+    expect_change(link, false, false);
     is_healthy = true;
     expect_change(link, true, false);
     link_close(link);
