@@ -191,7 +191,8 @@ static size_t add_frame(u8 *data, size_t size, size_t capacity, u32 choice)
     struct buffer bytes = {};
     gateway_frame_encode(&frame, &bytes);
     size_t end = 0;
-    for (size_t used = 0; gateway_frame_decode(data + end, size - end, &frame, &used) == GATEWAY_WHOLE;)
+    for (size_t used = 0;
+         gateway_frame_decode(data + end, size - end, &frame, &used) == GATEWAY_WHOLE;)
         end += used;
     if (bytes.size <= capacity - end) {
         memcpy(data + end, bytes.data, bytes.size);

@@ -655,9 +655,10 @@ START_TEST(end__a_stopping_server_moves_its_lanes_and_does_not_wait)
     struct rig *rig = create(rig_usual_options());
     struct link *link = open_busy_link(rig);
     u64 now_ns = clock_monotonic_ns();
-    ck_assert(clients_drain(rig->clients, (struct drain_plan){.began_ns = now_ns,
-                                                              .grace_ns = 600 * NS_PER_S,
-                                                              .deadline_ns = now_ns + 900 * NS_PER_S}));
+    ck_assert(
+        clients_drain(rig->clients, (struct drain_plan){.began_ns = now_ns,
+                                                        .grace_ns = 600 * NS_PER_S,
+                                                        .deadline_ns = now_ns + 900 * NS_PER_S}));
     expect_moves(link);
     rig_destroy(rig);
     expect_link_end(link);

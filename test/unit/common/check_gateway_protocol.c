@@ -62,9 +62,10 @@ START_TEST(frames__have_their_bytes)
                 BYTES("\6\0\0\0\2\0\0\0"));
     check_bytes((struct gateway_frame){.kind = GATEWAY_CREDIT, .number = 2, .credit = 65536},
                 BYTES("\7\4\0\0\2\0\0\0\0\0\1\0"));
-    check_bytes((struct gateway_frame){.kind = GATEWAY_STATUS, .status = {1, 2, 3, 13, false, true}},
-                BYTES("\10\35\0\0\0\0\0\0"
-                      "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\15\0\0\0\2"));
+    check_bytes(
+        (struct gateway_frame){.kind = GATEWAY_STATUS, .status = {1, 2, 3, 13, false, true}},
+        BYTES("\10\35\0\0\0\0\0\0"
+              "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\15\0\0\0\2"));
     check_bytes(
         (struct gateway_frame){
             .kind = GATEWAY_OUTPUT, .number = 2, .payload = (const u8 *)"out", .payload_size = 3},
@@ -87,21 +88,20 @@ START_TEST(decode__refuses_a_bad_frame)
     static const struct {
         const u8 *bytes;
         size_t size;
-    } cases[] = {
-        {BYTES("\0\0\0\0\1\0\0\0")},      /* no such kind */
-        {BYTES("\13\0\0\0\1\0\0\0")},     /* the same */
-        {BYTES("\4\21\0\1\1\0\0\0")},     /* too large, before its body has come */
-        {BYTES("\5\0\0\0\1\0\1\0")},      /* too high a number */
-        {BYTES("\5\0\0\0\0\0\0\0")},      /* LEAVE for the link */
-        {BYTES("\2\0\0\0\1\0\0\0")},      /* DRAIN for an attachment */
-        {BYTES("\1\1\0\0\0\0\0\0x")},     /* a short PING */
-        {BYTES("\3\1\0\0\1\0\0\0x")},     /* ATTACH */
-        {BYTES("\4\1\0\0\1\0\0\0x")},     /* INPUT */
-        {BYTES("\7\1\0\0\1\0\0\0x")},     /* CREDIT */
-        {BYTES("\10\1\0\0\0\0\0\0x")},    /* STATUS */
-        {BYTES("\11\0\0\0\1\0\0\0")},     /* OUTPUT */
-        {BYTES("\6\1\0\0\1\0\0\0x")},     /* ABANDON with a body */
-        {BYTES("\12\1\0\0\1\0\0\0\4")}}; /* no such DETACH */
+    } cases[] = {{BYTES("\0\0\0\0\1\0\0\0")},     /* no such kind */
+                 {BYTES("\13\0\0\0\1\0\0\0")},    /* the same */
+                 {BYTES("\4\21\0\1\1\0\0\0")},    /* too large, before its body has come */
+                 {BYTES("\5\0\0\0\1\0\1\0")},     /* too high a number */
+                 {BYTES("\5\0\0\0\0\0\0\0")},     /* LEAVE for the link */
+                 {BYTES("\2\0\0\0\1\0\0\0")},     /* DRAIN for an attachment */
+                 {BYTES("\1\1\0\0\0\0\0\0x")},    /* a short PING */
+                 {BYTES("\3\1\0\0\1\0\0\0x")},    /* ATTACH */
+                 {BYTES("\4\1\0\0\1\0\0\0x")},    /* INPUT */
+                 {BYTES("\7\1\0\0\1\0\0\0x")},    /* CREDIT */
+                 {BYTES("\10\1\0\0\0\0\0\0x")},   /* STATUS */
+                 {BYTES("\11\0\0\0\1\0\0\0")},    /* OUTPUT */
+                 {BYTES("\6\1\0\0\1\0\0\0x")},    /* ABANDON with a body */
+                 {BYTES("\12\1\0\0\1\0\0\0\4")}}; /* no such DETACH */
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++)
         ck_assert_msg(decode(cases[i].bytes, cases[i].size) == GATEWAY_MALFORMED, "case %zu", i);
 }
@@ -118,7 +118,7 @@ START_TEST(decode__refuses_an_impossible_attach)
     cases[3].progress.delivered = usual_attach.start - 1;
     cases[4].progress.delivered = usual_attach.resent_end + 1;
     cases[5].resent_end = UINT64_MAX;
-    cases[6].preamble_size = 0;  /* a new client has sent nothing before */
+    cases[6].preamble_size = 0; /* a new client has sent nothing before */
     cases[7].address[1] = '\n'; /* it would forge a line of CLIENT LIST */
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct buffer bytes = {};
