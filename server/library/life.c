@@ -254,6 +254,7 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
     size_defaults_apply(&server->settings.values);
     settings_server_options(&server->settings, rng_entropy(), &options);
     u64 history_bytes = server->settings.values.watch_history_bytes;
+    u32 value_bytes = server->settings.values.clients.limits.value_bytes_max;
     mutex_unlock(&server->settings.lock);
     options.self = server->self->id;
     struct machine *machine = opening_machine(server);
@@ -265,8 +266,7 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
         kv_show_users(machine, server->users);
         kv_show_quota(machine, &server->quota);
         server->store = (struct kv_view){0};
-        server->store.lane_replies =
-            kv_lane_replies_create(KV_LANE_REPLIES_BYTES / (host_is_small ? 4 : 1));
+        server->store.lane_replies = kv_lane_replies_create(kv_lane_replies_limit(value_bytes));
         kv_show(machine, &server->store);
     }
     world.serves_when_diverged =

@@ -14,8 +14,13 @@ struct kv_lane_entry;
 struct kv_lane_replies;
 struct kv_view;
 
-/* Twice the default of max-value-bytes. On a small host, both are a quarter as large. */
-constexpr u64 KV_LANE_REPLIES_BYTES = (u64)64 * 1024 * 1024;
+constexpr u64 KV_LANE_REPLIES_BYTES = (u64)16 * 1024 * 1024; /* about 100,000 short replies */
+
+/* The size of the cache at a server that starts with this max-value-bytes. */
+static inline u64 kv_lane_replies_limit(u32 value_bytes_max)
+{
+    return u64_max(KV_LANE_REPLIES_BYTES, 2 * (u64)value_bytes_max);
+}
 
 /* Store the result in kv_view.lane_replies before kv_show. `bytes_max` includes the bookkeeping. */
 struct kv_lane_replies *kv_lane_replies_create(u64 bytes_max);
