@@ -28,9 +28,9 @@ bench-disks: all bound ## check the targets for slow and stopped disks, against 
 .PHONY: bench-release
 bench-release: all bound ## compare losses under faults, and speed, with the previous release (16 minutes; tools/setup bench)
 	@test/build-release --optimised $(LATEST) build/previous/$(LATEST)-optimised
-	tools/raftbench --build $(B) --only fault-regression --rounds 5 --changelog docs/CHANGELOG.md \
+	tools/raftbench --build $(B) --only fault-regression --rounds 5 \
 	    --versus build/previous/$(LATEST)-optimised/build/release
-	tools/raftbench --build $(B) --only regression --rounds 15 --seconds 0.3 --changelog docs/CHANGELOG.md \
+	tools/raftbench --build $(B) --only regression --rounds 15 --seconds 0.3 --fail-if-slower \
 	    --versus build/previous/$(LATEST)-optimised/build/release
 FIGURES ?=
 figures: all bound ## measure the results that the manual and the README publish (35 minutes; root; tools/setup bench; FIGURES=--only PART|--resume|--smoke)

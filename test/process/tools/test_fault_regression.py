@@ -12,22 +12,20 @@ from mailraft.harness import resp
 USUAL = {"jobs_lost": 2, "jobs_repeated": 0, "writes_lost": 0, "errors": 70, "pause": 0.1}
 
 
-def failures(*runs, changelog=""):
+def failures(*runs):
     row = {"fault": "outage", THIS: [{**USUAL, **each} for each in runs], OTHER: [USUAL] * len(runs)}
-    return fault_regression.failures([row], changelog)
+    return fault_regression.failures([row])
 
 
 class Verdict(unittest.TestCase):
-    def test_a_worse_median_fails_unless_the_newest_changes_explain_it(self):
+    def test_a_worse_median_fails(self):
         for worse in {"jobs_lost": 11}, {"errors": 2000}, {"pause": 3.5}:
             self.assertEqual(failures(worse, {}, {}), [], worse)
             self.assertIn('"outage" is worse', *failures(worse, worse, {}))
-            self.assertEqual(failures(worse, changelog='# Changes\n## New\n"outage" is slower.'), [])
-            self.assertTrue(failures(worse, changelog='# Changes\n## New\n## Old\n"outage" is slower.'))
 
-    def test_one_violation_fails_whatever_the_changelog_says(self):
+    def test_one_violation_fails(self):
         for key, text in fault_regression.VIOLATIONS.items():
-            self.assertIn(text, *failures({key: 1}, {}, {}, changelog='# Changes\n## New\n"outage"'))
+            self.assertIn(text, *failures({key: 1}, {}, {}))
 
     def test_the_pause_counts_from_the_fault(self):
         load = queue_load.QueueLoad([])

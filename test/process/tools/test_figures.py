@@ -123,15 +123,14 @@ class Blocks(Results):
     def test_the_cost_per_machine_is_the_busiest_servers(self):
         self.assertIn("| SET, 63 | 0.50 (0.50–0.50) | 1.25 (1.05–2.00) |", blocks.render(self.results())["per-machine"])
 
-    def test_a_release_compares_every_load_and_explains_the_slower_ones(self):
+    def test_a_release_compares_every_load_and_names_the_slower_ones(self):
         published = [*turns.HEADLINE, *everyday.TARGETS, *scripts.TARGETS,
                      *(target.load for target in applications.MULTIPLEXED)]
         self.assertLessEqual({load.name for load in published},
                              {load.name for group in regression.GROUPS for load in group.loads})
         found = [{"load": name, "rate": [0.1, rate, 2]}
                  for name, rate in (("SET, 1", 0.9), ("SET, 64", 0.89), ("SET, 64 x 16", 0.5))]
-        changelog = '# Changes\n\n## New\n"SET, 64\n x 16" pays for checksums.\n\n## Old\n"SET, 64" too.'
-        self.assertEqual(regression.unexplained(found, changelog), ["SET, 64"])
+        self.assertEqual(regression.too_slow(found), ["SET, 64", "SET, 64 x 16"])
 
     def test_a_suspect_load_is_measured_again_before_it_is_judged(self):
         rates = {"steady": [100] * 3, "noisy": [50, 60, 100] + [100] * 6, "slow": [80] * 9}

@@ -158,9 +158,8 @@ def read_options():
     output.add_argument("--keep", action="store_true",
                         help="save the results of quick as its reference, raftbench-reference.json in build "
                              "(if installed: .)")
-    output.add_argument("--changelog", metavar="FILE",
-                        help="regression: fail if a load is below 0.9, unless this file's newest section quotes its name; "
-                             "fault-regression: accept a worse result whose name it quotes")
+    output.add_argument("--fail-if-slower", action="store_true",
+                        help="regression: fail if a load is below 0.9 of the other build")
     output.add_argument("--json", metavar="FILE", help="merge the results into this JSON file")
     parser.add_argument("raftd", nargs="*", metavar="-- RAFTD-OPTION", help="more options for raftd")
     options = parser.parse_args()
@@ -176,8 +175,6 @@ def read_options():
         parser.error("--sustain must be at least 1")
     if options.fault_seconds < 1:
         parser.error("--fault-seconds must be at least 1")
-    if options.changelog and not os.path.isfile(options.changelog):
-        parser.error("--changelog: %s is not a file" % options.changelog)
     for path in [options.directory] + ([os.path.dirname(reference.FILE)] if options.keep else []):
         if not os.access(path, os.W_OK):
             parser.error("cannot write to %s; see --directory and --keep" % path)

@@ -2,7 +2,6 @@
 import signal
 import time
 from collections.abc import Callable
-from pathlib import Path
 from statistics import median
 from typing import Any, NamedTuple
 
@@ -115,13 +114,10 @@ def is_worse(row: Row) -> bool:
                for key, margin in MARGINS.items())
 
 
-def failures(rows: list[Row], changelog: str) -> list[str]:
-    """No changelog excuses a violated guarantee."""
+def failures(rows: list[Row]) -> list[str]:
     found = [f"{row['fault']}: this build {text}" for row in rows for key, text in VIOLATIONS.items()
              if any(values(row, THIS, key))]
-    return found + [f'"{row["fault"]}" is worse than in the other build; fix it, or quote this name and give the '
-                    "reason in the newest section of the file that --changelog names"
-                    for row in rows if is_worse(row) and not regression.is_explained(row["fault"], changelog)]
+    return found + [f'"{row["fault"]}" is worse than in the other build' for row in rows if is_worse(row)]
 
 
 def measure(bench: Any) -> list[Row]:
@@ -136,7 +132,7 @@ def measure(bench: Any) -> list[Row]:
             bench.note("repeating a possible regression: " + fault.name)
             add_rounds(bench, fault, row, regression.REPEAT * options.rounds)
         rows.append(row)
-    for failure in failures(rows, Path(options.changelog).read_text("utf-8") if options.changelog else ""):
+    for failure in failures(rows):
         bench.note(failure)
         bench.failed = True
     return rows

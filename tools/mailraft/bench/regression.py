@@ -1,7 +1,6 @@
 """The headline, everyday and pipelined loads relative to the build that --versus names, in one run."""
 import hashlib
 from collections.abc import Callable, Sequence
-from pathlib import Path
 from statistics import median
 from typing import Any, NamedTuple
 
@@ -100,13 +99,8 @@ def compare(bench: Any, group: Group) -> list[dict[str, Any]]:
         return time_pairs(bench, run, both, group.loads, LIMIT)
 
 
-def is_explained(name: str, changelog: str) -> bool:
-    """Whether the changelog's newest section has the name in double quotes."""
-    return f'"{name}"' in " ".join("".join(changelog.split("\n## ")[:2]).split())
-
-
-def unexplained(rows: list[dict[str, Any]], changelog: str) -> list[str]:
-    return [row["load"] for row in rows if is_below(row, LIMIT) and not is_explained(row["load"], changelog)]
+def too_slow(rows: list[dict[str, Any]]) -> list[str]:
+    return [row["load"] for row in rows if is_below(row, LIMIT)]
 
 
 def require_versus(options: Any) -> None:
@@ -119,9 +113,8 @@ def measure(bench: Any) -> list[dict[str, Any]]:
     require_versus(options)
     applications.require_ioredis()
     rows = [row for group in GROUPS for row in compare(bench, group)]
-    for load in unexplained(rows, Path(options.changelog).read_text("utf-8")) if options.changelog else ():
-        bench.note(f'"{load}" is below {LIMITS.get(load, LIMIT)} of the other build; fix it, or quote this name and '
-                   f"give the reason in the newest section of {options.changelog}")
+    for load in too_slow(rows) if options.fail_if_slower else ():
+        bench.note(f'"{load}" is below {LIMITS.get(load, LIMIT)} of the other build')
         bench.failed = True
     return rows
 
