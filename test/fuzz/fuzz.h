@@ -43,6 +43,7 @@
     X(kv_state)         \
     X(settings)         \
     X(forward)          \
+    X(gateway)          \
     X(pipe_json)        \
     X(pipe)
 

@@ -39,13 +39,18 @@ $(B)/test/unit/check_lane_readers: $(B)/libexplain.a $(B)/tools/raftctl/backup/l
 LIBS_check_lane_readers := -ljansson
 $(B)/test/unit/check_transport_http: $(call object,$(HTTP_SOURCES))
 LIBS_check_transport_http = $(HTTP_LIBS) -rdynamic
+$(B)/test/unit/check_gate_endpoint: $(B)/tools/raftgate/endpoint.o
+$(B)/test/unit/check_gate_lanes $(B)/test/unit/check_gate_routing: $(B)/libgateway.a
+LIBS_check_gate_lanes := $(addprefix -Xlinker --wrap=,clock_monotonic_ns memory_resize poller_change \
+	sockets_accept sockets_obtain_descriptors sockets_receive sockets_send)
+LIBS_check_gate_routing := $(LIBS_check_gate_lanes)
 # Their names are resolved by the suites themselves.
 LIBS_check_resolver := -Wl,--wrap=getaddrinfo
 LIBS_check_listen_wildcard := -Wl,--wrap=socket
 LIBS_check_socket := -Wl,--wrap=getaddrinfo
 
 # The fuzzers have a memory of their own, which counts.
-FUZZ_PARTS := $(B)/libfuzz.a $(B)/librooms.a $(filter-out $(B)/common/memory.o,$(WORLD))
+FUZZ_PARTS := $(B)/libfuzz.a $(B)/libgateway.a $(B)/librooms.a $(filter-out $(B)/common/memory.o,$(WORLD))
 $(B)/test/unit/check_fuzz_corpus $(B)/test/unit/check_fuzz_reach: $(FUZZ_PARTS)
 # One program a target: the same file, with another name in it.
 $(addprefix $(B)/test/,$(FUZZ_TARGETS:=.o)): $(B)/test/fuzz_%.o: test/fuzz/libfuzzer.c $(B)/flags | $(B)/proto/raft.pb.h

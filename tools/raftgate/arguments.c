@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/address.h"
+#include "common/memory_limit.h"
 #include "common/quantity.h"
 #include "server/include/mailraft.h"
 
@@ -36,7 +37,9 @@ static const struct argp_option option_table[] = {
     {"prefer-first", KEY_PREFER_FIRST, nullptr, 0,
      "when choosing a server, take the first HOST that is ready instead of the leader", 1},
     {"memory", KEY_MEMORY, "SIZE", 0,
-     "disconnect the largest client when all clients together hold more (default: 1GiB)", 1},
+     "disconnect the largest client when all clients together hold more (default: 1GiB, or half of "
+     "the memory of a smaller host or container)",
+     1},
     {"http", KEY_HTTP, "ADDRESS", 0,
      "serve /livez, /readyz and /metrics at PORT on localhost, or at HOST:PORT (default: off)", 1},
     {nullptr, 0, nullptr, 0, "TLS towards the servers, which each of these options turns on:", 2},
@@ -189,12 +192,20 @@ static error_t parse(int key, char *value, struct argp_state *state)
     }
 }
 
+/* Disconnecting one client is better than being killed with all of them. */
+static u64 default_memory_bytes(void)
+{
+    struct error ignored = {};
+    u64 limit = memory_limit_bytes(&ignored);
+    return limit == 0 ? GATEWAY_MEMORY_BYTES : u64_min(GATEWAY_MEMORY_BYTES, limit / 2);
+}
+
 void arguments_parse(int count, char **words, struct arguments *arguments)
 {
     static const struct argp argp = {.options = option_table,
                                      .parser = parse,
                                      .args_doc = "HOST[:PORT]...",
                                      .doc = documentation};
-    *arguments = (struct arguments){.socket_mode = 0660, .memory_bytes = GATEWAY_MEMORY_BYTES};
+    *arguments = (struct arguments){.socket_mode = 0660, .memory_bytes = default_memory_bytes()};
     (void)argp_parse(&argp, count, words, 0, nullptr, arguments);
 }

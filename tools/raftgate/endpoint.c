@@ -106,6 +106,11 @@ static enum error_code parse_address(char *text, enum endpoint_use use, const ch
 static enum error_code parse_word(char *text, enum endpoint_use use, struct endpoint *endpoint,
                                   struct error *error)
 {
+    const char *dot = strrchr(text, '.');
+    if (use == ENDPOINT_LISTEN && dot != nullptr &&
+        (strcmp(dot, ".sock") == 0 || strcmp(dot, ".socket") == 0))
+        return error_set(error, ERROR_USAGE, "a Unix socket's path needs a slash: write ./%s",
+                         text);
     if (strstr(text, "://") == nullptr)
         return parse_address(text, use,
                              use == ENDPOINT_SERVER   ? SERVER_PORT
@@ -157,6 +162,20 @@ static enum error_code parse_path(const char *path, struct endpoint *endpoint, s
     return ERROR_NONE;
 }
 
+/* Blanks what a list keeps from a file or a page: a byte order mark, no-break spaces, and the
+ * brackets around quoted items. */
+static void unwrap_list(char *text)
+{
+    static const char *const invisible[] = {"\xef\xbb\xbf", "\xc2\xa0"};
+    for (size_t i = 0; i < ARRAY_LENGTH(invisible); i++) {
+        for (char *at = text; (at = strstr(at, invisible[i])) != nullptr;)
+            memset(at, ' ', strlen(invisible[i]));
+    }
+    size_t size = strlen(text);
+    if (text[0] == '[' && text[size - 1] == ']' && strpbrk(text, "\"'") != nullptr)
+        text[0] = text[size - 1] = ' ';
+}
+
 static enum error_code parse_list(char *text, enum endpoint_use use, struct endpoint *endpoints,
                                   u32 *count, u32 capacity, struct error *error)
 {
@@ -172,7 +191,8 @@ static enum error_code parse_list(char *text, enum endpoint_use use, struct endp
             error, ERROR_USAGE,
             "remove the user and password; raftgate has no login, and each client logs "
             "in as it would at a server");
-    for (char *word; (word = strsep(&text, ",;" BLANKS)) != nullptr;) {
+    unwrap_list(text);
+    for (char *word; (word = strsep(&text, ",;\"'" BLANKS)) != nullptr;) {
         char quoted[100];
         if (word[0] == '\0')
             continue;

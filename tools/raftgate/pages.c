@@ -95,7 +95,7 @@ static void write_causes(struct buffer *text, const char *name, const char *help
 static void write_metrics(const struct pages *pages, const struct gateway_counters *counters,
                           struct buffer *text)
 {
-#define X(name, label, words) [name] = label,
+#define X(name, label, words) [name] = (label),
     static const char *const move_labels[] = {GATEWAY_MOVE_CAUSES(X)};
     static const char *const drop_labels[] = {GATEWAY_DROP_CAUSES(X)};
 #undef X

@@ -80,7 +80,7 @@ void gate_client_note_drop(struct gateway *gateway, const char *address,
                            enum gateway_drop_cause cause)
 {
     static const char *const words[] = {
-#define X(name, label, text) [name] = text,
+#define X(name, label, text) [name] = (text),
         GATEWAY_DROP_CAUSES(X)
 #undef X
     };
@@ -297,7 +297,7 @@ void gate_clients_sweep(struct gateway *gateway)
         apply_timeouts(gateway, client);
     }
     /* The measure is from before the trimming, so that a steady load returns nothing. */
-    if (before + TRIM_BYTES_MIN <= gateway->memory_peak / 2 + TRIM_BYTES_MIN / 2) {
+    if (2 * before + TRIM_BYTES_MIN <= gateway->memory_peak) {
         memory_trim();
         gateway->memory_peak = before;
     }

@@ -106,13 +106,20 @@ static void drop_remaining(struct gateway *gateway)
 
 /* ---- servers ---- */
 
-static struct gate_link *find_link(const struct gateway *gateway, const char *address)
+/* A no-op if its address is listed already, or if there is no space for it. */
+static void list_server(struct gateway *gateway, const struct gateway_server *server)
 {
-    for (u32 i = 0; i < gateway->link_count; i++) {
-        if (strcmp(gateway->links[i]->server.address, address) == 0)
-            return gateway->links[i];
-    }
-    return nullptr;
+    u32 at = 0;
+    while (at < gateway->link_count && strcmp(gateway->links[at]->server.address, server->address) != 0)
+        at++;
+    if (at == GATE_LINKS_MAX)
+        return;
+    if (at == gateway->link_count)
+        gateway->links[gateway->link_count++] = gate_link_create(server);
+    struct gate_link *link = gateway->links[at];
+    if (!link->is_listed)
+        link->server = *server;
+    link->is_listed = true;
 }
 
 static void remove_unlisted(struct gateway *gateway)
@@ -135,15 +142,8 @@ void gateway_set_servers(struct gateway *gateway, const struct gateway_server *s
 {
     for (u32 i = 0; i < gateway->link_count; i++)
         gateway->links[i]->is_listed = false;
-    for (u32 i = 0; i < count && i < GATEWAY_SERVERS_MAX; i++) {
-        struct gate_link *link = find_link(gateway, servers[i].address);
-        if (link == nullptr && gateway->link_count < GATE_LINKS_MAX)
-            link = gateway->links[gateway->link_count++] = gate_link_create(&servers[i]);
-        if (link != nullptr && !link->is_listed) {
-            link->server = servers[i];
-            link->is_listed = true;
-        }
-    }
+    for (u32 i = 0; i < count && i < GATEWAY_SERVERS_MAX; i++)
+        list_server(gateway, &servers[i]);
     remove_unlisted(gateway);
     gate_schedule(gateway, clock_monotonic_ns());
 }

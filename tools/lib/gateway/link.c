@@ -10,6 +10,8 @@
 #include "tools/lib/gateway/inside.h"
 
 constexpr size_t READ_SIZE = 256 * KIB;
+/* More than the frames that all attachments can cause before the server has read one. */
+constexpr size_t UNSENT_BYTES_MAX = 16 * MIB;
 constexpr size_t LINE_SIZE = 256;
 constexpr u64 REDIAL_NS_MIN = 25 * NS_PER_MS;
 constexpr u32 REDIAL_DOUBLINGS_MAX = 3;
@@ -188,7 +190,7 @@ void gate_link_tick(struct gateway *gateway, struct gate_link *link, bool pings,
     u32 factor = link->client_count > 0 ? REPLACE_FACTOR_IN_USE : REPLACE_FACTOR;
     if (silence_ns >= factor * u64_max(limit_ns, GATEWAY_SILENCE_NS))
         gate_link_fail(gateway, link, GATE_PASSING, "it does not respond%s",
-                       link->state == GATE_HANDSHAKE ? " to the TLS handshake" : "");
+                       link->state == GATE_HANDSHAKE ? " to a TLS handshake" : "");
     else if (silence_ns >= limit_ns)
         link->is_silent = true;
     else
@@ -368,6 +370,10 @@ void gate_link_flush(struct gateway *gateway, struct gate_link *link)
     /* After a reset, the server's last bytes can still be read, and then the link fails there. */
     if (failure != 0 && failure != EAGAIN && failure != EPIPE && failure != ECONNRESET) {
         fail_with_errno(gateway, link, failure);
+        return;
+    }
+    if (unsent_size(link) > UNSENT_BYTES_MAX) {
+        gate_link_fail(gateway, link, GATE_PASSING, "it does not read");
         return;
     }
     bool has_more = unsent_size(link) > 0 || !gate_list_is_empty(&link->senders);

@@ -36,8 +36,10 @@ static inline void gate_list_append(struct gate_list *list, struct gate_list *no
 }
 
 /* The body may remove `node`, but no other. */
+/* NOLINTBEGIN(bugprone-macro-parentheses): `node` is declared here */
 #define GATE_LIST_EACH(node, list)                                                       \
     for (struct gate_list *node = (list)->next, *following = node->next; node != (list); \
          node = following, following = node->next)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 #endif

@@ -215,7 +215,7 @@ static void note_move(struct gateway *gateway, const char *from, const struct ga
                       u32 clients, enum gateway_move_cause cause)
 {
     static const char *const words[] = {
-#define X(name, label, text) [name] = text,
+#define X(name, label, text) [name] = (text),
         GATEWAY_MOVE_CAUSES(X)
 #undef X
     };

@@ -12,6 +12,7 @@ static bool begins(const char *line, const char *prefix)
 
 enum gate_failure gate_explain_refusal(const char *line, bool uses_tls, char text[GATE_TEXT_SIZE])
 {
+    bool is_full = begins(line, "-ERR max number of clients");
     const char *words = nullptr;
     if (line[0] != '-')
         words =
@@ -22,9 +23,7 @@ enum gate_failure gate_explain_refusal(const char *line, bool uses_tls, char tex
         words =
             "it is in protected mode, and accepts only loopback connections; set requirepass in "
             "its cluster.conf or, on a trusted network only, protected-mode no";
-    else if (begins(line, "-ERR max number of clients"))
-        words = nullptr;
-    else if (uses_tls)
+    else if (uses_tls && !is_full)
         words = "it does not use TLS; set client-tls there, or start raftgate without TLS";
     else if (begins(line, "-ERR unknown command") || begins(line, "-NOAUTH"))
         words = "it does not support gateways, so it is mailraft 0.7.0 or older, a Redis server or "
@@ -34,7 +33,7 @@ enum gate_failure gate_explain_refusal(const char *line, bool uses_tls, char tex
         return GATE_LASTING;
     }
     (void)snprintf(text, GATE_TEXT_SIZE, "it refuses the gateway: %s", line + 1);
-    return GATE_PASSING;
+    return begins(line, "-ERR ") && !is_full ? GATE_LASTING : GATE_PASSING;
 }
 
 void gate_note_trouble(struct gateway *gateway, struct gate_link *link, enum gate_failure failure,
