@@ -13,6 +13,7 @@ import urllib.request
 from pathlib import Path
 
 from cluster import BUILD, CALM, RAFTCTL, RAFTDUMP, TOP, Cluster, free_http_base, run
+from mailraft.harness.gateway import Gateway
 
 LIST = Path(TOP, "test", "compat", "interface.txt")
 TREE = Path(BUILD).parent.parent
@@ -84,6 +85,15 @@ def server_names(server, http_port):
             yield from ("metric " + name for name in re.findall(r"^# TYPE (.*)", reply.read().decode(), re.M))
 
 
+def gateway_names(directory, server):
+    gateway = Gateway(BUILD, directory, [server.address])
+    try:
+        gateway.start()
+        yield from ("metric " + name for name in re.findall(r"^# TYPE (.*)", gateway.get("/metrics")[1], re.M))
+    finally:
+        gateway.kill()
+
+
 def cluster_names(directory):
     base = free_http_base(3)
     cluster = Cluster(directory, 3, CALM + "redis-mode cluster\nhttp-base 127.0.0.1:%d\n" % base)
@@ -92,6 +102,7 @@ def cluster_names(directory):
         cluster.wait_until_equal()
         for server in cluster.servers:
             yield from server_names(server, base + server.number)
+        yield from gateway_names(directory, cluster[1])
         for words in ("status -w json", "member list -w json", "why --json", "log --json 1"):
             yield from json_fields("raftctl " + words.split()[0], RAFTCTL, "-c", cluster.config, *words.split())
         run(RAFTCTL, "-c", cluster.config, "snapshot", "1")

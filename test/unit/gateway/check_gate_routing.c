@@ -192,6 +192,28 @@ START_TEST(silence__scales_with_the_round_trip)
 }
 END_TEST
 
+START_TEST(server__that_detaches_without_reading_cannot_fill_the_memory)
+{
+    constexpr u32 count = 200;
+    (void)set_up("0");
+    for (u32 i = 1; i < count; i++)
+        (void)connect_client();
+    struct server *server = &rig.servers[0];
+    server->is_frozen = true;
+    for (u32 number = 1; number <= count; number++)
+        gateway_frame_encode(&(struct gateway_frame){.kind = GATEWAY_DETACH, .number = number},
+                             &server->out);
+    for (u32 i = 0; i < 2000 && counters().servers_connected == 1; i++) {
+        ck_assert_int_gt(write(server->fd, server->out.data, server->out.size), 0);
+        rig.now_ns += NS_PER_S;
+        (void)gateway_run(rig.gateway, 0);
+    }
+    ck_assert_uint_eq(logged("it does not read"), 1);
+    ck_assert_uint_eq(counters().clients_waiting, count);
+    end();
+}
+END_TEST
+
 START_TEST(lane__that_keeps_being_detached_backs_off_and_moves_alone)
 {
     (void)set_up("01");

@@ -110,7 +110,8 @@ static void drop_remaining(struct gateway *gateway)
 static void list_server(struct gateway *gateway, const struct gateway_server *server)
 {
     u32 at = 0;
-    while (at < gateway->link_count && strcmp(gateway->links[at]->server.address, server->address) != 0)
+    while (at < gateway->link_count &&
+           strcmp(gateway->links[at]->server.address, server->address) != 0)
         at++;
     if (at == GATE_LINKS_MAX)
         return;
