@@ -148,7 +148,7 @@ rolling: $(RELEASE:%=rolling-%) ## cold upgrades from all releases, and rolling 
 $(RELEASE:%=rolling-%): rolling-%: all previous
 	@PREVIOUS_RAFTD=$(call previous_raftd,$*) BRIDGE_RAFTD=$(call previous_raftd,$(firstword $(MIXING))) \
 	    test/run-process -j $(PROCESS_JOBS) $(B) $(if $(QUICK),$(QUICK_ROLLING), \
-	    test_cold_upgrade test_rolling_identity $(if $(filter $*,$(MIXING)),test_rolling.))
+	    test_cold_upgrade test_rolling_identity $(if $(filter $*,$(MIXING)),test_rolling. test_gateway_upgrade))
 $(B)/upgrade-notes: docs/CHANGELOG.md test/compat/releases $(B)/flags
 	@test/compat/upgrade-notes $< $(LATEST_VERSION) >$@
 released-scenarios: all $(B)/upgrade-notes ## play the scenario files of the latest release

@@ -10,7 +10,7 @@ import group_commands
 import group_comparison
 import sort_commands
 import string_commands
-from current_redis import OTHER_FIELDS, Current, called, is_avoided
+from current_redis import OTHER_FIELDS, Current, adapted
 from wire import Wire
 
 pytestmark = pytest.mark.nightly
@@ -19,25 +19,6 @@ pytestmark = pytest.mark.nightly
 def misleads_counter(words):
     """Whether the command can make a group's `entries-read` wrong. Only mailraft corrects it at the stream's end."""
     return any(word.upper() in (b"ENTRIESREAD", b"LASTID") for word in words)
-
-
-def consumer_creations(words):
-    """Redis 8 creates a consumer even if it delivers nothing to it."""
-    upper = [word.upper() for word in words]
-    if words[0] in (b"XCLAIM", b"XAUTOCLAIM") and len(words) > 3:
-        return [[b"XGROUP", b"CREATECONSUMER", *words[1:4]]]
-    if words[0] != b"XREADGROUP":
-        return []
-    return [[b"XGROUP", b"CREATECONSUMER", key, *words[at + 1:at + 3]]
-            for at in range(len(words) - 2) if upper[at] == b"GROUP"
-            for key in dict.fromkeys(words[at + 3:]) if key in collection_commands.SHARED_KEYS]
-
-
-def adapted(draw_steps, avoids=lambda words: False):
-    def draw_adapted(draw, count):
-        return [[command for words in step if not is_avoided(called(words)) and not avoids(words)
-                 for command in (*consumer_creations(called(words)), words)] for step in draw_steps(draw, count)]
-    return staticmethod(draw_adapted)
 
 
 class Collections(Current):

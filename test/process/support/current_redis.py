@@ -6,7 +6,7 @@ import re
 import group_comparison
 import redis_comparison
 from cluster import TOP
-from collection_commands import CALL, CALL_RESP3
+from collection_commands import CALL, CALL_RESP3, SHARED_KEYS
 
 NUMBER = re.compile(rb"-?[0-9.]+(e[-+]?[0-9]+)?")
 BIT_RANGE = re.compile(rb"( (0|-?[1-9][0-9]{0,17})){2}( bit| byte)?|", re.I)
@@ -36,6 +36,25 @@ def is_avoided(words):
     if words[0] == b"LSET":  # Redis 8.8 truncates the index of a small list to 32 bits.
         return any(NUMBER.fullmatch(word) and len(word) > 9 for word in words[2:3])
     return b"Z" in words[0][:2] and any(word.endswith((b"2e-324", b"1e-400", b"1e-5000")) for word in words)
+
+
+def consumer_creations(words):
+    """Redis 8 creates a consumer even if it delivers nothing to it."""
+    upper = [word.upper() for word in words]
+    if words[0] in (b"XCLAIM", b"XAUTOCLAIM") and len(words) > 3:
+        return [[b"XGROUP", b"CREATECONSUMER", *words[1:4]]]
+    if words[0] != b"XREADGROUP":
+        return []
+    return [[b"XGROUP", b"CREATECONSUMER", key, *words[at + 1:at + 3]]
+            for at in range(len(words) - 2) if upper[at] == b"GROUP"
+            for key in dict.fromkeys(words[at + 3:]) if key in SHARED_KEYS]
+
+
+def adapted(draw_steps, avoids=lambda words: False):
+    def draw_adapted(draw, count):
+        return [[command for words in step if not is_avoided(called(words)) and not avoids(words)
+                 for command in (*consumer_creations(called(words)), words)] for step in draw_steps(draw, count)]
+    return staticmethod(draw_adapted)
 
 
 class Current(redis_comparison.Comparison):

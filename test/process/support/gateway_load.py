@@ -19,6 +19,7 @@ class StrictLoad(contextlib.AbstractContextManager):
         self.pool = ThreadPoolExecutor(len(self.turns))
 
     def __enter__(self):
+        self.dropped = self.case.gateway.dropped()
         self.futures = [self.pool.submit(self.work, turn, self.case.wire(*self.credentials)) for turn in self.turns]
         self.wait_for_more()
         return self
@@ -34,7 +35,7 @@ class StrictLoad(contextlib.AbstractContextManager):
             self.case.wire(*self.credentials)("RPUSH jobs end")
             for future in self.futures:
                 future.result()
-            self.case.assertEqual(self.case.gateway.dropped(), {})
+            self.case.assertEqual(self.case.gateway.dropped(), self.dropped)
             self.case.assertEqual(len(set(self.case.members.wait_until_equal())), 1)
 
     def work(self, turn, wire):

@@ -1,4 +1,5 @@
 """raftgate in front of a test cluster. `Wire(self, self.gateway)` connects a client to it."""
+import contextlib
 import os
 import re
 import signal
@@ -84,8 +85,8 @@ class WithGateway(Case):
             "retry": Retry(NoBackoff(), 0), **options}))
 
     def server_in_use(self):
-        with self.client() as client:
-            return self.members[client.client_id() // CLIENT_IDS_PER_SERVER]
+        with contextlib.closing(self.wire(*filter(None, [self.members.password]))) as wire:
+            return self.members[wire("CLIENT ID") // CLIENT_IDS_PER_SERVER]
 
     def restart(self, server, number=signal.SIGKILL):
         server.end(number)

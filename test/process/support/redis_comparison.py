@@ -105,6 +105,7 @@ class Comparison(BesideRedis):
     redis_options = ("--stream-node-max-entries", "1", "--hz", "500")
     comparable = staticmethod(comparable)
     draw_steps = staticmethod(draw_steps)
+    subject_class = Subject
 
     def exchange(self, steps):
         """Runs the steps on both servers at the same time. Returns a pair of replies per step."""
@@ -158,7 +159,7 @@ class Comparison(BesideRedis):
     def compare(self, kinds, commands, large_size):
         if self.redis_program == BesideRedis.redis_program:
             self.require_redis_7_0()
-        self.subjects = [Subject(self, self.one.port), Subject(self, self.redis_port)]
+        self.subjects = [self.subject_class(self, port) for port in (self.one.port, self.redis_port)]
         gc.disable()  # replies are millions of tuples without reference cycles
         self.addCleanup(gc.enable)
         first = int(os.environ.get("SEED", CYCLE_SEEDS * random.randrange(10 ** 7)))

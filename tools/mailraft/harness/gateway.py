@@ -41,7 +41,11 @@ class Gateway(Process):
 
     def metrics(self) -> dict[str, float]:
         """By name and labels, without the prefix raftgate_."""
-        lines = (line.rpartition(" ") for line in self.get("/metrics")[1].splitlines() if not line.startswith("#"))
+        def page() -> str:
+            status, text = self.get("/metrics")
+            return text if status == 200 else ""  # a busy host can stall the gateway
+        lines = (line.rpartition(" ") for line in wait_for("raftgate's metrics", page, SECONDS).splitlines()
+                 if not line.startswith("#"))
         return {name.removeprefix("raftgate_"): float(value) for name, _, value in lines if name}
 
     def by_cause(self, metric: str) -> dict[str, int]:
