@@ -189,6 +189,16 @@ class Controls(WithHosts):
                           "power:all,crashes:minority,stutter,flap,delay,loss,duplicate,reorder,reset,vanish:one,"
                           "partition:3/1-2,2-3")
 
+    def test_a_list_behind_the_gateway_delivers_exactly_once(self):
+        """No operation has an unknown outcome, so no anomaly is excused."""
+        code, text, verdicts = self.example("gateway-list", "--rate", "100", "--nemesis",
+                                            "kill:leader,pause:leader,partition:leader,vanish:leader,crashes:minority")
+        self.assertEqual(code, 0, text)
+        for promise in checks.DELIVERY:
+            self.assertRegex(verdicts[promise], r"^kept: 0 \w+;")
+        history = Path(self.directory, "out/history.jsonl").read_text().splitlines()
+        self.assertEqual([one for one in map(json.loads, history) if one["st"] != "ok"], [])
+
     def test_a_redis_list_loses_messages(self):
         self.check_loses("redis-list", "--nemesis", "partition:leader")
 

@@ -29,6 +29,7 @@ class Recorder:
     def __init__(self, path):
         self.file = open(path, "w", encoding="ascii", buffering=1 << 16)
         self.via = None  # the address of the server that the next operations go to; None: not recorded
+        self.error = None  # why the next operations fail, if they do; None: not recorded
 
     def add(self, client, operation, t0, status, answer=None, t1=None, transaction=None):
         """`operation`: get K, set K V, append K V, cas K OLD V, incr K [BY], del K. `answer` counts only
@@ -38,6 +39,8 @@ class Recorder:
         if kind == "cas":
             asked += '"old":%s,' % text(rest[0])
         told = self.told(kind, answer) if status == "ok" else ""
+        if status != "ok" and self.error is not None:
+            told = '"error":%s,' % text(self.error)
         whole = "" if transaction is None else '"tx":%d,' % transaction
         via = "" if self.via is None else '"via":%s,' % text(self.via)
         self.file.write(FORMAT % (client, kind, text(key), asked, told, whole, via, t0, t1 or now_ns(), status))

@@ -11,8 +11,8 @@ DONE, UNKNOWN, REFUSED = "ok", "unknown", "fail"
 STATUS_SECONDS = 1  # timeout of a status query
 
 # After this answer, as after none, the command may have been executed; after every other error it
-# was not, and never will be.
-MAYBE = re.compile(rb"TIMEOUT\b")
+# was not, and never will be. -EXECUTED counts too, because a history needs the reply of an executed command.
+MAYBE = re.compile(rb"(TIMEOUT|EXECUTED)\b")
 
 
 def outcome(answer):

@@ -4,6 +4,7 @@ examples:
   raftstress run --servers 5 --seconds 60
   raftstress run --nemesis partition,kill:leader --out report
   raftstress run --cluster cluster.conf --allow-kill
+  raftstress run --gateway
   raftstress run --target etcd
   raftstress new-target my-system
   raftstress partitions --out partitions
@@ -26,6 +27,7 @@ from mailraft.stress import (attach, compare, hosts, loop_disk, nemeses, network
                              summary, systems, target_file, target_run, workloads)
 from mailraft.stress.adapters import new_target, processes, target as adapted
 from mailraft.stress.adapters.run import AdapterRun
+from mailraft.stress.gateway_run import GatewayRun
 from mailraft.stress.messages.run import QueueRun
 from mailraft.stress.messages.target import Queue
 from mailraft.stress.overload import command as overload, plan as overload_plan
@@ -136,6 +138,8 @@ def add_run(commands):
     add("--election-timeout", type=election_timeout, metavar="TIME",
         help="with --target: the silence after which a server suspects its leader (default: the target's own)")
     add("--servers", type=count, metavar="N", help="number of servers (default: 5)")
+    add("--gateway", action="store_true",
+        help="put the clients behind raftgate, and require that no outcome is unknown while a majority lives")
     add = one.add_argument_group("faults").add_argument
     add("--seconds", type=seconds, default=60, metavar="TIME",
         help="duration of the fault phase (default: 60s)")
@@ -160,7 +164,8 @@ def add_play(commands):
                               description=play.__doc__)
     one.add_argument("file", metavar="FILE", help="scenario file, which also sets the servers and their options")
     one.add_argument("--network", default="inside", choices=network.ALL, help="as in raftstress run")
-    one.set_defaults(servers=None, interval=None, together=1, why=False, target=None, election_timeout=None)
+    one.set_defaults(servers=None, interval=None, together=1, why=False, target=None, election_timeout=None,
+                     gateway=False)
     return one
 
 
@@ -341,6 +346,15 @@ def choose_target(parser, options):
     options.design = options.system.title
 
 
+def choose_gateway(parser, options):
+    """raftgate discovers no members, so it would not follow a replacement."""
+    forbid(parser, options, "--gateway", "cluster", "target", "other_build")
+    if "members:replace" in (options.nemesis or []):
+        parser.error("argument --nemesis: members:replace is not allowed with --gateway")
+    names = options.nemesis or nemeses.usual(options.network, options.build)
+    options.nemesis = ["members:demote" if name == "members" else name for name in names]
+
+
 def check_pattern(parser, options, name):
     if options.cluster or options.together > 1:
         parser.error("argument --nemesis: a pattern is not allowed with --cluster or --together")
@@ -403,6 +417,8 @@ def parse():
     for name, defaults in DEFAULTS.items():
         if getattr(options, name) is None:
             setattr(options, name, defaults[options.target is not None])
+    if options.gateway:
+        choose_gateway(kinds["run"], options)
     if options.target is not None:
         choose_target(kinds["run"], options)
     elif options.election_timeout:
@@ -609,7 +625,7 @@ def main():
     if options.command == "overload":
         signal.signal(signal.SIGTERM, interrupt)
         return overload.main(options)
-    for program in ("raftd", "raftcheck", "raftdump", "proxy", "switch"):
+    for program in ("raftd", "raftcheck", "raftdump", "proxy", "switch", *["raftgate"] * options.gateway):
         if not os.access(os.path.join(options.build, program), os.X_OK):
             print("raftstress: there is no %s in %s: run make first, or name another directory with "
                   "--build" % (program, options.build), file=sys.stderr)
@@ -618,6 +634,8 @@ def main():
         print("raftstress: there is no raftd in " + options.other_build, file=sys.stderr)
         return EXIT_MISSING
     kind = attach.AttachedRun if options.command == "run" and options.cluster else run.Run
+    if options.gateway:
+        kind = GatewayRun
     if options.target:
         kind = target_run.TargetRun
         if isinstance(options.system, Queue):
@@ -650,6 +668,7 @@ def again(options):
         words += ["--cluster", options.cluster] if options.cluster else []
         words += ["--target", options.target, *timeout_words(options)] if options.target else []
         words += ["--allow-kill"] if options.allow_kill else []
+        words += ["--gateway"] if options.gateway else []
         words += ["--why"] if options.why else []
         own = () if options.cluster else ("servers", "network")
         interval = ("interval",) if options.has_interval or not options.target else ()

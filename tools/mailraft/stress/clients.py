@@ -37,7 +37,7 @@ class Load:
     """Counts of all clients in this process; each has its own list, so that no lock is needed."""
 
     def __init__(self, directory, addresses, clients, first, keys, rate, key_seconds, timeout, patience,
-                 seed, began_ns, prefix, scripts=False):
+                 seed, began_ns, prefix, scripts=False, sessions=True):
         self.directory, self.addresses = directory, addresses
         self.clients = range(first, first + clients)  # their numbers
         self.clients_all = 1 << 16  # a client whose last outcome is unknown goes on under number + this
@@ -48,6 +48,7 @@ class Load:
         self.prefix = prefix  # of all keys, at the servers
         self.patience = patience  # of those that only read: seconds
         self.scripts = scripts  # whether some operations run inside a Lua script
+        self.sessions = sessions  # whether half of the clients resend their ledgers' appends in a session
         self.over = threading.Event()
         self.counts = []
 
@@ -155,7 +156,7 @@ class Client:
         return self.connection.ask(kind, key, *rest)
 
     def do(self, operation):
-        if operation[1].startswith("ledger") and self.ledger % 2 == 0 and self.open_session():
+        if operation[1].startswith("ledger") and self.load.sessions and self.ledger % 2 == 0 and self.open_session():
             self.do_once(operation)
             return
         t0 = history.now_ns()
@@ -164,9 +165,9 @@ class Client:
             answer = self.ask(*self.words(operation))
             status = resp.DONE
         except resp.Refusal as refusal:
-            status = refusal.outcome()
-        except OSError:
-            status = resp.UNKNOWN
+            status, self.record.error = refusal.outcome(), refusal.args[0]
+        except OSError as error:
+            status, self.record.error = resp.UNKNOWN, str(error)
             self.hang_up()
         self.record.add(self.number, operation, t0, status, answer)
         if status == resp.DONE:
@@ -193,6 +194,7 @@ class Client:
     def do_once(self, operation):
         """Sent under one number to one server after the other, until it is known what became of it."""
         self.serial += 1
+        self.record.error = None
         t0, status, answer, doubt = history.now_ns(), resp.UNKNOWN, None, False
         while status == resp.UNKNOWN and history.now_ns() < t0 + ONCE_SECONDS * 10**9:
             if not self.connect():
@@ -230,9 +232,9 @@ class Client:
             answers = self.connection.ask_as_one(map(self.words, operations))
             status = resp.DONE
         except resp.Refusal as refusal:
-            status = refusal.outcome()
-        except OSError:
-            status = resp.UNKNOWN
+            status, self.record.error = refusal.outcome(), refusal.args[0]
+        except OSError as error:
+            status, self.record.error = resp.UNKNOWN, str(error)
             self.hang_up()
         self.record.add_transaction(self.number, self.number << 32 | self.values, operations, t0,
                                     status, answers)

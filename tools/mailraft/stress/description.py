@@ -19,8 +19,9 @@ COMMAND_FIELDS = (*NODE_FIELDS, "data", "peers", "others", "timeout-ms")
 KEYS = {"name": (), "start": COMMAND_FIELDS, "init": COMMAND_FIELDS, "port": (), "peer-port": (), "peer": NODE_FIELDS,
         "leader-command": (), "leader-reply": (), "rejected": (), "timeout-ms": (), "adapter": (), "python": (),
         "config": (), "bootstrap": COMMAND_FIELDS, "user": (), "start-seconds": (), "call-seconds": (), "control": (),
-        "failover": (), "isolation": (), "delivery": (), "ordered": (), "redelivery-seconds": ()}
-SHELL_KEYS = ("start", "init", "bootstrap")  # the shell interprets their quotes and comments
+        "failover": (), "isolation": (), "delivery": (), "ordered": (), "redelivery-seconds": (),
+        "sidecar": ("data", "port")}
+SHELL_KEYS = ("start", "init", "bootstrap", "sidecar")  # the shell interprets their quotes and comments
 REPEATABLE_KEYS = (*SHELL_KEYS, "config")
 RESP_KEYS = ("leader-command", "leader-reply", "rejected")
 QUEUE_KEYS = ("ordered", "redelivery-seconds")
@@ -138,7 +139,7 @@ def parse(path: str) -> dict[str, list[str]]:
         values.setdefault(key, []).append(value)
     if "start" not in values:
         raise inputs.BadInput(f'{path}: start is missing; add a line such as "start ./server --port {{port}}"')
-    for key in RESP_KEYS if "adapter" in values else ("python", "isolation", "delivery"):
+    for key in RESP_KEYS if "adapter" in values else ("python", "isolation", "delivery", "sidecar"):
         if key in values:
             raise inputs.BadInput(f"{path}: {key} applies only {'without' if key in RESP_KEYS else 'with'} an adapter")
     for key in ("isolation",) if "delivery" in values else QUEUE_KEYS:
@@ -179,6 +180,7 @@ class Described(Target):
         self.rejections = tuple(word.lstrip("-").encode() for word in re.findall(r"[^\s,]+", self.value("rejected"))
                                 if word.lstrip("-"))
         self.user, self.is_control = self.value("user"), self.value("control").lower() == "yes"
+        self.has_sidecar = "sidecar" in self.values
         self.isolation = self.value("isolation", STRICT)
         self.fails_over = self.value("failover").lower() != "no"
         self.knows_leader = "leader-command" in self.values
@@ -244,6 +246,9 @@ class Described(Target):
 
     def commands(self, node: Any, nodes: list[Any]) -> list[str]:
         return self.expand("start", node, nodes)
+
+    def sidecars(self, node: Any, nodes: list[Any]) -> list[str]:
+        return self.expand("sidecar", node, nodes)
 
     def leads(self, node: Any) -> int | None:
         """Without a leader-command, every server that accepts a write counts as a leader."""

@@ -38,7 +38,8 @@ class Watch:
                     store.set(f"failover{node.number}", "1")
                 first = first or time.monotonic()
                 if time.monotonic() >= first + SERVE_SECONDS:
-                    self.proof = f"server {node.number} took writes after {first - self.began:.1f} s"
+                    taker = "the sidecar" if self.target.has_sidecar else f"server {node.number}"
+                    self.proof = f"{taker} took writes after {first - self.began:.1f} s"
 
     def close(self) -> None:
         self.over.set()

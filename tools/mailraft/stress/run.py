@@ -61,7 +61,7 @@ class Guard:
 class Clients:
     """The processes of the clients, and what they have counted so far."""
 
-    def __init__(self, options, cluster, directory, began_ns):
+    def __init__(self, options, cluster, directory, began_ns, **settings):
         os.makedirs(directory)
         self.directory = directory
         self.processes, self.counts = [], []
@@ -71,7 +71,7 @@ class Clients:
                     "addresses": [s.address for s in cluster.servers], "keys": options.keys,
                     "rate": options.rate / options.clients, "key_seconds": max(key_seconds, 1),
                     "timeout": CLIENT_TIMEOUT * cluster.slow, "patience": READER_PATIENCE,
-                    "seed": options.seed, "began_ns": began_ns, "prefix": cluster.prefix, "scripts": True}
+                    "seed": options.seed, "began_ns": began_ns, "prefix": cluster.prefix, "scripts": True, **settings}
             process = start_module("mailraft.stress.clients", directory)
             process.stdin.write(json.dumps(load) + "\n")
             process.stdin.flush()
@@ -205,11 +205,21 @@ class Run:
         self.normal = vitals.most(map(vitals.of, self.cluster.running()))
         self.first_term = self.cluster.term()
 
+    def seen_by_clients(self) -> Any:
+        """The cluster, or what stands in front of it."""
+        return self.cluster
+
+    def client_settings(self) -> dict[str, object]:
+        """Further arguments of clients.Load."""
+        return {}
+
     def start_clients(self):
-        self.clients = Clients(self.options, self.cluster, os.path.join(self.directory, "clients"), self.began_ns)
-        self.leases = Leases(self.cluster, self.options.seed)
+        cluster = self.seen_by_clients()
+        self.clients = Clients(self.options, cluster, os.path.join(self.directory, "clients"), self.began_ns,
+                               **self.client_settings())
+        self.leases = Leases(cluster, self.options.seed)
         for name in self.options.workload:
-            workload = workloads.ALL[name](self.cluster, self.options.seed)
+            workload = workloads.ALL[name](cluster, self.options.seed)
             workload.start()
             self.workloads.append(workload)
             if workload.unsupported:
@@ -288,7 +298,7 @@ class Run:
                 fault.hit, fault.excuse = one.hit, one.excuse
                 fault.ended_ns = history.now_ns()
             self.well()
-            self.clients.tell(self.cluster.servers)
+            self.clients.tell(self.seen_by_clients().servers)
             for fault, one in going_on:
                 fault.service = one.aftermath()
 

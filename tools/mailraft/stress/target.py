@@ -53,6 +53,7 @@ class Target:
     rejections: tuple[bytes, ...] = ()  # error prefixes that mean "not executed"; other errors are ambiguous
     directory: str | None = None  # where its commands run; None: in the node's data directory
     user = ""  # runs its commands; "": this process's user
+    has_sidecar = False  # a program beside the clients, which may take them to any node
     knows_leader = True  # otherwise every node that accepts a write counts as a leader
     fails_over = True  # whether another server takes over from a failed leader without an operator
     has_cas = False  # whether its stores have cas(key, old, new), which returns whether it wrote
@@ -94,6 +95,10 @@ class Target:
 
     def bootstrap(self, node: Any, nodes: list[Any]) -> list[str]:
         """The commands that replace those for the first start of the first node, if any."""
+        return []
+
+    def sidecars(self, node: Any, nodes: list[Any]) -> list[str]:
+        """The shell commands that run beside the clients. No fault hits them."""
         return []
 
     def open(self, directory: str) -> None:

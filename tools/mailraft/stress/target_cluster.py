@@ -30,6 +30,7 @@ IN_TURN = 'for command; do /bin/sh -c "$command" || exit; done'
 
 
 class Node(Server):
+    """Number 0 is not a server, but runs the sidecars in the clients' network namespace."""
     cluster: "TargetCluster"
 
     def __init__(self, cluster: "TargetCluster", number: int) -> None:
@@ -37,7 +38,8 @@ class Node(Server):
         super().__init__(cluster, number, None, f"{self.host}:{cluster.target.port}")
         os.mkdir(self.data)
         self.disk = None  # the preloaded library works only for raftd
-        self.loop_disk = loop_disk.LoopDisk(f"{cluster.images}/{number}", self.data) if cluster.images else None
+        has_disk = cluster.images and number
+        self.loop_disk = loop_disk.LoopDisk(f"{cluster.images}/{number}", self.data) if has_disk else None
         self.held = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC) if self.loop_disk else ()  # see reaper.py
         self.environment = {"no_proxy": "*", "NO_PROXY": "*",
                             "PATH": os.environ.get("PATH", os.defpath) + os.pathsep + cluster.build}
@@ -46,13 +48,16 @@ class Node(Server):
         self.downtime: Timeline[str] = Timeline()
         self.term: int | None = None  # while it claims to lead
 
+    def place(self) -> Any:
+        return self.cluster.network.place(self) if self.number else contextlib.nullcontext()
+
     def launch(self, *shell_words: str, may_daemonise: bool = True) -> subprocess.Popen[bytes]:
         """Returns the reaper once the command runs, so that no fault can miss the command."""
         ours, theirs = os.pipe()
         order = {"words": ["/bin/sh", "-c", *shell_words], "identity": self.identity, "may_daemonise": may_daemonise,
                  "started": theirs, **({"held": self.held[1]} if self.held else {})}
         with open(ours, "rb") as started, interrupts.deferred():
-            with open(theirs, "wb"), self.cluster.network.place(self):
+            with open(theirs, "wb"), self.place():
                 self.spawn([sys.executable, "-IBS", REAPER, self.cluster.mark, json.dumps(order)],
                            pass_fds=[theirs, *self.held[1:]], cwd=self.cluster.target.directory or self.data,
                            start_new_session=True, preexec_fn=None)
@@ -177,6 +182,7 @@ class TargetCluster(Cluster):
         self.only_inserts = threading.Event()
         super().__init__(os.path.join(directory, "cluster"), build, count, "", [], "netns")
         hosts.leave_shared_memory()
+        self.sidecar = Node(self, 0) if target.has_sidecar else None
         self.slow = 1
         self.is_mailraft, self.knows_leader = isinstance(target, Mailraft), target.knows_leader
         self.call_seconds, self.retry_seconds = target.call_seconds, target.retry_seconds
@@ -201,6 +207,8 @@ class TargetCluster(Cluster):
             first.run(commands)
             self.insist("server 1 accepts no client", lambda: target.reach(first))
         self.start_all()
+        if self.sidecar:
+            self.sidecar.run(target.sidecars(self.sidecar, self.servers))
         for node in self.everybody:
             self.insist(f"server {node.number} accepts no client", lambda: target.reach(node))
         self.insist("the setup fails", lambda: target.set_up(self.servers))
@@ -299,4 +307,6 @@ class TargetCluster(Cluster):
         self.over.set()
         with contextlib.suppress(OSError):
             self.end_all()
+        if self.sidecar:
+            self.sidecar.kill()
         self.target.close()

@@ -281,7 +281,8 @@ class TargetRun(Run):
 
     def conclude(self) -> None:
         self.cluster.stop()  # a cluster that did not start is not judged, and still runs
-        self.doubts = self.cluster.doubts + evidence.contradictions(self.operations, self.cluster.servers,
+        direct = [] if self.cluster.sidecar else self.operations  # a sidecar chooses the server
+        self.doubts = self.cluster.doubts + evidence.contradictions(direct, self.cluster.servers,
                                                                     self.cluster.network.barriers)
         super().conclude()
         if self.doubts:
@@ -326,6 +327,10 @@ class TargetRun(Run):
                for promise, state, _ in self.verdicts):
             return limits
         return limits + [(f"End of the log of {whose}", tail(text) or "(empty)") for whose, text in self.logs()]
+
+    def logs(self) -> list[tuple[str, str]]:
+        sidecar = self.cluster.sidecar
+        return [*super().logs(), *([("the sidecars", sidecar.log_text())] if sidecar else [])]
 
     def why(self) -> str:
         return ""
