@@ -14,7 +14,7 @@ from unittest import mock
 
 import pytest
 
-from cluster import BUILD, CALM, RAFTD, SLOW, TOP, Case, run
+from cluster import BUILD, CALM, PATIENCE, RAFTD, SLOW, TOP, Case, run
 from tls_clusters import Tls
 
 from mailraft.bench import clusters, reference, turns, verdicts
@@ -331,6 +331,12 @@ class Raftbench(Case):
         for design, times in found["kills"].items():
             self.assertIn("| %s | 1 | %.1f |" % (design, times[0]), text)
         self.assertEqual(os.listdir(self.directory), ["found.json"])  # servers' files are gone
+
+    def test_the_gateway_gets_a_verdict_for_each_target(self):
+        code, text = run(os.path.join(TOP, "tools", "raftbench"), "--build", BUILD, "--directory", self.directory,
+                         "--only", "gateway", "--rounds", "1", "--divide", "10", timeout=5 * PATIENCE)
+        self.assertEqual(code, 0, text)
+        self.assertEqual(sum("raftgate" in line and "| at most " in line for line in text.splitlines()), 14, text)
 
     def quick_against(self, record):
         """Runs the part `quick` with this reference, and with a result for the design step that is not measured."""

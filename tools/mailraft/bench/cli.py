@@ -23,7 +23,7 @@ from functools import partial
 from mailraft.bench import applications, clusters, costs, fail_over, hostile, idle, loads, networks, reference
 from mailraft.bench import blocks, everyday, faults, memory, recovery, regression, replicated, scale, secure
 from mailraft.bench import disks, groups, large_values, locks, sentinel, snapshots, tails, targets, verdicts
-from mailraft.bench import fault_regression, per_machine, round_trips, scripts, sweep, sweep_memory
+from mailraft.bench import fault_regression, gateway, per_machine, round_trips, scripts, sweep, sweep_memory
 from mailraft.harness import BUILD, INSTALLED, inputs, open_standard_streams, progress, release
 
 # How it is measured and shown, in this order; by itself only what is marked so.
@@ -39,6 +39,7 @@ PARTS = {
     "scale": (scale.measure, scale.show, True),
     "footprint": (scale.footprint, scale.show_footprint, False),
     "sentinel": (sentinel.measure, sentinel.show, False),
+    "gateway": (gateway.measure, gateway.show, False),
     "quick": (reference.measure, reference.show, False),
     "small": (loads.small, loads.show, False),
     "headline": (loads.headline, loads.show, False),
@@ -129,6 +130,7 @@ def read_options():
                              "--versus; multiplexed: writes and reads on one connection; leader: the leader's CPU "
                              "per command; per-machine: the busiest server's; round-trips: of each command, and the "
                              "rate of local reads; secure: cost of TLS, ACLs and metrics; "
+                             "gateway: raftgate against HAProxy and direct clients; "
                              "regression: the headline, everyday and pipelined loads, with "
                              "--versus; fault-regression: jobs lost and the longest pause in a restart, a crash and an "
                              "outage, with --versus; quick: fail if a design is a fifth slower than --versus, or than --keep recorded")

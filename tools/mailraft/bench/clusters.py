@@ -17,6 +17,7 @@ SMALL_FILES = ["max-value-bytes 512KiB", "client-input-bytes 1MiB"]
 CURRENT_REDIS = os.environ.get("CURRENT_REDIS") or os.path.join(TOP, "build/references/redis/bin/redis-server")
 WITH_CURRENT_REDIS = {"everyday", "replicated", "zones", "sustained", "sustained-zones", "per-machine", "round-trips",
                       "scripts"}
+HAPROXY = "/usr/sbin/haproxy"
 SWEEPS = {"sweep", "sweep-memory"}
 
 
@@ -187,15 +188,18 @@ def missing(build, parts):
     """What these parts of raftbench need, and is not there."""
     needs, own = [], ["raftd", "raftctl"]
     if set(parts) - {"idle", "kills", "snapshots", "adversaries", "sentinel", "large-values", "recovery",
-                     "fault-regression", *SWEEPS}:
+                     "fault-regression", "gateway", *SWEEPS}:
         needs.append("redis-server")
         own += ["bound", "load", "count.so"]
-    elif set(parts) & {"snapshots", "recovery"}:
+    elif set(parts) & {"snapshots", "recovery", "gateway"}:
         own.append("load")
     if "sentinel" in parts and not needs:
         needs.append("redis-server")
     if set(parts) & SWEEPS:
         needs.append(CURRENT_REDIS)
+    if "gateway" in parts:
+        needs.append(HAPROXY)
+        own.append("raftgate")
     if "secure" in parts:
         needs.append("openssl")
     if set(parts) & {"loads", "headline", "disks", "faults", "power", "replicated"}:

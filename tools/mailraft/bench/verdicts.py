@@ -4,7 +4,8 @@ from functools import partial
 from statistics import median
 from typing import Any
 
-from mailraft.bench import blocks, everyday, groups, locks, recovery, replicated, round_trips, scripts, targets, turns
+from mailraft.bench import (blocks, everyday, gateway, groups, locks, recovery, replicated, round_trips, scripts,
+                            targets, turns)
 from mailraft.bench.blocks import Rows
 from mailraft.bench.targets import AT_LEAST, AT_MOST
 
@@ -76,7 +77,7 @@ def of_recovery(found: dict[str, Any]) -> Targets:
 PARTS: dict[str, Any] = {
     **targets.PARTS, "everyday": of_everyday, "replicated": of_replicated, "zones": of_zones,
     "sustained": of_sustained, "sustained-zones": lambda found: in_zones(of_sustained(found)), "recovery": of_recovery,
-    "round-trips": of_round_trips, "scripts": of_scripts,
+    "round-trips": of_round_trips, "scripts": of_scripts, "gateway": gateway.targets,
     "locks": partial(of_one_load, limit=locks.TARGET), "groups": partial(of_one_load, limit=groups.TARGET)}
 
 
