@@ -15,7 +15,8 @@ COLUMNS = {"restarts": ("test_restart_haproxy_near", "test_restart_haproxy_far",
                         "test_restart_name"),
            "restarts in Sentinel mode": ("test_restart_sentinel_near", "test_restart_sentinel_far"),
            "crashes behind HAProxy": ("test_crash_haproxy",),
-           "crashes with a local learner": ("test_crash_learner",)}
+           "crashes, freezes, restarts and partitions behind raftgate": ("test_gateway_plain", "test_gateway_tls"),
+           "crashes of all servers behind raftgate": ("test_gateway_outage_plain", "test_gateway_outage_tls")}
 TESTS = [name for names in COLUMNS.values() for name in names]
 HARM = {"errors": "{} error{}", "unanswered": "**{} call{} hung**", "duplicates": "**{} duplicate{}**",
         "lost": "**{} lost**", "lost_updates": "**{} lost update{}**", "exits": "**{} exit{}**"}
@@ -36,8 +37,10 @@ def span(numbers: list[int]) -> str:
 
 
 def table(results: dict[str, Any]) -> str:
-    columns = [[results[name] for name in names] for names in COLUMNS.values()]
-    rows = [["Library", *(f"{sum(run['faults'] for run in runs)} {title}" for title, runs in zip(COLUMNS, columns))]]
+    """A column appears once all its tests have a result."""
+    titles = [title for title, names in COLUMNS.items() if set(names) <= set(results)]
+    columns = [[results[name] for name in COLUMNS[title]] for title in titles]
+    rows = [["Library", *(f"{sum(run['faults'] for run in runs)} {title}" for title, runs in zip(titles, columns))]]
     rows += [[label, *(cell([run["libraries"][label] for run in runs])
                        if all(label in run["libraries"] for run in runs) else "not run" for runs in columns)]
              for label in results[TESTS[0]]["libraries"]]
@@ -49,7 +52,7 @@ def table(results: dict[str, Any]) -> str:
     notes += [f"Unaffected in these runs: {', '.join(unharmed)}."] if unharmed else []
     lines = [f"| {' | '.join(row)} |" for row in rows]
     lines.insert(1, "|---" * len(rows[0]) + "|")
-    cores, load = (span([results[name][key] for name in TESTS]) for key in ("cores", "load"))
+    cores, load = (span([run[key] for runs in columns for run in runs]) for key in ("cores", "load"))
     notes.append(f"Measured on {cores} cores, with a load average of {load}.")
     return "\n".join(["", *lines, "", *notes, "", ""])
 
@@ -58,7 +61,8 @@ def import_results(directory: Path) -> list[str]:
     """Returns the tests that have no result there. They keep their stored results."""
     paths = {name: directory / f"{name}.json" for name in TESTS}
     stored = json.loads(RESULTS.read_text())
-    results = {name: json.loads(path.read_text()) if path.exists() else stored[name] for name, path in paths.items()}
+    results = {name: json.loads(path.read_text()) if path.exists() else stored[name] for name, path in paths.items()
+               if path.exists() or name in stored}
     RESULTS.write_text(json.dumps(results, indent=1) + "\n")
     return [name for name, path in paths.items() if not path.exists()]
 

@@ -1,6 +1,6 @@
 # Usage: ruby writer.rb sidekiq|sidekiq-worker single|sentinel NAME HOST:PORT...
 # A Sidekiq application for support/applications.py, which describes its input and output.
-# Apart from the password and TLS, all options are the defaults.
+# Apart from the password, TLS and $REDIS_TIMEOUT, all options are the defaults.
 require "sidekiq"
 
 class Record
@@ -15,6 +15,7 @@ role, mode, _name, *words = ARGV
 login = {password: ENV.fetch("REDIS_PASSWORD"), ssl: !ENV.fetch("REDIS_TLS").empty?}
 sentinels = words.map { |word| word.split(":") }.map { |host, port| {host: host, port: Integer(port), **login} }
 options = mode == "sentinel" ? {url: "redis://test", sentinels: sentinels} : {url: "redis://#{words[0]}"}
+options[:network_timeout] = Float(ENV["REDIS_TIMEOUT"]) if ENV["REDIS_TIMEOUT"]
 require "sidekiq/cli" if role == "sidekiq-worker"
 Sidekiq.redis = options.merge(login)
 

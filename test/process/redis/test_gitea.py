@@ -13,12 +13,13 @@ from pathlib import Path
 
 import pytest
 
-from cluster import CALM, PATIENCE, RAFTCTL, TOP, Case, die_with_parent, free_ports, run, wait_until
+from cluster import CALM, PATIENCE, RAFTCTL, TOP, die_with_parent, free_ports, run, wait_until
+from gateways import WithGateway
 
 pytestmark = pytest.mark.nightly
 
 GITEA = Path(TOP, "build/gitea/bin/gitea")
-TRANSFERS = 12
+FAULTS = 12
 SETTINGS = """RUN_USER = {user}
 WORK_PATH = {directory}/gitea
 I_AM_BEING_UNSAFE_RUNNING_AS_ROOT = true
@@ -53,7 +54,7 @@ SERVICE_CONN_STR = {store}
 """
 
 
-class Gitea(Case):
+class Gitea(WithGateway):
     def start_gitea(self, store):
         self.assertTrue(GITEA.exists(), "run tools/setup gitea")
         self.port, = free_ports(1)
@@ -104,17 +105,31 @@ class Gitea(Case):
         group = self.cluster(3, CALM + "shed-clients yes\n").with_sentinels().start()
         sentinels = ",".join(server.sentinel.address for server in group.servers)
         self.start_gitea(f"redis+sentinel://{sentinels}/0?mastername=test")
-        self.call("user/repos", name="r")
-        delivered, opened = self.receive_webhooks(), []
+        self.check_webhooks(
+            lambda: wait_until("a transfer", lambda: run(RAFTCTL, "-c", group.config, "transfer")[0] == 0))
 
-        def transfer():
-            for _ in range(TRANSFERS):
-                time.sleep(0.6)
-                wait_until("a transfer", lambda: run(RAFTCTL, "-c", group.config, "transfer")[0] == 0)
-        with ThreadPoolExecutor(1) as pool:
-            transfers = pool.submit(transfer)
-            for number in itertools.takewhile(lambda _: not transfers.done(), itertools.count()):
+    def test_kills_behind_the_gateway_lose_no_webhook(self):
+        """go-redis would resend after its own timeout of 3 s, which a busy host can cause."""
+        self.start_gitea(f"redis://{self.start().address}/0?read_timeout={PATIENCE}s&write_timeout={PATIENCE}s")
+        self.check_webhooks(self.move)
+        self.assertEqual(self.gateway.dropped(), {})
+
+    def check_webhooks(self, fault):
+        """Each issue that is opened during the faults must cause one webhook."""
+        self.call("user/repos", name="r")
+        delivered, opened, over = self.receive_webhooks(), [], threading.Event()
+
+        def open_issues():
+            for number in itertools.takewhile(lambda _: not over.is_set(), itertools.count()):
                 opened.append(self.call("repos/a/r/issues", title=f"issue {number}")["title"])
-            transfers.result()
+        with ThreadPoolExecutor(1) as pool:
+            opening = pool.submit(open_issues)
+            try:
+                for _ in range(FAULTS):
+                    time.sleep(0.6)
+                    fault()
+            finally:
+                over.set()
+            opening.result()
         wait_until(f"all {len(opened)} webhooks have arrived", lambda: len(delivered) >= len(opened))
         self.assertEqual(delivered, collections.Counter(opened))

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from access_paths import Haproxy, Learner, Name, Sentinel
+from access_paths import Gateway, Haproxy, Learner, Name, Sentinel
 from applications import all_libraries, common_libraries
 from cluster import CALM, PATIENCE, SLOW, Case
 
@@ -57,21 +57,58 @@ class Trial(Case):
             library.has_stopped = True
             print(f"---- {library.label}\n{library.log.read_text()[-3000:]}", set(library.results.values()))
 
-    def interrupt(self, access, number):
+    def interrupt(self, access, fault):
         victim = access.choose_victim(self.faults)
         access.control("ok-to-stop", victim.number)
         self.interval = BUSY
         time.sleep(0.3)
-        status = victim.end(number)
-        self.interval = RELAXED
-        time.sleep(DOWNTIMES[self.faults % len(DOWNTIMES)])
+        fault(access, victim)
         self.faults += 1
-        self.assertEqual(status, 0 if number == signal.SIGTERM else -number)
-        access.start_again(victim)
         self.wait_for_progress()
 
-    def measure(self, access, libraries, number, faults):
-        """Ends a server with the signal `number`, `faults` times. Returns the account of each library."""
+    def end(self, access, victim, number):
+        self.assertEqual(victim.end(number), 0 if number == signal.SIGTERM else -number)
+        self.interval = RELAXED
+        time.sleep(DOWNTIMES[self.faults % len(DOWNTIMES)])
+        access.start_again(victim)
+
+    def stop(self, access, victim):
+        self.end(access, victim, signal.SIGTERM)
+
+    def kill(self, access, victim):
+        self.end(access, victim, signal.SIGKILL)
+
+    def sustain(self):
+        """The applications must advance while the fault lasts."""
+        self.interval = RELAXED
+        time.sleep(max(DOWNTIMES))
+        self.wait_for_progress()
+
+    def freeze(self, access, victim):
+        victim.signal(signal.SIGSTOP)
+        self.sustain()
+        victim.signal(signal.SIGCONT)
+
+    def cut_from_peers(self, access, victim):
+        access.control("fault", "isolate", victim.number)
+        self.sustain()
+        access.control("fault", "heal")
+
+    def cut_from_all(self, access, victim):
+        access.set_cut(victim.number, True)
+        self.cut_from_peers(access, victim)
+        access.set_cut(victim.number, False)
+
+    def kill_all(self, access, _):
+        access.members.end_all()
+        self.interval = RELAXED
+        for server in access.members.servers:
+            server.start()
+        access.members.wait_until_joined()
+
+    def measure(self, access, libraries, cycle, faults):
+        """Injects the methods in `cycle` in turn: each once, and then up to `faults` in all. Returns the account of
+        each library."""
         self.libraries, self.interval = libraries, RELAXED
         for library in libraries:
             library.start(self, access)
@@ -80,9 +117,8 @@ class Trial(Case):
             try:
                 self.wait_for_progress()
                 self.assertEqual([library.label for library in libraries if library.has_stopped], [], "do not start")
-                self.interrupt(access, number)
-                while self.faults < faults and time.monotonic() < self.deadline:
-                    self.interrupt(access, number)
+                while self.faults < len(cycle) or (self.faults < faults and time.monotonic() < self.deadline):
+                    self.interrupt(access, cycle[self.faults % len(cycle)])
             finally:
                 self.interval = None
                 load.result()
@@ -123,7 +159,7 @@ class Short(Trial):
         patient = "leader-wait 30s\nforward-timeout 30s\nstop-grace 4s\nstop-timeout 1m\n"  # for a busy host
         access = Haproxy(self, CALM + patient, round_trip_ms=20)
         access.environment["REDIS_TIMEOUT"] = str(PATIENCE)  # go-redis resends after its timeout of 3 s
-        accounts = self.measure(access, common_libraries(), signal.SIGTERM, 3)
+        accounts = self.measure(access, common_libraries(), [self.stop], 3)
         self.expect_none(accounts, "refusals unanswered duplicates lost lost_updates")
         self.expect_none(accounts, "exits", but=["Pub/sub in redis-py"])  # Debian's version does not retry
         self.expect_none(accounts, "errors", among=("ioredis", "BullMQ"))
@@ -136,7 +172,7 @@ class Long(Trial):
         connections closes. In Sentinel mode, redis-py does not retry.
         Sidekiq's library does not resend a pipeline after its first reply. With TLS it also leaves Nagle's algorithm
         on, so its pipelines pause for a round trip and a delayed acknowledgement, and can be cut there."""
-        accounts = self.measure(access, all_libraries(), signal.SIGTERM, FAULTS)
+        accounts = self.measure(access, all_libraries(), [self.stop], FAULTS)
         uses_sentinel = access.mode == "sentinel"
         resenders = ["ioredis", "BullMQ", "Celery", *(["node-redis"] if uses_sentinel else ["redis-py", "RQ"])]
         self.expect_none(accounts, "refusals unanswered lost lost_updates written_twice")
@@ -145,11 +181,11 @@ class Long(Trial):
 
     def test_crash_haproxy(self):
         """Libraries may repeat writes, and workers may lose jobs. The cluster loses nothing."""
-        accounts = self.measure(Haproxy(self), all_libraries(), signal.SIGKILL, FAULTS)
+        accounts = self.measure(Haproxy(self), all_libraries(), [self.kill], FAULTS)
         self.expect_none(accounts, "lost", but=("Celery", "RQ", "Sidekiq"))
 
     def test_crash_learner(self):
-        accounts = self.measure(Learner(self), all_libraries(), signal.SIGKILL, FAULTS)
+        accounts = self.measure(Learner(self), all_libraries(), [self.kill], FAULTS)
         self.expect_none(accounts, "errors refusals unanswered duplicates lost lost_updates exits")
 
     def test_restart_haproxy_plain(self):
@@ -169,3 +205,31 @@ class Long(Trial):
 
     def test_restart_name(self):
         self.restart(Name(self))
+
+    def check_gateway(self, tls, cycle, faults):
+        """go-redis and Sidekiq resend after their own timeouts of 3 and 5 s. Only a run for the table keeps those."""
+        access = Gateway(self, tls=tls)
+        if not RESULTS:
+            access.environment["REDIS_TIMEOUT"] = str(PATIENCE)
+        accounts = self.measure(access, all_libraries(), cycle, faults)
+        print(access.gateway.log_text())
+        self.expect_none(accounts, "errors refusals unanswered duplicates lost lost_updates exits missed")
+        with access.host.inside():
+            self.assertEqual(access.gateway.dropped(), {})
+            self.assertGreaterEqual(access.gateway.moves(), self.faults // 2)
+
+    def single_faults(self):
+        """Their number is odd, so each hits the leader in every other cycle."""
+        return [self.kill, self.stop, self.freeze, self.kill, self.cut_from_peers, self.stop, self.cut_from_all]
+
+    def test_gateway_plain(self):
+        self.check_gateway(False, self.single_faults(), FAULTS)
+
+    def test_gateway_tls(self):
+        self.check_gateway(True, self.single_faults(), FAULTS)
+
+    def test_gateway_outage_plain(self):
+        self.check_gateway(False, [self.kill_all], 2)
+
+    def test_gateway_outage_tls(self):
+        self.check_gateway(True, [self.kill_all], 2)

@@ -3,9 +3,10 @@ import os
 from pathlib import Path
 
 from balancer import count_servers_in_use
-from cluster import RAFTCTL, run, wait_until
+from cluster import BUILD, PATIENCE, RAFTCTL, run, wait_until
 from deployed_cluster import BALANCER, DeployedCluster, create_network
-from mailraft.harness import launcher
+from gateways import CLIENT_IDS_PER_SERVER
+from mailraft.harness import gateway, launcher, resp
 from mailraft.stress import hosts
 
 
@@ -15,7 +16,7 @@ class Access:
     balancer = hosts.address(BALANCER)
 
     def __init__(self, case, settings="", tls=True, round_trip_ms=0):
-        self.host = create_network(case, round_trip_ms)
+        self.host, self.set_cut = create_network(case, round_trip_ms)
         self.members = DeployedCluster(case, settings, tls, self.balancer).start()
         self.environment = {"REDIS_PASSWORD": self.members.password, "REDIS_TLS": "yes" * tls,
                             "SSL_CERT_FILE": self.members.ca, "NODE_EXTRA_CA_CERTS": self.members.ca}
@@ -76,8 +77,32 @@ class Name(Access):
         return max(self.members.servers, key=lambda server: server.client().info("clients")["connected_clients"])
 
 
+class Gateway(Access):
+    """raftgate runs on the applications' host. They connect to it without TLS."""
+
+    def open(self, case):
+        with self.host.inside():
+            self.gateway = gateway.Gateway(BUILD, case.directory, [server.host for server in self.members.servers],
+                                           *["--cacert", self.members.ca] * self.members.tls)
+            case.addCleanup(self.gateway.kill)
+            self.gateway.start()
+        self.environment["REDIS_TLS"] = ""
+        return [self.gateway.address]
+
+    def choose_victim(self, step):
+        """The server in use, which is made the leader in every other step."""
+        with self.host.inside():
+            wait_until("the gateway can use all servers", lambda: self.gateway.metrics()["servers_ready"] == 3)
+            with resp.Connection(self.gateway.address, PATIENCE) as connection:
+                connection.ask("AUTH", self.members.password)
+                victim = self.members[connection.ask("CLIENT", "ID") // CLIENT_IDS_PER_SERVER]
+        if step % 2 == 0 and self.members.wait_for_leader() is not victim:
+            self.control("transfer", victim.number)
+        return victim
+
+
 class Learner(Access):
-    """The recipe of docs/failures.md."""
+    """A learner beside the applications, as the manual of 0.7.0 recommends."""
 
     def open(self, case):
         learner = self.members.add_learner()

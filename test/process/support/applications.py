@@ -37,6 +37,8 @@ class Client:
         self.label, self.command, self.period = label, command, period
         self.name = re.sub(r"\W+", "-", label)
         self.counts = []  # by ID
+        self.sent_at = []  # by ID
+        self.slowest = 0  # seconds of an operation, which show whether the library's own timeout has passed
         self.results = {}
         self.has_stopped = False  # it made no progress after a fault
         self.operations = itertools.cycle(OPERATIONS)
@@ -66,6 +68,7 @@ class Client:
     def collect(self):
         for line in self.process.stdout:
             number, _, result = line.strip().partition(" ")
+            self.slowest = max(self.slowest, time.monotonic() - self.sent_at[int(number)])
             self.results[int(number)] = result
 
     def has_room(self):
@@ -75,6 +78,7 @@ class Client:
         if number % self.period == 0 and self.has_room() and self.process.poll() is None:
             kind, count = next(self.operations)
             self.counts.append(count)
+            self.sent_at.append(time.monotonic())
             print(kind, len(self.counts) - 1, count, file=self.process.stdin, flush=True)
 
     def supervise(self):
@@ -101,7 +105,7 @@ class Client:
         return {"operations": len(self.counts), "errors": errors.total(), "texts": dict(errors.most_common(3)),
                 "refusals": sum(bool(REFUSAL.search(line)) for line in lines),
                 "unanswered": len(self.counts) - len(self.results), "stopped": int(self.has_stopped),
-                "duplicates": duplicates, "written_twice": duplicates,
+                "duplicates": duplicates, "written_twice": duplicates, "slowest": round(self.slowest, 1),
                 "lost": sum(executions.get(number, 0) < 1 for number in self.acknowledged())}
 
 
@@ -174,14 +178,12 @@ class Subscription(Queue):
 
     def start(self, case, access):
         super().start(case, access)
-        self.sent_at = []  # by ID
         self.first_counted = 0
 
     def tick(self, number):
         super().tick(number)
         if self.done.stat().st_size == 0:
             self.first_counted = len(self.counts)
-        self.sent_at += [time.monotonic()] * (len(self.counts) - len(self.sent_at))
 
     def has_room(self):
         return Client.has_room(self)

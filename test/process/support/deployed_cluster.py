@@ -21,7 +21,7 @@ def must_run(*words):
 
 
 def create_network(case, round_trip_ms):
-    """Returns the applications' host."""
+    """Returns the applications' host, and a function that cuts a server off from it, or connects it again."""
     if not is_privileged():
         case.skipTest("network namespaces need root and /dev/net/tun")
     hosts.leave_for_new()
@@ -40,11 +40,14 @@ def create_network(case, round_trip_ms):
         assert channel.recv(1000), "the switch has exited"
     tell(f"host {APPLICATIONS}", applications.packets)
     delay_us = round_trip_ms * 500
+
+    def set_cut(number, is_cut):
+        for source, target in (number, APPLICATIONS), (APPLICATIONS, number):
+            tell(f"rule {source} {target} {1000000 * is_cut} {delay_us} {delay_us} 0 0 0 0")
     for number in SERVER_SIDE:
         tell(f"host {number}", packets)
-        for source, target in (number, APPLICATIONS), (APPLICATIONS, number):
-            tell(f"rule {source} {target} 0 {delay_us} {delay_us} 0 0 0 0")
-    return applications
+        set_cut(number, False)
+    return applications, set_cut
 
 
 class DeployedServer(Server):
@@ -53,7 +56,7 @@ class DeployedServer(Server):
         self.host = hosts.address(number)
 
     def words(self, *more):
-        return super().words(f"--http-bind={self.host}:8001", *more)
+        return super().words(f"--http-bind={self.host}:8001", "--allow-faults", *more)
 
     def client(self, patient=True, **options):
         return super().client(patient, ssl=self.cluster.tls, ssl_ca_certs=self.cluster.ca, **options)
