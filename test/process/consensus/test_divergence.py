@@ -3,7 +3,7 @@ from pathlib import Path
 
 import redis
 
-from cluster import CALM, RAFTCTL, Case, run, wait_until
+from cluster import CALM, RAFTCTL, Case, keeps_clients, run, wait_until
 from wire import Wire, logged_reads
 from diverging import NO_TRAIL, begin_dispute, compact_past, is_disputed, lose_a_write
 
@@ -72,6 +72,7 @@ class Divergence(Case):
         (kept,) = Path(wrong.data, "snapshots").glob("*.diverged")
         self.assertIn(b"stale-value", kept.read_bytes())
 
+    @keeps_clients
     def test_a_lost_write_is_detected_and_repaired(self):
         cluster = self.cluster(settings=CALM).start()
         server = cluster.followers()[0]

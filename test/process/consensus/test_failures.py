@@ -5,7 +5,7 @@ import time
 
 import redis
 
-from cluster import CALM, PATIENCE, SLOW, Case, Load, wait_until
+from cluster import CALM, PATIENCE, SLOW, Case, Load, RefusalClient, wait_until
 
 
 class Failures(Case):
@@ -127,7 +127,7 @@ class Failures(Case):
                     if answer.startswith(b"$"):
                         self.assertEqual(answers.readline(), b"new-%d\r\n" % attempt)
                     else:
-                        self.assertEqual(answer[:1], b"-", answer)
+                        self.assertIn(answer[:1], (b"-", b""), answer)  # a close can replace the error
             wait_until("the old leader has heard of it", lambda: leader.info().get(
                 "raft_current_term", 0) > term)
 
@@ -192,7 +192,7 @@ class Failures(Case):
             client.set("a", "1")
         cluster[2].kill()
         cluster[3].kill()
-        with cluster[1].client(patient=False) as client:
+        with cluster[1].client(patient=False, kind=RefusalClient) as client:
             def refused():
                 try:
                     client.set("a", "2")

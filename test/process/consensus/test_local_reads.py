@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from cluster import CALM, RAFTCTL, Case, run, wait_until
+from cluster import CALM, RAFTCTL, Case, keeps_clients, run, wait_until
 from diverging import NO_TRAIL, begin_dispute, compact_past, lose_a_write
 from local_reads import BOUND_SECONDS, LOCAL, local_reader, local_reads, read_until_local
 from small_disks import MIB, SETTINGS, SmallDisks
@@ -50,6 +50,7 @@ class LocalReads(Case):
                 self.assertEqual(wire.pipeline("GET key", "GET key"), [str(count)] * 2)
             read_until_local(self, wire, server, str(alternate(self, wire, "key", 50)))
 
+    @keeps_clients
     def test_a_thawed_server_does_not_trust_old_messages(self):
         cluster = self.cluster(settings=CALM + LOCAL).start()
         leader = cluster.wait_for_leader()
@@ -84,6 +85,7 @@ class LocalReadsThroughFaults(SmallDisks):
             return local_reads(*cluster.servers) == before + 4
         wait_until("all reads are local", all_are_local)
 
+    @keeps_clients
     def test_a_deposed_leader_stops_at_the_bound(self):
         cluster = self.cluster(settings=LOCAL).start("--allow-faults")
         old = cluster.wait_for_leader()
@@ -110,6 +112,7 @@ class LocalReadsThroughFaults(SmallDisks):
         wait_until("it listens", absent.info)
         local_reader(self, absent, "last")
 
+    @keeps_clients
     def test_a_snapshot_install(self):
         cluster = self.cluster(settings=CALM + LOCAL + NO_TRAIL).start("--allow-faults")
         leader = cluster.wait_for_leader()
@@ -146,6 +149,7 @@ class LocalReadsThroughFaults(SmallDisks):
         for server in cluster.servers:
             local_reader(self, server, "kept")
 
+    @keeps_clients
     def test_a_disputed_or_diverged_state_is_not_served(self):
         _, wrong, _ = begin_dispute(self.cluster(settings=CALM + LOCAL + NO_TRAIL).start())
         self.assertEqual(Wire(self, wrong).pipeline("READONLY", "GET key"), ["+OK", "fresh-value"])

@@ -11,7 +11,7 @@ import types
 
 import redis
 
-from cluster import CALM, PATIENCE, RAFTCTL, RAFTD, Case, Load, Server, free_ports, run, wait_until
+from cluster import CALM, PATIENCE, RAFTCTL, RAFTD, Case, Load, Server, free_ports, keeps_clients, run, wait_until
 from mailraft.harness import resp
 from talkers import CLIENTS, Talker
 
@@ -105,6 +105,7 @@ class Members(Case):
         self.assertEqual(members(cluster), ([server.number for server in rest[1:]], []))
         self.assertIn("IDs are never reused", member(cluster, "add", str(rest[0].number))[1])
 
+    @keeps_clients
     def test_a_leader_that_leaves_answers_everybody(self):
         """It is removed, and the next one replaced, under load through all servers: nobody is left
         without an answer, or with one that says that the outcome is unknown."""

@@ -2,7 +2,7 @@
 import threading
 import time
 
-from cluster import CALM, PATIENCE, RAFTCTL, Case, run, wait_until
+from cluster import CALM, PATIENCE, RAFTCTL, Case, keeps_clients, run, wait_until
 from mailraft.harness import resp
 
 
@@ -79,6 +79,7 @@ class Order(Case):
         for pipeline in pipelines:
             self.check(cluster, pipeline)
 
+    @keeps_clients
     def test_while_a_transfer_comes_to_nothing(self):
         cluster = self.cluster().start()
         leader = cluster.wait_for_leader()

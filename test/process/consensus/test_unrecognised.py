@@ -6,7 +6,7 @@ import signal
 import pytest
 import redis
 
-from cluster import CALM, RAFTCTL, SLOW, Case, Load, run, wait_until
+from cluster import CALM, RAFTCTL, SLOW, Case, Load, RefusalClient, run, wait_until
 
 pytestmark = pytest.mark.extended
 
@@ -55,7 +55,7 @@ class Unrecognised(Case):
         rest = [s for s in cluster.servers if s not in (needed, lost)]
         wait_until("nobody leads", lambda: all(s.info().get("raft_leader_id") == 0 for s in rest))
         elections = rest[0].info()["raft_current_term"]
-        with rest[0].client(patient=False, socket_timeout=30 * SLOW) as client:
+        with rest[0].client(patient=False, kind=RefusalClient, socket_timeout=30 * SLOW) as client:
             with self.assertRaises(redis.ResponseError):
                 client.set("never", "there")
         self.assertEqual(rest[0].info()["raft_leader_id"], 0)

@@ -15,7 +15,7 @@ import unittest
 import pytest
 import redis
 
-from cluster import CALM, PATIENCE, RAFTD, SLOW, Case, Load, limited, run, wait_until
+from cluster import CALM, PATIENCE, RAFTD, SLOW, Case, Load, keeps_clients, limited, run, wait_until
 
 pytestmark = pytest.mark.extended
 
@@ -177,6 +177,7 @@ class Exhaustion(Case):
         wait_until("new clients are served", lambda: ping(leader.raw()) == b"+PONG\r\n")
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
+    @keeps_clients
     def test_no_descriptor_for_segments_and_snapshots(self):
         cluster = self.cluster(settings="segment-bytes 1MiB\nsnapshot-log-bytes 1MiB\n"
                                         "max-value-bytes 64KiB\nmessage-bytes 128KiB\n"

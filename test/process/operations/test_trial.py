@@ -108,7 +108,8 @@ class Clients(Load):
         super().__init__(servers, threads=4)
 
     def _client(self, at):
-        return roaming(super()._client(at), [(server.address, 6001) for server in self.servers])
+        client = self.servers[at % len(self.servers)].client(patient=False, socket_timeout=15)
+        return roaming(client, [(server.address, 6001) for server in self.servers])
 
     def spread(self):
         """After restarts all have moved to the same server, and would feel nothing of what happens to the others."""

@@ -9,7 +9,7 @@ import pytest
 import redis
 
 import small_disks
-from cluster import CALM, RAFTCTL, Case, run, wait_until
+from cluster import CALM, RAFTCTL, Case, keeps_clients, run, wait_until
 
 pytestmark = pytest.mark.extended
 
@@ -58,6 +58,7 @@ class Why(Case):
         self.ask_until(cluster, ("vote %d %d" % (first.number, leader.number),), "silent",
                        first.number)
 
+    @keeps_clients
     def test_a_partition_and_its_minority(self):
         cluster = self.start()
         leader = cluster.wait_for_leader()

@@ -12,7 +12,7 @@ import pytest
 
 import small_disks
 from beside_redis import talk
-from cluster import CALM, RAFTCTL, run, wait_until
+from cluster import CALM, RAFTCTL, keeps_clients, run, wait_until
 from wire import Wire
 from blocked_clients import PATIENT, SHORT_LOG, Blocking
 
@@ -236,6 +236,7 @@ class Failures(Blocking):
         self.assertEqual(reader.read(), [["s", [["1-1", ["f", "v"]]]]])
 
     @pytest.mark.extended
+    @keeps_clients
     def test_an_isolated_server_releases_its_waiters(self):
         cluster = self.start_with_faults(CALM)
         for choose in (cluster.wait_for_leader, lambda: cluster.followers()[0]):
@@ -268,6 +269,7 @@ class Failures(Blocking):
         self.assertGreater(server.info()["raft_snapshots_installed"], 0)
 
     @pytest.mark.extended
+    @keeps_clients
     def test_a_pop_on_a_stalled_disk_waits_for_its_outcome(self):
         cluster = self.cluster(1, "forward-timeout 1s\n")
         cluster.init()

@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from cluster import BUILD, CALM, HEAVY, SLOW, Case, wait_until
+from cluster import BUILD, CALM, HEAVY, SLOW, Case, keeps_clients, wait_until
 from mailraft.stress import network
 from wire import Wire
 
@@ -132,6 +132,7 @@ class Deadlines(Case):
         wait_until("it has no leader", lambda: server.info()["raft_leader_id"] == 0)
         return wires
 
+    @keeps_clients
     def test_waiting_connections_fail_as_not_executed_without_a_leader(self):
         wires = self.lose_the_majority(self.cluster(settings="leader-wait 300ms\n").start(), 300)
         for wire in wires:
@@ -140,6 +141,7 @@ class Deadlines(Case):
                          {"-CLUSTERDOWN no leader is known; nothing was executed",
                           "-CLUSTERDOWN the leader could not be reached; nothing was executed"})
 
+    @keeps_clients
     def test_uploads_that_wait_for_memory_fail_together_without_a_leader(self):
         cluster = self.cluster(settings=SMALL + "leader-wait 1s\n").start()
         wires = self.lose_the_majority(cluster, 80)

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 from beside_redis import BesideRedis
-from cluster import CALM, RAFTD, Case, run, wait_until
+from cluster import CALM, RAFTD, Case, keeps_clients, run, wait_until
 from wire import Wire
 
 pytestmark = pytest.mark.extended
@@ -41,6 +41,7 @@ class Saves(Case):
             cluster.wait_until_equal()
             wait_until("it agrees", lambda server=server: Wire(self, server)("LASTSAVE") == latest)
 
+    @keeps_clients
     def test_lastsave_stays_while_the_snapshot_cannot_be_requested(self):
         cluster = self.cluster(2, CALM + "leader-wait 50ms\n").start()
         wire = Wire(self, cluster.followers()[0])

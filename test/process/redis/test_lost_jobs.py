@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from cluster import CALM, Case, wait_until
+from cluster import CALM, Case, keeps_clients, wait_until
 from wire import Wire
 
 pytestmark = pytest.mark.extended
@@ -45,6 +45,7 @@ class LostJobs(Case):
             other.signal(signal.SIGCONT)
         self.assert_nothing_popped()
 
+    @keeps_clients
     def test_an_outage_costs_a_busy_worker_no_job(self):
         self.start("leader-wait 500ms\nforward-timeout 500ms\n")
         self.pop_in_an_outage(self.group.wait_for_leader())

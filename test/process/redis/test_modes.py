@@ -67,7 +67,7 @@ class Modes(Case):
         wait_until(f"server {server.number} counts {count}", lambda: wire("PUBSUB NUMSUB a") == ["a", count])
 
     def test_counts_recover_from_a_restart_and_a_freeze(self):
-        cluster = self.cluster(3).start()
+        cluster = self.cluster(3, "leader-wait 1m\n").start()
         subscribe(self, cluster.servers)
         self.wait_for_count(cluster[1], 3)
         cluster[3].kill()

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 from redis.sentinel import Sentinel
 
-from cluster import CALM, PATIENCE, RAFTCTL, SLOW, TOP, Case, free_ports, run, wait_until
+from cluster import CALM, PATIENCE, RAFTCTL, SLOW, TOP, Case, free_ports, keeps_clients, run, wait_until
 from diverging import lose_a_write
 from wire import Wire
 
@@ -171,6 +171,7 @@ class ClientCommands(Case):
         wait_until("it is old enough", lambda: admin(f"CLIENT KILL ID {self.ids[1]} MAXAGE 1") == 1)
         self.assertEqual(names(admin), ["a", "c"])
 
+    @keeps_clients
     def test_unreachable_servers_are_omitted(self):
         admin = self.start(STANDALONE)
         wait_until("all are listed", lambda: names(admin) == ["a", "b", "c"])

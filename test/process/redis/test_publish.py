@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from cluster import CALM, PATIENCE, Case, wait_until
+from cluster import CALM, PATIENCE, Case, keeps_clients, wait_until
 from small_disks import MIB, SETTINGS, SmallDisks
 from wire import Wire
 
@@ -188,6 +188,7 @@ class Logged(Publishing):
         for subscriber in subscribers:
             self.expect(subscriber, range(90))
 
+    @keeps_clients
     def test_without_a_majority_subscribe_fails_once(self):
         leader, follower, survivor = self.start("publish-path log\nleader-wait 100ms\nforward-timeout 500ms\n")
         wire = Wire(self, survivor)
@@ -256,6 +257,7 @@ class Notifications(Publishing):
             server.client().set("key", 1)
             self.assertEqual(subscriber.read()[2], "key")
 
+    @keeps_clients
     def test_config_set_reaches_all_servers_by_log_and_snapshot(self):
         servers = leader, follower, lagging = self.start(SHORT_LOG + "notify-keyspace-events Kx\n")
         subscriber, wire = self.subscribe(lagging), Wire(self, follower)

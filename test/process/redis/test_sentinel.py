@@ -10,7 +10,7 @@ import pytest
 import redis
 from redis.sentinel import Sentinel
 
-from cluster import CALM, PATIENCE, RAFTCTL, SLOW, TOP, Case, die_with_parent, run, wait_until
+from cluster import CALM, PATIENCE, RAFTCTL, SLOW, TOP, Case, die_with_parent, keeps_clients, run, wait_until
 from mailraft.harness.authority import Authority
 
 pytestmark = pytest.mark.extended
@@ -156,6 +156,7 @@ class Protocol(Case):
             wait_until("it names itself again", lambda: (
                 server.sentinel.client().sentinel_get_master_addr_by_name("test") == (HOST, server.port)))
 
+    @keeps_clients
     def test_clients_are_unaffected_until_sentinel_is_used(self):
         cluster = self.cluster(3, SHORT_WAITS)
         old = start(cluster)

@@ -12,7 +12,7 @@ import types
 import pytest
 
 from beside_redis import BesideRedis
-from cluster import CALM, RAFTCTL, TOP, Case, run, wait_until
+from cluster import CALM, RAFTCTL, TOP, Case, keeps_clients, run, wait_until
 from mailraft.harness import resp
 from diverging import NO_TRAIL, begin_dispute, compact_past, is_disputed
 from wire import Wire
@@ -305,6 +305,7 @@ class ThreeServers(Case):
         cache = Cache(self, follower)
         self.assertEqual([cache("INCR n") for _ in range(5)], [1, 2, 3, 4, 5])
 
+    @keeps_clients
     def test_an_isolated_server_invalidates_everything(self):
         cluster, leader, follower = self.start("leader-wait 100ms\n")
         for server in follower, leader:
@@ -373,6 +374,7 @@ class UnderFaults(Case):
             self.assertEqual(cache.values, {key: stored[key] for key in cache.values})
         return sum(len(cache.values) for cache in caches)
 
+    @keeps_clients
     def test_caches_match_the_store(self):
         seed = int(os.environ.get("SEED", random.getrandbits(32)))
         print("SEED=%d" % seed)

@@ -8,7 +8,7 @@ import pytest
 import redis
 
 from beside_redis import BesideRedis, pack, read_value
-from cluster import CALM, PATIENCE, Case, wait_until
+from cluster import CALM, PATIENCE, Case, keeps_clients, wait_until
 from wire import Wire
 
 pytestmark = pytest.mark.extended
@@ -62,6 +62,7 @@ class Published(Case):
                     self.assertEqual(hear(one), ("changed", str(number)))
                     self.assertGreaterEqual(int(reader.get("k")), number)
 
+    @keeps_clients
     def test_goes_on_while_servers_are_gone(self):
         heard = listen(self.three[1], "news")
         self.three[2].kill()

@@ -4,7 +4,7 @@ import signal
 import pytest
 import redis
 
-from cluster import RAFTCTL, Case, run, wait_until
+from cluster import RAFTCTL, Case, keeps_clients, run, wait_until
 
 pytestmark = pytest.mark.extended
 
@@ -32,11 +32,13 @@ class WatchLiveness(Case):
             server.signal(signal.SIGCONT)
         self.assertEqual(watched.client().execute_command("RAFT.WATCH", "quiet:", "FROM", revision)[1], revision)
 
+    @keeps_clients
     def test_watch_ends_on_an_isolated_leader(self):
         cluster = self.cluster().start()
         leader = cluster.wait_for_leader()
         self.assert_ends_without(leader, cluster.others(leader))
 
+    @keeps_clients
     def test_watch_ends_on_an_isolated_learner(self):
         cluster = self.cluster().start()
         wait_until("3 is a learner", lambda: run(RAFTCTL, "-c", cluster.config, "member", "demote", "3")[0] == 0)

@@ -2,7 +2,7 @@
 import shutil
 import signal
 
-from cluster import run, wait_until
+from cluster import keeps_clients, run, wait_until
 from observing import wait_for_log
 from wire import Wire
 from logins import Logins
@@ -45,15 +45,19 @@ class OutdatedServer(Logins):
         self.assertEqual(server.client(password="new").get("secret"), "42")
         self.assertEqual(self.admin("GET secret"), "42")  # confirmed before the change
 
+    @keeps_clients
     def test_partitioned_without_a_password(self):
         self.check(None, "partitioned")
 
+    @keeps_clients
     def test_restarted_without_a_password(self):
         self.check(None, "restarted")
 
+    @keeps_clients
     def test_empty_with_the_old_password(self):
         self.check("old", "empty")
 
+    @keeps_clients
     def test_a_follower_that_applies_late_confirms_no_revoked_login(self):
         cluster = self.start(3, "old", "leader-wait 50ms\nforward-timeout 500ms\n")
         server = cluster.followers()[0]
@@ -112,9 +116,11 @@ class OutdatedServer(Logins):
         self.assertEqual(on_a_new_connection("CLIENT SETNAME app"), "+OK")
         self.assertEqual(confirmed("CONFIG SET log-level info"), "+OK")
 
+    @keeps_clients
     def test_a_lagging_follower_is_not_administered_with_a_withdrawn_password(self):
         self.check_that_a_lagging_follower_is_not_administered("old")
 
+    @keeps_clients
     def test_a_lagging_follower_is_not_administered_without_the_first_password(self):
         self.check_that_a_lagging_follower_is_not_administered(None)
 
@@ -123,6 +129,7 @@ class OutdatedServer(Logins):
         for command in "PSUBSCRIBE *", "PUBLISH news forged":
             self.assertEqual(Wire(self, server)(command), "", command)
 
+    @keeps_clients
     def test_a_valid_login_survives_and_its_failed_watch_aborts_exec(self):
         cluster = self.cluster(2, "leader-wait 50ms\n")
         cluster.init()
@@ -134,6 +141,7 @@ class OutdatedServer(Logins):
         wire.pipeline("MULTI", "SET k 1", "EXEC")
         self.assertIsNone(cluster[1].client().get("k"))
 
+    @keeps_clients
     def test_rescue_needs_no_quorum(self):
         cluster = self.cluster(3, "requirepass word\nleader-wait 50ms\n")
         cluster[1].bootstrap()
@@ -143,6 +151,7 @@ class OutdatedServer(Logins):
         self.assertEqual(Wire(self, cluster[1], "rescue", password)("CONFIG SET dial ''"), "+OK")
         self.assertRegex(Wire(self, cluster[1], "word")("ACL USERS"), "^-CLUSTERDOWN")
 
+    @keeps_clients
     def test_a_namesake_does_not_inherit_connections(self):
         cluster = self.start(3, settings="trailing-entries 0\nsegment-bytes 256KiB\nclient-input-bytes 128KiB\n"
                              "message-bytes 64KiB\nmax-value-bytes 32KiB\nsnapshot-log-bytes 32KiB\n")

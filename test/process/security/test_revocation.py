@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from cluster import CALM, wait_until
+from cluster import CALM, keeps_clients, wait_until
 from small_disks import MIB, SETTINGS, SmallDisks
 from wire import Wire
 
@@ -88,6 +88,7 @@ class Revocation(SmallDisks):
         self.assertNotIn("+OK", [wire.read() for wire in wires])
         self.assertIsNone(self.admin.get("mark"))
 
+    @keeps_clients
     def test_pubsub_continues_without_a_leader(self):
         cluster = self.cluster(settings=TIMERS)
         self.start(cluster)

@@ -1,6 +1,6 @@
 """The log writer in real processes: nothing waits for a sync that does not need it, and nothing is lost."""
 import cluster
-from cluster import CALM, Case, wait_until
+from cluster import CALM, Case, keeps_clients, wait_until
 from service_manager import STALLED, hear
 from talkers import command
 
@@ -53,6 +53,7 @@ class StalledDisk(Case):
         with leader.client() as client:
             self.assertEqual(client.get("key"), "new")
 
+    @keeps_clients
     def test_clients_get_errors_when_every_disk_has_stalled(self):
         servers, leader = self.start(CALM + "forward-timeout 1s\n")
         for server in servers.servers:

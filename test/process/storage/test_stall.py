@@ -5,7 +5,7 @@ import time
 import pytest
 
 import cluster
-from cluster import CALM, INLINE, RAFTCTL, Case, run, wait_until
+from cluster import CALM, INLINE, RAFTCTL, Case, keeps_clients, run, wait_until
 from talkers import command
 from service_manager import Ear, STALLED, environment, hear
 
@@ -115,11 +115,14 @@ class Stall(Case):
         servers.wait_for_leader()
         self.check_one(servers, servers.followers()[0], "follower")
 
+    @keeps_clients
     def test_is_said_while_it_lasts_per_state(self):
         self.check_design("per-state")
 
+    @keeps_clients
     def test_is_said_while_it_lasts_dispatch(self):
         self.check_design("dispatch")
 
+    @keeps_clients
     def test_is_said_while_it_lasts_step(self):
         self.check_design("step")

@@ -7,7 +7,7 @@ from doc_shell import blocks
 from mailraft.harness import launcher
 
 PAGE = Path(TOP, "docs/load-balancer.md")
-SETTINGS = blocks(PAGE, "conf") + "\nshed-clients yes\n"  # the default, which the harness would change
+SETTINGS = blocks(PAGE, "conf") + "\n"
 
 
 class Balancer:

@@ -50,9 +50,6 @@ WAITS = "leader-wait %ds\nforward-timeout %ds\n" % (2 * SLOW, 5 * SLOW)
 # For tests of a server thread that syncs by itself: a busy host can make any disk look slow.
 INLINE = "background-sync 0ms\n"
 
-with open(os.path.join(os.path.dirname(__file__), os.pardir, "keeps-clients")) as listed:
-    TESTS_THAT_KEEP_CLIENTS = set(listed.read().splitlines())
-
 # What any client must be ready to hear while leadership moves.
 NOT_EXECUTED = re.compile(r"^(CLUSTERDOWN|BUSY)\b")
 UNKNOWN = re.compile(r"^TIMEOUT\b")
@@ -125,9 +122,8 @@ def keep_error_codes():
 keep_error_codes()
 
 
-class PatientClient(redis.Redis):
-    """Tries again what was surely not executed, and what may be executed twice, until the leadership
-    of the cluster has settled: as any client must, whose machine is busy."""
+class RefusalClient(redis.Redis):
+    """Raises a -CLUSTERDOWN also where its server has closed the connection in place of that reply."""
     server = None
 
     def was_shed(self, process):
@@ -136,20 +132,30 @@ class PatientClient(redis.Redis):
             return False
         try:
             with self.server.client(patient=False) as client:
-                return "errorstat_CLUSTERDOWN" in client.info("errorstats")
+                return "errorstat_CLUSTERDOWN" in client.info("errorstats") and process.poll() is None
         except redis.RedisError:
             return False
+
+    def execute_command(self, *words, **options):
+        process = self.server and self.server.process
+        try:
+            return super().execute_command(*words, **options)
+        except redis.ConnectionError as error:
+            if "closed by server" in str(error) and self.was_shed(process):
+                raise redis.ResponseError("CLUSTERDOWN the server has closed the connection") from error
+            raise
+
+
+class PatientClient(RefusalClient):
+    """Tries again what was surely not executed, and what may be executed twice, until the leadership
+    of the cluster has settled: as any client must, whose machine is busy."""
 
     def execute_command(self, *words, **options):
         deadline = time.monotonic() + PATIENCE
         plain = words[0] in REPEATABLE and not {"NX", "XX", "GET"} & set(words[3:])
         while True:
-            process = self.server and self.server.process
             try:
                 return super().execute_command(*words, **options)
-            except redis.ConnectionError as error:
-                if "closed by server" not in str(error) or not self.was_shed(process) or time.monotonic() > deadline:
-                    raise
             except redis.ResponseError as error:
                 again = NOT_EXECUTED.match(str(error)) or (plain and UNKNOWN.match(str(error)))
                 if not again or time.monotonic() > deadline:
@@ -212,15 +218,13 @@ class Server(launcher.Server):
             wait_until("the log is written", self._log_is_written)
         return self.log_text()
 
-    def client(self, patient=True, **options):
-        """Patient or not: whether it hides the errors that moving leadership costs."""
+    def client(self, patient=True, kind=redis.Redis, **options):
+        """Patient or not: whether it hides the errors that moving leadership costs. If not, `kind` is its class."""
         options.setdefault("decode_responses", True)
         options.setdefault("password", self.cluster.password)
         options.setdefault("socket_timeout", PATIENCE)
         options.setdefault("retry", Retry(NoBackoff(), 0))  # redis-py 6 resends by default
-        if not patient:
-            return redis.Redis(self.host, self.port, **options)
-        client = PatientClient(self.host, self.port, **options)
+        client = (PatientClient if patient else kind)(self.host, self.port, **options)
         client.server = self
         return client
 
@@ -338,10 +342,16 @@ class Cluster(launcher.Cluster):
         return wait_until("all servers have applied the same entries", digests)
 
 
+def keeps_clients(test):
+    """Marks a test that reads an outage's errors on one connection, or whose connections must outlast an outage.
+    Its clusters get `shed-clients no`."""
+    test.keeps_clients = True
+    return test
+
+
 class Case(unittest.TestCase):
     """A test with a directory of its own; afterwards nothing runs, and no server has complained of
     itself."""
-    KEEPS_CLIENTS = False  # True sets `shed-clients no`, so that a test can read an outage's errors on one connection
 
     def setUp(self):
         self.directory = tempfile.mkdtemp(prefix="mailraft-")
@@ -360,8 +370,7 @@ class Case(unittest.TestCase):
                 self.assertIsNone(bad, bad and log[bad.start():][:20000])
 
     def cluster(self, count=3, settings="", name="cluster", cluster_id="test"):
-        is_listed = f"{type(self).__module__.rpartition('.')[2]}.{self._testMethodName}" in TESTS_THAT_KEEP_CLIENTS
-        if (self.KEEPS_CLIENTS or is_listed) and "shed-clients" not in settings.lower():
+        if hasattr(getattr(self, self._testMethodName), "keeps_clients"):
             settings += "\nshed-clients no"
         settings += "\n"  # tests append lines to the file
         cluster = Cluster(os.path.join(self.directory, name), count, settings, cluster_id)
@@ -408,7 +417,7 @@ class Load:
             self.errors.append(repr(error))
 
     def _client(self, at):
-        return self.servers[at % len(self.servers)].client(patient=False, socket_timeout=15 * SLOW)
+        return self.servers[at % len(self.servers)].client(patient=False, kind=RefusalClient, socket_timeout=15 * SLOW)
 
     def _write(self, number):
         at = number
