@@ -1,11 +1,12 @@
 /* master_switch.c - see master_switch.h. */
 #include "server/clients/requests/master_switch.h"
 
-/* The old master lets pipelines finish for this long, and has a little more time to reply to what
- * it has read. Its peers wait longer still. */
-#define PIPELINES_NS (1000 * NS_PER_MS)
-#define FINISH_NS    (1400 * NS_PER_MS)
-#define AWAIT_NS     (1500 * NS_PER_MS)
+/* The old master lets pipelines finish for this long. One writer that never pauses makes all other
+ * clients wait for that, MARGIN_NS and HOLD_NS, and Sidekiq's pool times out after a second. */
+#define PIPELINES_NS (500 * NS_PER_MS)
+/* The old master has this long to reply to what it has read. Its peers wait a little longer. */
+#define FINISH_NS (1400 * NS_PER_MS)
+#define AWAIT_NS  (1500 * NS_PER_MS)
 /* For the last reply to be read before the announcement is. */
 #define MARGIN_NS (50 * NS_PER_MS)
 /* For clients to learn of the switch and close their connections. */

@@ -4,8 +4,8 @@
  * commands that have no reply. They would run twice, or without their WATCH. So:
  *
  *   1. The old master holds new data commands. A partial command or a transaction may finish, and
- *      so may a pipeline that has had an effect, for a second. As in a drain, its last reply is
- *      held back, and the client's silence then shows that it has ended.
+ *      so may a pipeline that has had an effect, for half a second. As in a drain, its last
+ *      reply is held back, and the client's silence then shows that it has ended.
  *   2. Once it has replied to the others, it announces the switch, and *releases* it to its peers.
  *   3. It holds commands a little longer, while its clients leave. Then it drops those of the
  *      closed connections, and executes the rest. node-redis leaves only after it has connected

@@ -152,9 +152,9 @@ class MasterSwitch(Case):
                 times.append(time.monotonic())
                 time.sleep(0.005)
                 if not transfer.is_alive():
-                    end = min(end, times[-1] + 0.25)
+                    end = min(end, times[-1] + 0.15)
             has_waited = not select.select([self.events.socket], [], [], 0)[0]
-            was_prompt = time.monotonic() - times[0] < 0.9 and max(b - a for a, b in itertools.pairwise(times)) < 0.03
+            was_prompt = time.monotonic() - times[0] < 0.45 and max(b - a for a, b in itertools.pairwise(times)) < 0.03
             self.assertEqual(self.events.read()[1], "+switch-master")
             self.assertEqual({type(wire.read()) for _ in times[1:]}, {int})
             self.old, self.new = self.new, self.old
