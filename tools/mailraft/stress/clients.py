@@ -159,6 +159,8 @@ class Client:
         if operation[1].startswith("ledger") and self.load.sessions and self.ledger % 2 == 0 and self.open_session():
             self.do_once(operation)
             return
+        if self.connection is None:  # it closed instead of opening a session
+            return
         t0 = history.now_ns()
         answer = None
         try:
