@@ -51,9 +51,11 @@ class Library:
         client.send("counter")
         sender = wait_until("the write arrives", lambda: re.search(r' (\S+)\] "\w+" "counter"', monitor.read()))[1]
         wait_until("it is logged", lambda: leader.info()["raft_last_index"] > last)
-        self.assertEqual(operator("CLIENT", "KILL", sender), "+OK")
+        operator.send(("CLIENT", "KILL", sender))  # its reply waits for the frozen servers
+        self.assertEqual(Wire(self, leader)("PING"), "+PONG")  # so it has read the earlier input
         for follower in followers:
             follower.signal(signal.SIGCONT)
+        self.assertEqual(operator.read(), "+OK")
         reply = client.read()
         wait_until("the client continues", lambda: client("after").isdigit())
         count = int(operator("GET counter"))
