@@ -59,12 +59,12 @@ static u64 longest_brief_ns(const struct conditions *conditions)
 static void set_deadlines(struct service *service, const struct conditions *conditions, u64 now_ns)
 {
     u64 limit_ns = conditions->election_ns + conditions->leader_wait_ns;
-    u64 brief_ns =
-        u64_min(longest_brief_ns(conditions), limit_ns - u64_min(BALANCER_NOTICE_NS, limit_ns / 2));
+    u64 brief_ns = longest_brief_ns(conditions);
+    u64 notice_ns = u64_min(brief_ns, limit_ns - u64_min(BALANCER_NOTICE_NS, limit_ns / 2));
     bool may_be_brief = service->has_served && service->failure.why != COMMAND_DIVERGED;
     service->deadline_ns = service->failing_since_ns + limit_ns;
     if (conditions->sheds_clients)
-        service->unready_ns = service->failing_since_ns + (may_be_brief ? brief_ns : 0);
+        service->unready_ns = service->failing_since_ns + (may_be_brief ? notice_ns : 0);
     service->sheds_idle = conditions->uses_sentinel && service->has_served &&
                           !conditions->is_stopped && now_ns >= service->failing_since_ns + brief_ns;
 }

@@ -103,4 +103,17 @@ START_TEST(service_decide__closes_in_place_of_a_refusal_until_just_after_a_recov
 }
 END_TEST
 
+START_TEST(service_decide__keeps_idle_clients_until_an_early_cut_off)
+{
+    struct conditions leaderless = HEALTHY;
+    leaderless.has_leader = false;
+    leaderless.uses_sentinel = true;
+    leaderless.leader_wait_ns = ELECTION_NS;
+    struct service service = serving();
+    service = service_decide(&service, &leaderless, START_NS);
+    service = service_decide(&service, &leaderless, START_NS + 2 * ELECTION_NS - 1);
+    ck_assert(!service.sheds_idle);
+}
+END_TEST
+
 UNIT_MAIN("service")
