@@ -114,9 +114,10 @@ static bool covers_cluster(const struct call *call)
 {
     struct clients *clients = call->clients;
     dispatch_take_members(clients);
-    return clients->options.mode == REDIS_MODE_STANDALONE && !clients->options.admin_only &&
-           !call->connection->is_sentinel && clients->configuration.feature >= FEATURE_VOLUME &&
-           login_has_caught_up(clients);
+    bool is_standalone =
+        clients->options.mode == REDIS_MODE_STANDALONE || connection_is_lane(call->connection);
+    return is_standalone && !clients->options.admin_only && !call->connection->is_sentinel &&
+           clients->configuration.feature >= FEATURE_VOLUME && login_has_caught_up(clients);
 }
 
 static void choose_peers(const struct clients *clients, server_id only,

@@ -31,8 +31,19 @@ void gateway_drain_hold(const struct clients *clients, struct connection *lane)
         !connection_is_in_transaction(lane);
 }
 
+/* Its input may be on its way, and an earlier attachment may have executed some of that. */
+static bool is_arriving(const struct clients *clients, const struct connection *lane)
+{
+    const struct gateway_lane *state = lane->replies.gateway;
+    return clients->now_ns < lane->created_ns + PIPELINE_PAUSE_NS || state->is_resuming ||
+           state->parsed < state->attach.resent_end;
+}
+
 static void steer(struct clients *clients, const struct service *service, struct connection *lane)
 {
+    push_schedule(&clients->feeds.push, lane); /* a hold may have ended */
+    if (is_arriving(clients, lane))
+        return;
     steering_follow_replies(clients, lane);
     struct port_verdict verdict = steering_judge(clients, service, lane, AT_SWEEP);
     if (verdict.action == ACTION_REFUSE) {
@@ -41,7 +52,6 @@ static void steer(struct clients *clients, const struct service *service, struct
     } else if (verdict.action == ACTION_CLOSE) {
         connection_end(lane, END_QUIT);
     }
-    push_schedule(&clients->feeds.push, lane);
 }
 
 void gateway_drain_work(struct clients *clients)

@@ -701,6 +701,23 @@ START_TEST(drain__closes_a_lane_only_where_that_is_harmless)
 }
 END_TEST
 
+START_TEST(drain__waits_for_a_lane_that_is_moving_here)
+{
+    struct rig *rig = create(rig_usual_options());
+    struct link *link = link_open(rig);
+    attach_from(link, 1, "", (u32)strlen(GATEWAY_RESUME));
+    attach(link, 2);
+    put_empty(link, GATEWAY_DRAIN, 0);
+    expect_detach(link, 2, DETACH_CLOSE);
+    sync_link(link);
+    ck_assert(!link->lanes[1].is_detached);
+    lane_ask(link, 1, GATEWAY_RESUME "PING\r\n", "+PONG\r\n");
+    expect_detach(link, 1, DETACH_CLOSE);
+    link_close(link);
+    rig_destroy(rig);
+}
+END_TEST
+
 START_TEST(drain__a_busy_client_gets_a_reply_to_each_write_that_ran)
 {
     struct rig *rig = create(rig_usual_options());
