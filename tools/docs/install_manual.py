@@ -21,7 +21,8 @@ WITH_MANUAL = {
     "tools/package/prometheus": "share/mailraft/prometheus",
     **{f"tools/package/{name}": f"{MANUAL}/examples/{name}" for name in
        ("compose.yaml", "kubernetes.yaml", "kubernetes-backup.yaml", "kubernetes-roll", "mailraft@.service",
-        "compose-metrics.yaml", "new-cluster.env")},
+        "compose-metrics.yaml", "new-cluster.env", "compose-gateway.yaml", "kubernetes-gateway.yaml",
+        "mailraft-gateway.service")},
 }
 # These belong to other Debian packages.
 OPTIONAL = {"server/include": "include", "tools/lab": "share/mailraft/tools/lab",

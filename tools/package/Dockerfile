@@ -7,7 +7,8 @@ RUN apt-get update && apt-get install -y --no-install-recommends \
 WORKDIR /src
 COPY . .
 # Debian 12 has no GCC 16.
-RUN make -j"$(nproc)" CC=clang-22 build/release/raftd build/release/raftctl build/release/raftdump check-lua && \
+RUN make -j"$(nproc)" CC=clang-22 build/release/raftd build/release/raftctl build/release/raftdump \
+    build/release/raftgate check-lua && \
     tools/package/notices >build/third-party-notices
 
 FROM debian:bookworm-slim
@@ -15,7 +16,8 @@ RUN apt-get update && apt-get install -y --no-install-recommends \
     ca-certificates curl libjansson4 libmicrohttpd12 libssl3 && \
     rm -rf /var/lib/apt/lists/* && \
     install -d -m 700 -o 10001 -g 10001 /var/lib/mailraft
-COPY --from=build /src/build/release/raftd /src/build/release/raftctl /src/build/release/raftdump /usr/local/bin/
+COPY --from=build /src/build/release/raftd /src/build/release/raftctl /src/build/release/raftdump \
+    /src/build/release/raftgate /usr/local/bin/
 COPY --from=build /src/LICENSE /src/build/third-party-notices /usr/local/share/doc/mailraft/
 ENV MAILRAFT_DATA=/var/lib/mailraft MAILRAFT_CLIENT_BIND=0.0.0.0 MAILRAFT_HTTP_BIND=0.0.0.0:8001
 USER 10001:10001

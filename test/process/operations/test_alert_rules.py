@@ -103,5 +103,18 @@ class AlertRules(Case):
         expect("0x20", "0x20", "_", ("BalancerDown", a), ("BalancerDown", b), ("AllBalancersDown", job))
         expect("1x20", "1x20", "0x20", ("BalancerHasNoServer", a + ',proxy="mailraft"'))
 
+    def test_gateways(self) -> None:
+        job = 'job="mailraft-gateway"'
+        gateway = job + ',instance="app:8379"'
+
+        def expect(up: str, ready: str, dropped: str, *alerts: tuple[str, str]) -> None:
+            series = {f"up{{{gateway}}}": up, f"raftgate_ready{{{gateway}}}": ready,
+                      f'raftgate_clients_dropped_total{{{gateway},cause="memory"}}': dropped}
+            self.assert_firing([{"series": key, "values": value} for key, value in series.items()], *alerts, among=job)
+        expect("1x20", "1x14 0", "0 3x19")
+        expect("1x4 0x15", "1x4 stale", "0x4 stale", ("GatewayDown", gateway))
+        expect("1x20", "1x4 0x15", "0x20", ("GatewayNotReady", gateway))
+        expect("1x20", "1x20", "0x12 1x7", ("GatewayDropsClients", gateway + ',cause="memory"'))
+
     def test_no_target_at_all(self) -> None:
         self.assert_firing([], ("NotScraped", JOB))

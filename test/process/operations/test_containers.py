@@ -2,6 +2,7 @@
 import json
 import re
 import shutil
+import subprocess
 from dataclasses import replace
 
 import pytest
@@ -92,6 +93,45 @@ class Containers(Sandboxes):
 
     def test_kubernetes(self):
         self.check_life_cycle(kubernetes_containers())
+
+    def check_application(self, servers, gateway, command):
+        """The application counts on through the loss of each server, which returns with a new address."""
+        self.start(*servers, gateway)
+        self.wait_until_ready(*servers, gateway)
+        application = self.spawn(*self.inside(gateway, *command), stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        counts = [application.stdout.readline()]
+        for server in servers:
+            server.process.kill()
+            server.process.wait()
+            server.sandbox.kill()
+            counts += [application.stdout.readline(), application.stdout.readline()]
+            self.start(server)
+            self.wait_until_ready(server)
+        self.assertEqual(counts, [f"{count}\n" for count in range(1, 8)])
+        self.stop(gateway)
+
+    @pytest.mark.nightly
+    def test_compose_gateway(self):
+        services = yaml.safe_load((PACKAGE / "compose-gateway.yaml").read_text())["services"]
+        service, application = services["gateway"], services["app"]
+        gateway = replace(image(), hostname="gateway", dns_name="gateway", entrypoint=service["entrypoint"],
+                          arguments=service["command"], health_command=service["healthcheck"]["test"][1:])
+        self.check_application(compose_containers({}), gateway,
+                               [*application["entrypoint"], application["command"][0].replace("$$", "$")])
+
+    @pytest.mark.nightly
+    def test_kubernetes_sidecar(self):
+        pod = yaml.safe_load((PACKAGE / "kubernetes-gateway.yaml").read_text())["spec"]["template"]["spec"]
+        (sidecar,), (application,) = pod["initContainers"], pod["containers"]
+        (port,), probe = sidecar["ports"], sidecar["startupProbe"]["httpGet"]
+        self.assertEqual((sidecar["restartPolicy"], probe["port"]), ("Always", port["name"]))
+        gateway = replace(image(), hostname="example", dns_name="example", entrypoint=sidecar["command"],
+                          arguments=sidecar["args"], environment={application["env"][0]["name"]: PASSWORD},
+                          probes={"readinessProbe": f"{port['containerPort']}{probe['path']}"})
+        servers = kubernetes_containers()
+        for server in servers:
+            server.dns_name += " " + server.dns_name.split(".")[1]  # the headless Service has every pod's address
+        self.check_application(servers, gateway, application["command"])
 
     def test_compose_serves_metrics(self):
         (self.root / "secrets/http-token").write_text("token\n")

@@ -64,6 +64,12 @@ class Deploy(Case):
             self.assertTrue(self.verifies(number, "-verify_hostname lb.test"))
             self.assertFalse(self.verifies(number, "-verify_ip 10.0.0.10"))
 
+    def test_the_advice_has_the_gateway_command(self):
+        command = "  raftgate --cacert ca.crt 10.0.0.1:6001 "
+        self.assertIn(command + "db2.test:6001 [fd00::3]:6001\n", self.output)
+        self.assertIn(command + "db2.test:6001 10.0.0.4:6001\n", self.deploy("add prod 10.0.0.4 --replace 3"))
+        self.assertIn(command + "10.0.0.4:6001\n", self.deploy("remove prod 2"))
+
     def test_a_renewal_changes_only_certificates_and_ends_the_first_start(self):
         self.assertEqual(self.changes("update prod"), set())
         self.assertEqual({name for name in self.changes("renew prod") if not name.endswith("/revisions")

@@ -51,6 +51,7 @@ class Install(Case):
         self.assertEqual(code, 0, text)
         self.assertEqual(set(os.listdir(prefix / "bin")), set(JOBS))
         for path in ("doc/mailraft/docs/install.md", "doc/mailraft/examples/lock.py",
+                     "doc/mailraft/examples/mailraft-gateway.service",
                      "mailraft/prometheus/mailraft.rules.yml", *(f"man/man1/{name}.1" for name in JOBS)):
             self.assertTrue((prefix / "share" / path).is_file(), path)
         for name in JOBS:

@@ -130,6 +130,22 @@ class Package(machine.Case):
         self.assertEqual(wait_until("a key is read", lambda: self.machine.run("redis-cli", "-p", "6002", "get",
                                                                               "key:7")[1].strip()), "7")
 
+    def test_the_gateway_from_the_installation_to_the_purge(self):
+        self.install(package("mailraft"))
+        self.assertEqual(self.machine.run("pgrep", "^raft")[1], "")
+        self.assertEqual(self.machine.run("systemctl", "is-enabled", "mailraft-gateway")[1], "disabled\n")
+        self.assertIn("--prefer-first", self.machine.must("man", "-P", "cat", "raftgate"))
+        self.machine.put("/etc/mailraft/gateway.env", "HOSTS=localhost:6001 localhost:6002 localhost:6003\n")
+        self.machine.must("systemctl", "enable", "--now", "mailraft-gateway")
+        self.start_cluster()
+        self.assertEqual(self.machine.must("redis-cli", "incr", "n"), "1\n")
+        before = self.machine.must("pgrep", "raftgate")
+        self.assertIn("mailraft-gateway still runs the old version", self.install(later_package(self.directory)))
+        self.assertEqual(self.machine.must("pgrep", "raftgate"), before)
+        self.assertEqual(self.machine.must("redis-cli", "incr", "n"), "2\n")
+        self.assertNotIn("gateway.env", self.machine.must("dpkg", "--purge", "mailraft"))
+        self.assertEqual(self.machine.run("pgrep", "^raft")[1], "")
+
     def test_an_upgrade_keeps_an_edited_file_and_the_way_back(self):
         self.install(package("previous/mailraft"))
         self.machine.must("sh", "-c", "printf 'hold-feature-level yes\nelection-timeout 1s..2s\n' >>" + CONFIG)

@@ -8,7 +8,7 @@ import unittest
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from cluster import PATIENCE, RAFTCTL, RAFTD, TOP, Case, die_with_parent, run, wait_until
+from cluster import BUILD, PATIENCE, RAFTCTL, RAFTD, TOP, Case, die_with_parent, run, wait_until
 from conftest import can_unshare
 
 PACKAGE = Path(TOP, "tools", "package")
@@ -92,7 +92,7 @@ class Sandboxes(Case):
         self.root = Path(self.directory)
         for folder in ("bin", "secrets"):
             (self.root / folder).mkdir()
-        for program in (RAFTD, RAFTCTL):
+        for program in (RAFTD, RAFTCTL, os.path.join(BUILD, "raftgate")):
             os.chmod(shutil.copy(program, self.root / "bin"), 0o755)
         (self.root / "secrets/password").write_text(PASSWORD + "\n")
         (self.root / "secrets/cluster-secret").write_text("0123456789abcdef" * 2)

@@ -247,3 +247,30 @@ groups:
           runbook: "load-balancer.md#a-balancer-is-down"
           summary: "The balancer {{ $labels.instance }} finds no ready server"
           description: "If raftctl health passes, check the balancer's DNS, and its access to the servers' HTTP port."
+
+      # The job mailraft-gateway scrapes raftgate's --http address.
+      - alert: MailraftGatewayDown
+        expr: up{job="mailraft-gateway"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook: "runbooks.md#a-gateway-does-not-serve"
+          summary: "The gateway {{ $labels.instance }} is unreachable"
+          description: "Its applications may be unable to connect. Check systemctl status mailraft-gateway there."
+
+      - alert: MailraftGatewayNotReady
+        expr: raftgate_ready == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook: "runbooks.md#a-gateway-does-not-serve"
+          summary: "The gateway {{ $labels.instance }} finds no ready server"
+          description: "Its clients are waiting or refused. The gateway's /readyz and its log give the reason."
+
+      - alert: MailraftGatewayDropsClients
+        expr: increase(raftgate_clients_dropped_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          runbook: "runbooks.md#a-gateway-disconnects-clients"
+          summary: "The gateway {{ $labels.instance }} has disconnected clients: {{ $labels.cause }}"
+          description: "The outcome of their last commands is unknown. The gateway's log names the clients."

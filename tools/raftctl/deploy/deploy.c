@@ -190,6 +190,15 @@ static bool is_empty(void)
     return empty;
 }
 
+static void print_gateway_command(const struct configuration *members)
+{
+    printf("Then give each application's host ca.crt, and run the gateway there (see gateway.md):\n"
+           "  raftgate --cacert ca.crt");
+    for (u32 i = 0; i < members->count; i++)
+        printf(" %s", members->members[i].client_address);
+    printf("\n");
+}
+
 static void print_next_steps(const struct deployment *deployment)
 {
     printf("Wrote the files of cluster %s:\n", deployment->settings.values.cluster_id);
@@ -198,11 +207,10 @@ static void print_next_steps(const struct deployment *deployment)
            "  raftctl deploy apply %s%s\n",
            options.directory,
            options.action == CREATE || options.action == ADD ? " PACKAGE.deb" : "");
+    if (options.action == CREATE || options.action == ADD || options.action == REMOVE)
+        print_gateway_command(&deployment->settings.values.configuration);
     if (options.action != CREATE)
         return;
-    if (deployment->roles.balancer_count == 0)
-        printf("The certificates name no balancer. To add one, give "
-               "--balancer HOST\n");
     if (deployment->settings.values.configuration.count < 3)
         printf("Warning: a cluster of fewer than three servers tolerates no failure.\n");
     printf(
@@ -472,10 +480,11 @@ const struct subcommand deploy_command = {
         .args_doc = "create DIR HOST...\napply DIR [PACKAGE]\nadd DIR HOST\nremove DIR N\nrenew "
                     "DIR\nupdate DIR\nrestore DIR [FILE]\nadopt DIR HOST...",
         .doc =
-            "Deploy a cluster with TLS, a password, a balancer, metrics and backups.\v"
+            "Deploy a cluster with TLS, a password, metrics and backups.\v"
             "create starts a deployment in an empty directory. add prepares a new server, remove "
             "drops one, and renew issues new certificates, valid for a year. These change only "
-            "DIR, which remembers the balancers, --prometheus, --archiver and --ssh.\n\n"
+            "DIR, which remembers the balancers, --prometheus, --archiver and --ssh. "
+            "Applications connect through raftgate, so a balancer is optional.\n\n"
             "apply brings every host to the state of DIR through ssh, and checks the result. It "
             "restarts servers only if a change needs that, one at a time. With the file of a "
             "Debian PACKAGE, it also installs, upgrades or rolls back. If it fails or is "

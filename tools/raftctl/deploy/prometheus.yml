@@ -23,3 +23,7 @@ scrape_configs:
   - job_name: mailraft-archiver
     file_sd_configs:
       - files: [/etc/prometheus/mailraft/archiver.yml]
+  # You list the gateways yourself: see gateway.md.
+  - job_name: mailraft-gateway
+    file_sd_configs:
+      - files: [/etc/prometheus/mailraft/gateways.yml]
