@@ -53,6 +53,8 @@ class Manual(Kubernetes):
         self.wait_for_pods(True, True, True)
         self.answers("mailraft-0", True, "SET", "key", "first")
         self.expect_metrics()
+        # test_containers runs the sidecar, which the stand-in for the kubelet cannot.
+        self.shell(documented("Connect an application").replace("apply", "apply --dry-run=server"))
 
     def expect_metrics(self):
         request = self.inside(self.pod("mailraft-0"), "curl", "-fsS", "http://[::1]:8001/metrics")

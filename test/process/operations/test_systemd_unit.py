@@ -1,11 +1,13 @@
 """The unit and the package's postinst under a real systemd, with this build's programs. No package is built."""
 import json
 import os
+import re
 
 import pytest
 
 import machine
-from cluster import PATIENCE, RAFTCTL, RAFTD, TOP, wait_until
+from cluster import BUILD, PATIENCE, RAFTCTL, RAFTD, TOP, wait_until
+from doc_shell import documented
 
 PACKAGE = os.path.join(TOP, "tools", "package")
 CONFIG = "/etc/mailraft/cluster.conf"
@@ -20,7 +22,7 @@ class Unit(machine.Case):
         self.addCleanup(network.close)
         self.host = machine.Machine(self.directory, network=network)
         self.addCleanup(self.host.close)
-        for program in (RAFTD, RAFTCTL):
+        for program in (RAFTD, RAFTCTL, os.path.join(BUILD, "raftgate")):
             self.host.copy(program, "/usr/bin/" + os.path.basename(program), "-m", "755")
         self.host.copy(os.path.join(PACKAGE, "mailraft@.service"), "/lib/systemd/system/mailraft@.service")
         self.host.copy(os.path.join(PACKAGE, "debian", "mailraft.postinst"), "/root/postinst")
@@ -77,8 +79,45 @@ class Unit(machine.Case):
         self.assertNotEqual(self.host.run(*other_user, "ls", home + "archive")[0], 0)
         self.assertIn("recoverable", self.host.must("raftctl", "backup", "--verify", home + "archive"))
 
-    def show(self, name: str) -> str:
-        return str(self.host.must("systemctl", "show", "--value", "--property=" + name, "mailraft@1")).strip()
+    def test_the_gateway_reaches_a_deployment(self) -> None:
+        unit, settings = "mailraft-gateway.service", "/etc/mailraft/gateway.env"
+        self.host.copy(os.path.join(PACKAGE, unit), "/lib/systemd/system/" + unit)
+        self.host.must("sh", "/root/postinst", "configure", "0.1.0")
+        self.assertEqual(self.host.must("systemd-analyze", "verify", "--man=no", unit), "")
+        self.assertNotEqual(self.host.run("systemctl", "start", unit)[0], 0, "it has no settings")
+        self.host.put(settings, "OPTIONS=--tls\n")
+        self.assertNotEqual(self.host.run("systemctl", "start", unit)[0], 0, "it has no HOSTS")
+        self.assertEqual((self.show("ExecMainStatus", unit), self.show("ActiveState", unit)), ("64", "failed"))
+
+        self.host.must("sh", "-ec", f"""cd /root; raftctl deploy create prod {self.host.address}; cd prod
+            install -m 644 ca.crt /etc/mailraft/gateway-ca.crt
+            raftd -c cluster.conf --id=1 --data=/root/data --bootstrap
+            systemd-run --same-dir raftd -c cluster.conf --id=1 --data=/root/data""")
+        script = documented("gateway", "Run it under systemd")[1].partition("systemctl enable")[0]
+        self.host.must("sh", "-ec", re.sub(r"(10\.0\.0\.\d ?)+", self.host.address, script))
+        self.host.must("systemctl", "enable", "--now", unit)
+        client = "sh", "-c", 'REDISCLI_AUTH=$(cat /root/prod/password) redis-cli "$@" incr n', "sh"
+        self.assertEqual(self.host.must(*client), "1\n")
+        self.assertEqual(self.host.must("curl", "-fsS", "--noproxy", "*", "localhost:8379/readyz"), "ready\n")
+
+        pid = self.show("MainPID", unit)
+        self.assertNotIn(self.host.must("ps", "-o", "uid=", pid).strip(),
+                         self.host.must("id", "-u", "root", "mailraft").split())
+        self.host.must("systemctl", "reload", unit)
+        self.assertIn("still runs the old version", self.host.must("sh", "/root/postinst", "configure", "0.1.0"))
+        self.assertEqual((self.host.must(*client), self.show("MainPID", unit)), ("2\n", pid))
+        self.host.must("kill", "-KILL", pid)
+        wait_until("it is restarted", lambda: self.host.run(*client) == (0, "3\n"))
+
+        path = "/run/mailraft-gateway/redis.sock"
+        self.host.must("sed", "-i", f"s|^OPTIONS=|&--listen {path} --socket-mode 666 |", settings)
+        self.host.must("systemctl", "restart", unit)
+        self.assertIn("NOAUTH", self.host.must("runuser", "-u", "nobody", "--", "redis-cli", "-s", path, "get", "n"))
+        self.host.must("systemctl", "stop", unit)
+        self.assertEqual(self.show("Result", unit), "success")
+
+    def show(self, name: str, unit: str = "mailraft@1") -> str:
+        return str(self.host.must("systemctl", "show", "--value", "--property=" + name, unit)).strip()
 
     def test_a_refused_reload_fails(self) -> None:
         self.install()

@@ -11,11 +11,15 @@ from cluster import PATIENCE, SLOW, TOP, WAITS, Case, consecutive_ports, die_wit
 
 # A range stays consecutive, because raftcluster derives a new server's ports from those of the others.
 # The Sentinel ports follow the client ports, so their offset becomes 4.
-PORT_RANGES = ([*range(6001, 6005), *range(26001, 26005)], range(7001, 7005), range(7777, 7778), range(8080, 8081))
+PORT_RANGES = ([*range(6001, 6005), *range(26001, 26005)], range(7001, 7005), range(7777, 7778), range(8080, 8081),
+               range(6379, 6380))
 REWRITES = ((r"(--seeds 1\.\.)\d+", r"\g<1>2"), (r"(-n )\d{4,}", r"\g<1>200"), (r"(--seconds )\d+", r"\g<1>3"),
             (r"\+20000\b", "+4"), (r"\b10\.0\.0\.", "127.0.0."), (r"--wait=20s", f"--wait={PATIENCE:.0f}s"),
             (r"raftstress run", f"raftstress run --least 1 --progress {PATIENCE:.0f}s"),
-            (r"raftcluster start", f"raftcluster --wait {PATIENCE:.0f}s start"))
+            (r"raftcluster start", f"raftcluster --wait {PATIENCE:.0f}s start"),
+            # A reader waits for the gateway before typing the next command.
+            (r"(?m)^(\S*raftgate) (.*) &( +#.*)?$",
+             r"\1 --listen 6379 \2 &\nuntil redis-cli -p 6379 ping; do kill -0 $!; sleep 0.1; done"))
 PRELUDE = f"""
 set -e
 trap 'echo "failed: $BASH_COMMAND"' ERR

@@ -9,7 +9,7 @@ from cluster import PATIENCE, TOP, wait_until
 from debs import PACKAGES, package
 from doc_shell import PRELUDE, documented, output_check
 
-BALANCER, MONITOR = 10, 11
+BALANCER, MONITOR, APPLICATION = 10, 11, 20
 ARCHIVE = "/var/lib/mailraft-archiver/archive"
 STEP = re.compile(r"^```(?:ba)?sh\n(?:# As root on ([^\n]*)\n)?(.*?)^```$|As root on (\S+), run `(.*?)`", re.M | re.S)
 
@@ -87,7 +87,8 @@ class Hosts(machine.Case):
 
     def deploy(self):
         self.prepare(1, 2, 3, BALANCER, MONITOR)
-        shell(self.workstation, *documented("deployment", "Three hosts with TLS"))
+        script, = documented("deployment", "Three hosts with TLS")
+        shell(self.workstation, script.replace("--prometheus", f"--balancer 10.0.0.{BALANCER} --prometheus"))
 
     def admin(self, script):
         return shell(self.workstation, "cd prod\n" + script)
