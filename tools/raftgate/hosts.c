@@ -21,7 +21,7 @@ struct host {
     const char *name;
     struct resolver resolver;
     struct addrinfo *found; /* NULL: no lookup has succeeded */
-    u64 due_ns;             /* of the next lookup; 0: the first has not ended */
+    u64 looked_ns;          /* when the last lookup ended; 0: none has */
     bool has_failed;
 };
 
@@ -55,7 +55,7 @@ void hosts_destroy(struct hosts *hosts)
     memory_free(hosts);
 }
 
-static void look_up(struct hosts *hosts, struct host *host, u64 now_ns, u64 interval_ns)
+static void look_up(struct hosts *hosts, struct host *host, u64 now_ns)
 {
     struct addrinfo *found = nullptr;
     struct error error;
@@ -66,7 +66,7 @@ static void look_up(struct hosts *hosts, struct host *host, u64 now_ns, u64 inte
         REPORT(hosts->report, REPORT_WARN, "gateway", "cannot %s; trying again every second",
                error.text);
     host->has_failed = code != ERROR_NONE;
-    host->due_ns = now_ns + (host->has_failed ? LOOKUP_NS_SOON : interval_ns);
+    host->looked_ns = now_ns;
     if (host->has_failed)
         return;
     if (host->found != nullptr)
@@ -118,13 +118,16 @@ int hosts_refresh(struct hosts *hosts, struct gateway *gateway)
     gateway_count(gateway, &counters);
     bool lacks_server = counters.servers_connected < counters.servers;
     bool may_list = true;
-    hosts->due_ns = UINT64_MAX;
+    hosts->due_ns = now_ns + LOOKUP_NS_SOON;
     for (u32 i = 0; i < hosts->count; i++) {
         struct host *host = &hosts->each[i];
-        if (host->due_ns <= now_ns)
-            look_up(hosts, host, now_ns, lacks_server ? LOOKUP_NS_SOON : LOOKUP_NS);
-        may_list &= host->due_ns != 0 || now_ns >= hosts->first_list_ns;
-        hosts->due_ns = u64_min(hosts->due_ns, u64_max(host->due_ns, now_ns + POLL_NS));
+        u64 interval_ns = lacks_server || host->has_failed ? LOOKUP_NS_SOON : LOOKUP_NS;
+        if (host->resolver.question != nullptr || host->looked_ns == 0 ||
+            now_ns - host->looked_ns >= interval_ns)
+            look_up(hosts, host, now_ns);
+        if (host->resolver.question != nullptr)
+            hosts->due_ns = now_ns + POLL_NS;
+        may_list &= host->looked_ns != 0 || now_ns >= hosts->first_list_ns;
     }
     if (may_list)
         set_servers(hosts, gateway);
