@@ -64,6 +64,7 @@ struct run {
     u64 deadline_ns; /* of the judge */
     bool terminal;
     u64 told_ns;
+    u64 reads; /* calls of reader_goes_on */
     char doing[80];
 };
 
@@ -251,8 +252,11 @@ static size_t memory_max(const struct run *run)
 static bool reader_goes_on(void *context, const struct history *history)
 {
     struct run *run = context;
-    (void)snprintf(run->doing, sizeof(run->doing), "%zu operations read", history->count);
-    progress_show(run);
+    constexpr u64 READS_A_LOOK = 64; /* formatting costs as much as reading a short line */
+    if (run->reads++ % READS_A_LOOK == 0) {
+        (void)snprintf(run->doing, sizeof(run->doing), "%zu operations read", history->count);
+        progress_show(run);
+    }
     return history_memory(history) < memory_max(run);
 }
 

@@ -207,7 +207,7 @@ enum collection_verdict collection_check(const struct history *history,
                                          struct collection_promise promise, size_t memory_max,
                                          struct buffer *report)
 {
-    constexpr size_t WORDS_AN_OPERATION = 4; /* sorted lists, and the copy that qsort makes */
+    constexpr size_t WORDS_AN_OPERATION = 5; /* sorted lists, and the copy that qsort makes */
     ASSERT(history->model != HISTORY_OF_KEYS);
     size_t needed = history->text_count * (sizeof(struct item) + sizeof(struct text *)) +
                     history->count * WORDS_AN_OPERATION * sizeof(u64);
@@ -218,7 +218,7 @@ enum collection_verdict collection_check(const struct history *history,
     struct tally tally = {.history = history,
                           .items = memory_alloc_zero(history->text_count, sizeof(*tally.items)),
                           .texts = memory_alloc_zero(history->text_count, sizeof(*tally.texts))};
-    for (size_t i = 0; i < history->text_slots; i++)
+    for (size_t i = 0; history->model == HISTORY_OF_SET && i < history->text_slots; i++)
         if (history->texts[i] != nullptr)
             tally.texts[history->texts[i]->id] = history->texts[i];
     for (enum flaw flaw = 0; flaw < FLAW_COUNT; flaw++)

@@ -30,7 +30,7 @@ struct item {
 struct tally {
     const struct history *history;
     struct item *items;        /* by the ID of the text */
-    const struct text **texts; /* by ID */
+    const struct text **texts; /* by ID; only of a set */
     bool has_acknowledgements;
     size_t confirmed;     /* sends or adds */
     size_t undecided;     /* confirmed, but followed by no drain or read that could show a loss */

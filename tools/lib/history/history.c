@@ -28,42 +28,51 @@ void history_deinit(struct history *history)
         history->chunks = next;
     }
     memory_free(history->texts);
+    memory_free(history->hashes);
     memory_free(history->operations);
     history_init(history);
 }
 
-static u64 bytes_hash(const u8 *data, size_t size)
+/* Never 0, which marks a free slot. */
+static u32 bytes_hash(const u8 *data, size_t size)
 {
     u64 hash = 14695981039346656037ULL; /* FNV-1a */
     for (size_t i = 0; i < size; i++)
         hash = (hash ^ data[i]) * 1099511628211ULL;
-    return hash ^ (hash >> 32);
+    return (u32)u64_max((u32)(hash ^ (hash >> 32)), 1);
 }
 
 /* The slot that holds these bytes, or the free one where they belong. */
-static struct text **slot_find(const struct history *history, const u8 *data, size_t size)
+static size_t slot_find(const struct history *history, u32 hash, const u8 *data, size_t size)
 {
     size_t mask = history->text_slots - 1;
-    size_t i = (size_t)bytes_hash(data, size) & mask;
-    while (history->texts[i] != NULL) {
-        const struct text *text = history->texts[i];
-        if (text->size == size && memcmp(text->data, data, size) == 0)
+    size_t i = hash & mask;
+    for (; history->hashes[i] != 0; i = (i + 1) & mask)
+        if (history->hashes[i] == hash && history->texts[i]->size == size &&
+            memcmp(history->texts[i]->data, data, size) == 0)
             break;
-        i = (i + 1) & mask;
-    }
-    return &history->texts[i];
+    return i;
 }
 
 static void slots_grow(struct history *history)
 {
-    struct text **old = history->texts;
-    size_t old_slots = history->text_slots;
-    history->text_slots = old_slots == 0 ? TEXT_SLOTS_FIRST : old_slots * 2;
-    history->texts = memory_alloc_zero(history->text_slots, sizeof(struct text *));
-    for (size_t i = 0; i < old_slots; i++)
-        if (old[i] != NULL)
-            *slot_find(history, old[i]->data, old[i]->size) = old[i];
-    memory_free(old);
+    size_t slots = history->text_slots == 0 ? TEXT_SLOTS_FIRST : history->text_slots * 2;
+    struct text **texts = memory_alloc_zero(slots, sizeof(struct text *));
+    u32 *hashes = memory_alloc_zero(slots, sizeof(u32));
+    for (size_t from = 0; from < history->text_slots; from++) {
+        if (history->hashes[from] == 0)
+            continue;
+        size_t to = history->hashes[from] & (slots - 1);
+        while (hashes[to] != 0)
+            to = (to + 1) & (slots - 1);
+        hashes[to] = history->hashes[from];
+        texts[to] = history->texts[from];
+    }
+    memory_free(history->texts);
+    memory_free(history->hashes);
+    history->texts = texts;
+    history->hashes = hashes;
+    history->text_slots = slots;
 }
 
 static void *chunk_take(struct history *history, size_t size)
@@ -91,15 +100,17 @@ const struct text *history_text(struct history *history, const void *data, size_
     ASSERT(size <= UINT32_MAX / 2);
     if ((size_t)history->text_count * 2 >= history->text_slots)
         slots_grow(history);
-    struct text **slot = slot_find(history, bytes, size);
-    if (*slot == NULL) {
+    u32 hash = bytes_hash(bytes, size);
+    size_t slot = slot_find(history, hash, bytes, size);
+    if (history->hashes[slot] == 0) {
         struct text *text = chunk_take(history, sizeof(*text) + size);
         text->id = history->text_count++;
         text->size = (u32)size;
         memcpy(text->data, bytes, size);
-        *slot = text;
+        history->texts[slot] = text;
+        history->hashes[slot] = hash;
     }
-    return *slot;
+    return history->texts[slot];
 }
 
 size_t history_add(struct history *history, const struct operation *operation)
@@ -118,7 +129,8 @@ size_t history_add(struct history *history, const struct operation *operation)
 size_t history_memory(const struct history *history)
 {
     return history->capacity * sizeof(*history->operations) +
-           history->text_slots * sizeof(*history->texts) + history->chunk_bytes;
+           history->text_slots * (sizeof(*history->texts) + sizeof(*history->hashes)) +
+           history->chunk_bytes;
 }
 
 struct operation *history_at(struct history *history, size_t position)

@@ -90,6 +90,7 @@ struct history {
     size_t count;
     size_t capacity;
     struct text **texts; /* hash table of text_slots, a power of two; NULL: free */
+    u32 *hashes;         /* of those texts, so that a search need not read the others */
     size_t text_slots;
     u32 text_count;
     struct history_chunk *chunks; /* where texts live; they never move */

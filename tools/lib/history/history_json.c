@@ -288,16 +288,16 @@ static bool is_blank(const char *line, size_t size)
  * false at the end. */
 static bool line_read(FILE *file, size_t size_max, struct buffer *line)
 {
-    enum { PIECE = 4096 };
+    enum { FIRST_PIECE = 256, PIECE = 4096 }; /* each is filled and searched whole */
     buffer_clear(line);
-    for (;;) {
-        char *to = (char *)buffer_reserve(line, PIECE);
+    for (int piece = FIRST_PIECE;; piece = PIECE) {
+        char *to = (char *)buffer_reserve(line, (size_t)piece);
         /* fgets says how much it read by a NUL alone, which the line may hold too: the last byte
          * that was overwritten tells. */
-        memset(to, 1, PIECE);
-        if (fgets(to, PIECE, file) == NULL)
+        memset(to, 1, (size_t)piece);
+        if (fgets(to, piece, file) == NULL)
             return line->size > 0;
-        const char *end = memrchr(to, '\0', PIECE);
+        const char *end = memrchr(to, '\0', (size_t)piece);
         line->size += (size_t)(end - to);
         if (line->size > size_max || (line->size > 0 && line->data[line->size - 1] == '\n'))
             return true;

@@ -164,12 +164,13 @@ static void check_receives(struct queue *queue)
 struct pair {
     const struct operation *send;
     const struct operation *receive;
+    u64 client; /* these two repeat the send's, so that sorting and searching need not read it */
+    u64 t0;
 };
 
 static int compare_sends(const void *left, const void *right)
 {
-    const struct operation *a = ((const struct pair *)left)->send;
-    const struct operation *b = ((const struct pair *)right)->send;
+    const struct pair *a = left, *b = right;
     if (a->client != b->client)
         return a->client < b->client ? -1 : 1;
     return (a->t0 > b->t0) - (a->t0 < b->t0);
@@ -192,14 +193,40 @@ static size_t pairs_fill(const struct queue *queue, struct pair *pairs)
         const struct operation *send = queue->slice.operations[i];
         if (send->kind == COLLECTION_ADD && send->status != OPERATION_FAIL &&
             item_of(queue, send)->reads > 0)
-            pairs[count++] = (struct pair){send, item_of(queue, send)->first_reply};
+            pairs[count++] =
+                (struct pair){send, item_of(queue, send)->first_reply, send->client, send->t0};
     }
     qsort(pairs, count, sizeof(*pairs), compare_sends);
     for (size_t i = count; i-- > 1;)
-        if (pairs[i - 1].send->client == pairs[i].send->client &&
+        if (pairs[i - 1].client == pairs[i].client &&
             pairs[i].receive->t1 < pairs[i - 1].receive->t1)
             pairs[i - 1].receive = pairs[i].receive;
     return count;
+}
+
+static bool begins_by_the_end_of(const struct pair *pair, const struct operation *send)
+{
+    return pair->client == send->client && pair->t0 <= send->t1;
+}
+
+/* Finds the client's first send after the end of this one; otherwise another client's, or `count`.
+ * It is usually the next, so the steps double before they halve. */
+static size_t pairs_find_later(const struct pair *pairs, size_t count, size_t at)
+{
+    const struct operation *send = pairs[at].send;
+    size_t low = at + 1, high = low;
+    for (size_t step = 1; high < count && begins_by_the_end_of(&pairs[high], send); step *= 2) {
+        low = high + 1;
+        high = u64_min(high + step, count);
+    }
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (begins_by_the_end_of(&pairs[middle], send))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
 }
 
 /* Keeps the sends that were overtaken, each with the first receive that overtook it. */
@@ -208,18 +235,12 @@ static size_t pairs_keep_overtaken(const struct queue *queue, struct pair *pairs
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
         const struct operation *send = pairs[i].send;
-        size_t low = i + 1, high = count; /* finds the client's first send after this one's end */
-        while (low < high) {
-            size_t middle = low + (high - low) / 2;
-            if (pairs[middle].send->client == send->client && pairs[middle].send->t0 <= send->t1)
-                low = middle + 1;
-            else
-                high = middle;
+        size_t later = pairs_find_later(pairs, count, i);
+        if (send->status == OPERATION_OK && later < count && pairs[later].client == send->client &&
+            pairs[later].receive->t1 < item_of(queue, send)->first_read->t0) {
+            pairs[kept] = pairs[i];
+            pairs[kept++].receive = pairs[later].receive;
         }
-        if (send->status == OPERATION_OK && low < count &&
-            pairs[low].send->client == send->client &&
-            pairs[low].receive->t1 < item_of(queue, send)->first_read->t0)
-            pairs[kept++] = (struct pair){send, pairs[low].receive};
     }
     return kept;
 }

@@ -21,9 +21,13 @@ struct scanner {
     const char *end;
 };
 
+/* The words are a few letters long, and a call of strlen or memcmp costs more than this loop. */
 static bool is_word(const char *data, size_t size, const char *word)
 {
-    return size > 0 && data[0] == word[0] && size == strlen(word) && memcmp(data, word, size) == 0;
+    size_t same = 0;
+    while (same < size && word[same] != '\0' && data[same] == word[same])
+        same++;
+    return same == size && word[same] == '\0';
 }
 
 bool queue_json_kind(const char *word, size_t size, enum operation_kind *kind)
@@ -85,6 +89,27 @@ static bool take_value(struct scanner *scanner, struct token *token)
     return token->kind != ABSENT;
 }
 
+/* The only field that can have this name. A string is followed by at least its quote. */
+static enum field guess_field(const struct token *name)
+{
+    switch (name->data[0]) {
+    case 'o':
+        return name->size == 2 ? OP : OUT;
+    case 's':
+        return ST;
+    case 'k':
+        return K;
+    case 'v':
+        return name->size == 1 ? V : VIA;
+    case 'c':
+        return C;
+    case 't':
+        return name->data[1] == '0' ? T0 : T1;
+    default:
+        return FINAL;
+    }
+}
+
 static bool take_object(struct scanner *scanner, struct token fields[FIELD_COUNT])
 {
     if (!take(scanner, '{'))
@@ -93,10 +118,8 @@ static bool take_object(struct scanner *scanner, struct token fields[FIELD_COUNT
         struct token name;
         if (!take(scanner, '"') || !take_string(scanner, &name) || !take(scanner, ':'))
             return false;
-        enum field field = 0;
-        while (field < FIELD_COUNT && !is_word(name.data, name.size, NAMES[field]))
-            field++;
-        if (field == FIELD_COUNT || fields[field].kind != ABSENT ||
+        enum field field = guess_field(&name);
+        if (!is_word(name.data, name.size, NAMES[field]) || fields[field].kind != ABSENT ||
             !take_value(scanner, &fields[field]))
             return false;
     } while (take(scanner, ','));
