@@ -30,6 +30,11 @@ void tcp_tune(int fd, u64 idle_s, u64 interval_s)
     set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, TCP_KEEPALIVE_COUNT);
 }
 
+void tcp_delay_acks(int fd)
+{
+    set_option(fd, IPPROTO_TCP, TCP_QUICKACK, 0);
+}
+
 bool tcp_host_is_gone(int fd, u64 silence_ns)
 {
     struct tcp_info info = {0};

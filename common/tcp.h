@@ -27,4 +27,8 @@ u64 tcp_round_trip_ns(int fd);
 /* Time since the latest data arrived, read or not, to within a few milliseconds; 0: unknown. */
 u64 tcp_input_age_ns(int fd);
 
+/* Lets the kernel delay its ACKs, as it does by itself only where data flows both ways. It returns
+ * to immediate ACKs once a delayed one has timed out. */
+void tcp_delay_acks(int fd);
+
 #endif

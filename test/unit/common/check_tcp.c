@@ -168,4 +168,30 @@ START_TEST(sockets_cork__delays_no_acknowledgement)
 }
 END_TEST
 
+/* Of 200 small messages that are read one at a time, how many get an ACK before the next. */
+static u32 count_prompt_acks(bool delays)
+{
+    u32 count = 0;
+    for (int i = 0; i < 200; i++) {
+        char byte = 'x';
+        struct tcp_info info;
+        socklen_t size = sizeof(info);
+        if (delays)
+            tcp_delay_acks(theirs);
+        ck_assert_int_eq(send(ours, &byte, 1, 0), 1);
+        ck_assert_int_eq(recv(theirs, &byte, 1, 0), 1);
+        ck_assert_int_eq(getsockopt(ours, IPPROTO_TCP, TCP_INFO, &info, &size), 0);
+        count += info.tcpi_unacked == 0;
+    }
+    return count;
+}
+
+START_TEST(tcp_delay_acks__lets_two_messages_share_an_ack)
+{
+    connect_both();
+    u32 before = count_prompt_acks(false);
+    ck_assert_uint_lt(count_prompt_acks(true), before * 3 / 4);
+}
+END_TEST
+
 UNIT_MAIN("tcp")
