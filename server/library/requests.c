@@ -244,8 +244,8 @@ void answer_put(struct mailraft_answer *answer, const void *data, size_t size)
 struct wait {
     struct mutex lock; /* a leaf */
     struct condition changed;
+    _Atomic u32 references;
     /* Guarded by lock. */
-    u32 references;
     bool answered;
     enum mailraft_result result;
     struct mailraft_answer answer; /* a copy */
@@ -261,12 +261,10 @@ struct wait *wait_create(void)
     return wait;
 }
 
-/* Gives one reference back; the lock is held, and is not any more afterwards. */
-static void leave(struct wait *wait) RELEASES(wait->lock)
+/* Gives one reference back. */
+static void leave(struct wait *wait)
 {
-    bool last = --wait->references == 0;
-    mutex_unlock(&wait->lock);
-    if (!last)
+    if (atomic_fetch_sub_explicit(&wait->references, 1, memory_order_acq_rel) != 1)
         return;
     mailraft_answer_free(&wait->answer);
     condition_deinit(&wait->changed);
@@ -284,6 +282,7 @@ void wait_done(void *context, enum mailraft_result result, const struct mailraft
     wait->error = *error;
     if (answer != NULL)
         answer_put(&wait->answer, answer->data, answer->data_size);
+    mutex_unlock(&wait->lock); /* first, or the caller would wake only to wait for the lock */
     condition_signal(&wait->changed);
     leave(wait);
 }
@@ -320,8 +319,9 @@ enum mailraft_result wait_end(struct wait *wait, u64 deadline_ns, struct mailraf
     if (error != NULL) {
         error->result = result;
         error->server = wait->error.server;
-        (void)snprintf(error->text, sizeof(error->text), "%s", wait->error.text);
+        memcpy(error->text, wait->error.text, strlen(wait->error.text) + 1);
     }
+    mutex_unlock(&wait->lock);
     leave(wait);
     return result;
 }

@@ -199,6 +199,38 @@ START_TEST(mailraft_stop__answers_all_who_wait_and_may_be_called_by_many)
 }
 END_TEST
 
+enum { CALLERS = 16, CALLS = 100 };
+
+static atomic_bool sum_was_heard[CALLERS * CALLS + 1];
+
+/* A lost wake-up would outlast the test. */
+static void *add_and_note(void *server)
+{
+    struct mailraft_answer own = MAILRAFT_ANSWER;
+    for (u32 i = 0; i < CALLS; i++) {
+        ck_assert_int_eq(mailraft_do_within(server, 3600 * NS_PER_S, "1", 1, &own, NULL),
+                         MAILRAFT_OK);
+        long sum = atol(own.data);
+        ck_assert(sum >= 1 && sum <= CALLERS * CALLS &&
+                  !atomic_exchange(&sum_was_heard[sum], true));
+    }
+    mailraft_answer_free(&own);
+    return NULL;
+}
+
+START_TEST(mailraft_do__wakes_each_thread_with_its_own_answer)
+{
+    pthread_t callers[CALLERS];
+    begin(1);
+    (void)done(1, "0");
+    for (u32 i = 0; i < CALLERS; i++)
+        ck_assert_int_eq(pthread_create(&callers[i], NULL, add_and_note, servers[1]), 0);
+    for (u32 i = 0; i < CALLERS; i++)
+        (void)pthread_join(callers[i], NULL);
+    end();
+}
+END_TEST
+
 START_TEST(mailraft_create__says_what_is_wrong)
 {
     struct mailraft *server;
