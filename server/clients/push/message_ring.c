@@ -12,6 +12,9 @@ void message_ring_init(struct message_ring *ring, u64 bytes_max)
 {
     *ring = (struct message_ring){.bytes_max = bytes_max};
     mutex_init(&ring->lock);
+    /* Allocated now, because all that the port's thread allocates must belong to its clients. */
+    bool is_empty = kv_channels_decode(&ring->direct, nullptr, 0);
+    ASSERT(is_empty);
 }
 
 static struct ring_message *message_at(const struct message_ring *ring, u64 number)

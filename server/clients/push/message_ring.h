@@ -9,7 +9,7 @@
  * last had one, and for each logged message a time at which it was not committed yet. A subscriber
  * may have missed any direct message that came after that time of its count.
  *
- * The ring allocates nothing before the first message, and never wakes the port.
+ * The ring costs no time before the first message, and never wakes the port.
  *
  * Thread: any, except where noted. Locks: its own, a leaf. */
 #ifndef MAILRAFT_CLIENTS_MESSAGE_RING_H
