@@ -254,6 +254,9 @@ $(B)/bound: $(B)/tools/mailraft/bench/bound.o $(B)/librooms.a
 $(B)/load: $(addprefix $(B)/tools/mailraft/bench/,load.o load_resp.o load_etcd.o load_groups.o load_commands.o load_secure.o waits.o) $(B)/librooms.a $(B)/libworld.a
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(SHARED_LIBS) -lnghttp2 -lm -o $@
+$(B)/embedded: $(addprefix $(B)/tools/mailraft/bench/,embedded.o embedded_mailraft.o embedded_libraft.o) $(B)/libmailraft.a
+	@echo "  LINK  $@"
+	$(Q)$(CC) $(LINK) $^ $(SHARED_LIBS) -lraft -luv -lm -o $@
 $(B)/machine: $(B)/tools/mailraft/bench/machine.o
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $^ -o $@

@@ -2,7 +2,7 @@
 ##@ Benchmark
 
 .PHONY: bound
-bound: $(B)/bound $(B)/load $(B)/machine $(B)/count.so $(B)/slow.so ## build raftbench's load generator and no-consensus baseline
+bound: $(B)/bound $(B)/load $(B)/machine $(B)/count.so $(B)/slow.so $(B)/embedded ## build raftbench's load generators and no-consensus baseline
 
 .PHONY: bench-small
 bench-small: all bound ## compare the cost of a write with the baseline and Redis (a minute; tools/setup bench)

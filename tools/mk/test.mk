@@ -98,7 +98,7 @@ PROCESS_JOBS ?= $(shell echo $$((2 * $(JOBS))))
 PROCESS ?=
 TIER ?=
 .PHONY: process-programs
-process-programs: all $(if $(filter release,$(VARIANT)),library) $(B)/load $(B)/count.so $(B)/test/unit/bench_kv
+process-programs: all $(if $(filter release,$(VARIANT)),library $(shell pkg-config --exists raft libuv && echo $(B)/embedded)) $(B)/load $(B)/count.so $(B)/test/unit/bench_kv
 process: process-programs ## process tests; one file: PROCESS=test_tls; one test: PROCESS=test_bash; TIER=extended|nightly
 	@test/run-process -j $(PROCESS_JOBS) $(TIER:%=--tier %) $(PROCESS_OPTIONS) $(B) $(PROCESS)
 

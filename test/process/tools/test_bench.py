@@ -17,12 +17,13 @@ import pytest
 from cluster import BUILD, CALM, PATIENCE, RAFTD, SLOW, TOP, Case, run
 from tls_clusters import Tls
 
-from mailraft.bench import clusters, reference, turns, verdicts
+from mailraft.bench import clusters, library, reference, turns, verdicts
 
 pytestmark = pytest.mark.nightly
 
 DATE_MARK_ENTRIES = 4096  # the leader adds a no-op after so many writes
 LOAD = os.path.join(BUILD, "load")
+EMBEDDED = os.path.join(BUILD, "embedded")
 
 
 class Answers:
@@ -373,3 +374,29 @@ class Raftbench(Case):
             self.assertEqual(code, 0, text)
             self.assertIn("| step | 1 |", text)
             self.assertNotIn("per-state", text)
+
+
+@unittest.skipUnless(os.path.exists(EMBEDDED), "needs libraft: tools/setup bench")
+class Library(Case):
+    def test_both_libraries_complete_every_load(self):
+        results = Path(self.directory, "results.json")
+        code, text = run(os.path.join(TOP, "tools", "raftbench"), "--build", BUILD, "--directory", self.directory,
+                         "--only", "library", "--rounds", "1", "--seconds", "0.1", "--json", str(results), timeout=180)
+        self.assertEqual(code, 0, text)
+        found = json.loads(results.read_text())["library"]
+        self.assertRegex(text, r"\| libraft \d+\.\d+\.\d+ ops/s \|")
+        for load in library.TARGETS:
+            self.assertIn(f"| {load.name}: ops/s ÷ libraft |", text)
+            for system in library.OURS, library.THEIRS:
+                (one,) = found["loads"][load.name][system]
+                self.assertTrue(one["rate"] > 0 and one["cpu"] > 0, one)
+        self.assertEqual(os.listdir(self.directory), [results.name])
+
+    def test_refused_commands_give_no_rate(self):
+        too_large = library.Load("too large", 64 * 2 ** 20, 1)
+        with self.assertRaisesRegex(clusters.Failed, "mailraft, too large: 1 commands failed"):
+            library.time_load(EMBEDDED, self.directory, library.OURS, too_large, 0.1)
+
+    def test_a_server_that_exits_is_reported(self):
+        with self.assertRaisesRegex(clusters.Failed, "a server exited\nusage: embedded"):
+            library.time_load(EMBEDDED, self.directory, library.THEIRS, library.Load("empty", 0, 1), 0.1)

@@ -14,7 +14,7 @@ import pytest
 from cluster import BUILD, CALM, TOP, Case, run
 
 from mailraft.bench import blocks, clusters, disks, faults, figures, host, publish, recovery, snapshots
-from mailraft.bench import scripts
+from mailraft.bench import library, scripts
 from mailraft.bench import chart, everyday, per_machine, regression, replicated, round_trips, spread, turns, verdicts
 from mailraft.bench import applications
 from mailraft.stress import checks
@@ -70,6 +70,9 @@ class Results(Case):
             "multiplexed": {"ratios": [{"load": "pairs", "target": 0.4, "rounds": [0.3, 0.4, 0.5]}]},
             "everyday": rows(everyday.TARGETS, "Redis", "mailraft", everyday.THROUGH_LOG),
             "scripts": rows(scripts.TARGETS, "Redis", scripts.OURS),
+            "library": {"version": "0.1.2", "loads": {load.name: {
+                system: [{"rate": rate, "cpu": 1 / rate} for rate in RATES[like]]
+                for system, like in ((library.OURS, "bound"), (library.THEIRS, "Redis"))} for load in library.TARGETS}},
             "replicated": rows(replicated.LOADS, "mailraft", replicated.THEIRS, "Redis", "etcd"),
             "zones": rows([*replicated.LOADS, replicated.FOLLOWER_GET], "mailraft", replicated.THEIRS),
             "sustained": {"keys": 1000, "rows": rows([replicated.SUSTAINED], "mailraft", replicated.THEIRS)},
@@ -108,6 +111,7 @@ class Blocks(Results):
                                ("sustained", ["2.00", "at least 1", "met"]), ("locks", ["0.80", "at least 0.6", "met"]),
                                ("round-trips", ["3.00", "at most 2", "**missed**"]),
                                ("round-trips", ["0.70", "at least 0.65", "met"]),
+                               ("library", ["4.00", "at least 2.5", "met"]),
                                ("scripts", ["1.25", "at most 1.3", "met"]),
                                ("scripts", ["19.0", "at least 30", "**missed**"]),
                                ("recovery", ["1.50", "at least 500,000", "**missed**"])):
@@ -119,6 +123,11 @@ class Blocks(Results):
                   for name in ("loads", "replicated", "zones", "everyday", "scripts", "pipelines", "slow-disks")]
         for load in (*turns.HEADLINE, *everyday.TARGETS, *scripts.TARGETS):
             self.assertEqual(sum(load.name in names for names in tables), 1, load.name)
+
+    def test_the_libraries_are_compared_within_each_round(self):
+        text = blocks.render(self.results())["library"]
+        self.assertIn("| Load (3 rounds) | libmailraft ops/s | libraft 0.1.2 ops/s |", text)
+        self.assertIn("| 64 threads | 800 (400–4,000) | 200 (100–1,000) | 4.00 (4.00–4.00) | 0.25 (0.25–0.25) |", text)
 
     def test_the_cost_per_machine_is_the_busiest_servers(self):
         self.assertIn("| SET, 63 | 0.50 (0.50–0.50) | 1.25 (1.05–2.00) |", blocks.render(self.results())["per-machine"])

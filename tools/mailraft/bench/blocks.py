@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from mailraft.bench import disks, memory, recovery, targets
-from mailraft.bench import chart, everyday, per_machine, replicated, round_trips, scripts, turns
+from mailraft.bench import chart, everyday, library, per_machine, replicated, round_trips, scripts, turns
 from mailraft.bench.spread import figure, spread
 from mailraft.stress import checks
 
@@ -220,6 +220,18 @@ def show_scripts(rows: Rows) -> None:
         print(script_table(rows, scripts.OTHER) + "\n")
 
 
+def library_table(found: dict[str, Any]) -> str:
+    count = len(next(iter(found["loads"].values()))[library.OURS])
+    return table([f"Load ({count} rounds)", "libmailraft ops/s", f"libraft {found['version']} ops/s", "÷ libraft",
+                  "CPU ÷ libraft"], (
+        [load, *(spread([run["rate"] for run in rounds[system]]) for system in (library.OURS, library.THEIRS)),
+         *(spread(library.ratios(rounds, key)) for key in ("rate", "cpu"))] for load, rounds in found["loads"].items()))
+
+
+def show_library(found: dict[str, Any]) -> None:
+    print(library_table(found) + "\n")
+
+
 def show_round_trips(found: dict[str, Any]) -> None:
     print(trips(found) + "\n")
 
@@ -406,6 +418,7 @@ BLOCKS: dict[str, tuple[str, Callable[[Results], str]]] = {
     "sustained": ("sustained", sustained), "everyday": ("everyday", everyday_loads),
     "per-machine": ("per-machine", cost_per_machine),
     "scripts": ("scripts", lambda results: script_table(results["scripts"])),
+    "library": ("library", lambda results: library_table(results["library"])),
     "round-trips": ("round-trips", lambda results: trips(results["round-trips"])),
     "everyday-chart": ("everyday", lambda _: f"![Throughput relative to one Redis, by load]({EVERYDAY_CHART})"),
 }

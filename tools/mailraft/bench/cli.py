@@ -23,7 +23,7 @@ from functools import partial
 from mailraft.bench import applications, clusters, costs, fail_over, hostile, idle, loads, networks, reference
 from mailraft.bench import blocks, everyday, faults, memory, recovery, regression, replicated, scale, secure
 from mailraft.bench import disks, groups, large_values, locks, sentinel, snapshots, tails, targets, verdicts
-from mailraft.bench import fault_regression, gateway, per_machine, round_trips, scripts, sweep, sweep_memory
+from mailraft.bench import fault_regression, gateway, library, per_machine, round_trips, scripts, sweep, sweep_memory
 from mailraft.harness import BUILD, INSTALLED, inputs, open_standard_streams, progress, release
 
 # How it is measured and shown, in this order; by itself only what is marked so.
@@ -45,6 +45,7 @@ PARTS = {
     "headline": (loads.headline, loads.show, False),
     "everyday": (everyday.measure, partial(blocks.show, "everyday"), False),
     "scripts": (scripts.measure, blocks.show_scripts, False),
+    "library": (library.measure, blocks.show_library, False),
     "replicated": (replicated.measure, partial(blocks.show, "replicated"), False),
     "zones": (partial(replicated.measure, in_zones=True), partial(blocks.show, "zones"), False),
     "sustained": (replicated.measure_sustained, blocks.show_sustained, False),
@@ -120,7 +121,7 @@ def read_options():
                              "writes lost here, in etcd and in Redis with Sentinel (needs root); power: the same, when "
                              "all hosts lose power; recovery: restart, "
                              "catch-up and snapshots; memory: bytes per key; everyday: messages, jobs and large "
-                             "replies; scripts: Lua scripts and BullMQ; "
+                             "replies; scripts: Lua scripts and BullMQ; library: libmailraft against libraft; "
                              "sweep, sweep-memory: the CPU time of every command, and the memory of each type, "
                              "against Redis; "
                              "replicated: against Redis with two replicas and WAITAOF; zones: the "

@@ -188,7 +188,7 @@ def missing(build, parts):
     """What these parts of raftbench need, and is not there."""
     needs, own = [], ["raftd", "raftctl"]
     if set(parts) - {"idle", "kills", "snapshots", "adversaries", "sentinel", "large-values", "recovery",
-                     "fault-regression", "gateway", *SWEEPS}:
+                     "fault-regression", "gateway", "library", *SWEEPS}:
         needs.append("redis-server")
         own += ["bound", "load", "count.so"]
     elif set(parts) & {"snapshots", "recovery", "gateway"}:
@@ -200,6 +200,8 @@ def missing(build, parts):
     if "gateway" in parts:
         needs.append(HAPROXY)
         own.append("raftgate")
+    if "library" in parts:
+        own.append("embedded")
     if "secure" in parts:
         needs.append("openssl")
     if set(parts) & {"loads", "headline", "disks", "faults", "power", "replicated"}:

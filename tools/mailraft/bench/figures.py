@@ -47,6 +47,7 @@ PLAN = {
     "memory": Part("--rounds 2 --keys 10000000", 30),
     "everyday": Part("--rounds 3 --seconds 0.4", 115),
     "scripts": Part("--rounds 10 --seconds 0.8", 150),
+    "library": Part("--rounds 4 --seconds 1", 80),
     "replicated": Part("--rounds 10 --seconds 1.5", 275),
     "zones": Part("--rounds 3 --seconds 1", 45),
     "sustained": Part("--sustain 120", 340),

@@ -4,8 +4,8 @@ from functools import partial
 from statistics import median
 from typing import Any
 
-from mailraft.bench import (blocks, everyday, gateway, groups, locks, recovery, replicated, round_trips, scripts,
-                            targets, turns)
+from mailraft.bench import (blocks, everyday, gateway, groups, library, locks, recovery, replicated, round_trips,
+                            scripts, targets, turns)
 from mailraft.bench.blocks import Rows
 from mailraft.bench.targets import AT_LEAST, AT_MOST
 
@@ -37,6 +37,11 @@ def of_scripts(rows: Rows) -> Targets:
         yield f"{load.name}: the leader's CPU ÷ Redis", median(shares), AT_MOST, target.leader_cpu_max
     counts = blocks.values_of(rows, scripts.JOB.name, scripts.OURS, "per_sync")
     yield f"{scripts.JOB.name}: scripts per sync", median(counts), AT_LEAST, scripts.JOBS_PER_SYNC_MIN
+
+
+def of_library(found: dict[str, Any]) -> Targets:
+    for load, limit in library.TARGETS.items():
+        yield f"{load.name}: ops/s ÷ libraft", median(library.ratios(found["loads"][load.name], "rate")), AT_LEAST, limit
 
 
 def of_replicated(rows: Rows) -> Targets:
@@ -77,7 +82,7 @@ def of_recovery(found: dict[str, Any]) -> Targets:
 PARTS: dict[str, Any] = {
     **targets.PARTS, "everyday": of_everyday, "replicated": of_replicated, "zones": of_zones,
     "sustained": of_sustained, "sustained-zones": lambda found: in_zones(of_sustained(found)), "recovery": of_recovery,
-    "round-trips": of_round_trips, "scripts": of_scripts, "gateway": gateway.targets,
+    "round-trips": of_round_trips, "scripts": of_scripts, "gateway": gateway.targets, "library": of_library,
     "locks": partial(of_one_load, limit=locks.TARGET), "groups": partial(of_one_load, limit=groups.TARGET)}
 
 
