@@ -124,17 +124,24 @@ bool memory_rlimit_is_half_used(void)
            (getrlimit(RLIMIT_DATA, &rlimit) == 0 && statm_bytes(STATM_DATA) > rlimit.rlim_cur / 2);
 }
 
-u64 memory_resident_peak_bytes(void)
+/* 0 unless the line is that field of /proc/self/status. */
+static u64 status_bytes(const char *line, const char *field)
 {
-    static const char field[] = "VmHWM:";
+    size_t size = strlen(field);
+    return strncmp(line, field, size) == 0 ? strtoull(line + size, NULL, 10) * KIB : 0;
+}
+
+struct memory_residency memory_residency(void)
+{
+    struct memory_residency found = {};
     char line[128];
-    u64 kib = 0;
     FILE *file = fopen("/proc/self/status", "re");
     if (file == NULL)
-        return 0;
-    while (kib == 0 && read_line(file, line, sizeof(line)))
-        if (strncmp(line, field, strlen(field)) == 0)
-            kib = strtoull(line + strlen(field), NULL, 10);
+        return found;
+    while ((found.bytes == 0 || found.peak_bytes == 0) && read_line(file, line, sizeof(line))) {
+        found.bytes += status_bytes(line, "VmRSS:");
+        found.peak_bytes += status_bytes(line, "VmHWM:");
+    }
     (void)fclose(file);
-    return kib * KIB;
+    return found;
 }

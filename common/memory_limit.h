@@ -12,8 +12,14 @@ u64 memory_limit_bytes(struct error *error);
 
 /* The resident size of this process. 0: unknown. */
 u64 memory_resident_bytes(void);
-/* Its peak. Unlike getrusage's, this excludes the process that started this one. 0: unknown. */
-u64 memory_resident_peak_bytes(void);
+
+struct memory_residency {
+    u64 bytes;      /* as above */
+    u64 peak_bytes; /* unlike getrusage's, without the process that started this one */
+};
+
+/* Both are 0 if they are unknown. */
+struct memory_residency memory_residency(void);
 
 /* Whether the process has mapped more than half of what RLIMIT_AS or RLIMIT_DATA allows. */
 bool memory_rlimit_is_half_used(void);

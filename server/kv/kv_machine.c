@@ -307,6 +307,7 @@ static bool begin_budget(struct kv *kv, enum kv_command command, u32 count, stru
 static void begin_read(struct kv *kv, const struct machine_context *context)
 {
     kv->now = *context;
+    kv->now.loans = NULL; /* see read_command */
     kv->forest.progress = context->progress;
     kv->budget = KV_BUDGET_UNUSED;
     kv->refusal.aborts = false;
@@ -578,7 +579,16 @@ static bool kv_tidy(struct machine *machine)
     return kv_garbage_free(kv_of(machine), GARBAGE_EACH_TIDY);
 }
 
-static void read_command(struct kv *kv, const u8 *data, size_t size, struct buffer *answer)
+/* Scripts and transactions measure, parse or move the replies of their commands, so only a command
+ * whose reply goes straight to the client may lend. */
+static bool may_lend(enum kv_command command)
+{
+    return command == KV_GET || command == KV_MGET || command == KV_GETRANGE ||
+           command == KV_SUBSTR;
+}
+
+static void read_command(struct kv *kv, const u8 *data, size_t size, struct buffer *answer,
+                         struct loans *loans)
 {
     enum kv_command command;
     u32 count;
@@ -586,8 +596,11 @@ static void read_command(struct kv *kv, const u8 *data, size_t size, struct buff
         value_error(answer, "ERR the request is not a valid command");
     else if (kv_command_info(command)->writes)
         value_error(answer, "ERR a write command was submitted as a read");
-    else if (begin_budget(kv, command, count, answer))
+    else if (begin_budget(kv, command, count, answer)) {
+        kv->now.loans = may_lend(command) ? loans : NULL;
         kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
+        kv->now.loans = NULL;
+    }
 }
 
 static void kv_read(struct machine *machine, const struct machine_context *context, const u8 *data,
@@ -603,7 +616,7 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
     if (kv_transaction_is(data, size))
         kv_read_transaction(kv, data, size, answer);
     else
-        read_command(kv, data, size, answer);
+        read_command(kv, data, size, answer, context->loans);
     kv_reads_report(&kv->reads, context->id.index, start, answer);
     free_scratch(kv);
 }

@@ -21,6 +21,7 @@
 #include "common/quota.h"
 #include "common/types.h"
 
+struct loans;
 struct machine;
 
 /* A machine calls `report` every few milliseconds while one command or read runs, and only for work
@@ -53,6 +54,8 @@ struct machine_context {
     struct machine_progress *progress; /* NULL at replay */
     u64 anchor_ms;  /* of a tick that is an anchor (rules/time/outages.h): its date, */
     u64 skipped_ns; /* and the outage that time_ns has skipped */
+    /* Of a read: the reply may refer to the state's blocks (common/loans.h). NULL: it may not. */
+    struct loans *loans;
 };
 
 /* The latest entry that asked every server for a snapshot. All zeros: none. */

@@ -18,6 +18,7 @@ struct command_sink;
 struct server_status;
 struct membership_order;
 struct command_list;
+struct loans;
 
 enum command_class : u8 {
     COMMAND_WRITE,            /* goes through the log */
@@ -87,6 +88,11 @@ struct command_sink_ops {
     /* Takes the answer. Consumes the command (command_destroy). Never blocks. */
     void (*answer)(struct command_sink *sink, struct command *command, const u8 *value,
                    size_t size);
+    /* As `answer`, for a read's large reply, which need not be copied: `text` with these loans
+     * (common/loans.h). If `may_take`, the sink may leave the buffer empty and keep its memory.
+     * NULL: every reply goes to `answer`. */
+    void (*answer_large)(struct command_sink *sink, struct command *command, struct buffer *text,
+                         bool may_take, const struct loans *loans);
     /* Tells the client to go to that server itself. Consumes the command. */
     void (*redirect)(struct command_sink *sink, struct command *command, server_id leader);
     /* The end of a pile: sends out the answers gathered since the last call. */

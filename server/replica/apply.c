@@ -1,6 +1,7 @@
 /* apply.c - see apply.h. */
 #include "server/replica/apply.h"
 
+#include "common/loans.h"
 #include "common/value.h"
 #include "server/replica/commands/answers.h"
 #include "server/replica/commands/barrier.h"
@@ -501,17 +502,25 @@ static struct work_cost execute_read(struct server *server, struct command *read
     server_id taker = read->taker;
     if (!forwarded && !read->is_local_read)
         local_reads_confirm(server, read);
+    struct loans loans = {};
+    struct machine_context lending = *context;
+    lending.loans = read->sink->ops->answer_large != NULL ? &loans : NULL;
     buffer_clear(&server->answer);
     if (barrier_is(read))
         barrier_reply(&server->raft, read, context, &server->answer);
     else
-        server->machine->ops->read(server->machine, context, read->body.data, read->body.size,
+        server->machine->ops->read(server->machine, &lending, read->body.data, read->body.size,
                                    &server->answer);
-    u64 size = server->answer.size;
-    if (barrier_is(read) && !forwarded)
+    u64 size = server->answer.size + loans.bytes;
+    bool is_spare = server->answer.size > ANSWER_KEPT; /* trim_answer would free it */
+    if (barrier_is(read) && !forwarded) {
         server_answer_applied(server, read, server->raft.last_applied, server->answer.data, size);
-    else
+    } else if (lending.loans != NULL && (loans.bytes > 0 || is_spare)) {
+        server_answer_large(server, read, is_spare, &loans);
+        loans_clear(&loans);
+    } else {
         server_answer(server, read, server->answer.data, size);
+    }
     trim_answer(server);
     if (forwarded)
         ways_back_answered(&server->ways_back, taker, size);

@@ -80,12 +80,15 @@ static void write_sections(struct clients *clients, const struct connection *con
 {
     struct buffer text;
     buffer_init(&text);
+    (void)buffer_reserve(&text, 8 * KIB); /* the usual sections */
     bool defers_counts = false;
     for (u32 s = 0; s < ARRAY_LENGTH(sections); s++) {
         if ((wanted & 1U << s) == 0 || !has_section(connection, sections[s].write) ||
             (status == NULL && sections[s].write == write_raft))
             continue;
-        buffer_append_format(&text, "%s# %s\r\n", text.size > 0 ? "\r\n" : "", sections[s].title);
+        buffer_append_string(&text, text.size > 0 ? "\r\n# " : "# ");
+        buffer_append_string(&text, sections[s].title);
+        buffer_append_string(&text, "\r\n");
         /* Without a status, no section follows this one. */
         defers_counts = sections[s].write == write_keyspace && status == NULL &&
                         connection->transaction != NULL &&
@@ -147,7 +150,7 @@ void info_note_rate(struct clients *clients)
 
 static void put_number(struct buffer *to, const char *name, u64 number)
 {
-    buffer_append_format(to, "%s:%llu\r\n", name, (unsigned long long)number);
+    status_write_number(name, number, to);
 }
 
 /* NAME, and NAME_human in Redis' notation. */
@@ -225,21 +228,17 @@ static void write_memory(struct clients *clients, const struct server_status *st
                          struct buffer *to)
 {
     (void)status;
-    u64 resident = memory_resident_bytes();
-    u64 input = 0;
-    u64 output = 0;
-    for (struct connection *at = clients->connections; at != NULL; at = at->next) {
-        const struct replies_measures measures = replies_measure(&at->replies);
-        input += measures.input_memory - sizeof(*at);
-        output += measures.reply_memory;
-    }
-    u64 peak = u64_max(memory_resident_peak_bytes(), resident);
+    const struct memory_residency residency = memory_residency();
+    u64 resident = residency.bytes;
+    const struct account *account = &clients->account;
+    u64 input = account->input_memory - account->connections * sizeof(struct connection);
+    u64 peak = u64_max(residency.peak_bytes, resident);
     u64 dataset =
         clients->options.quota != NULL ? atomic_load(&clients->options.quota->used_bytes) : 0;
     put_bytes(to, "used_memory", dataset); /* alerts compare it with maxmemory */
     put_bytes(to, "used_memory_rss", resident);
     put_number(to, "client_input_bytes", input);
-    put_number(to, "client_output_bytes", output);
+    put_number(to, "client_output_bytes", account->reply_memory);
     put_figures(clients, FIGURES_MEMORY, to);
     put_number(to, "used_memory_dataset", dataset);
     put_percent(to, "used_memory_dataset_perc", dataset, resident);

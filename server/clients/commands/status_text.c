@@ -3,6 +3,31 @@
 
 #include <inttypes.h>
 
+/* INFO has hundreds of keys and numbers, and printf would be most of its cost. */
+static void write_decimal(u64 number, struct buffer *to)
+{
+    char digits[sizeof("18446744073709551615")];
+    char *first = digits + sizeof(digits);
+    do {
+        *--first = (char)('0' + number % 10);
+        number /= 10;
+    } while (number > 0);
+    buffer_append(to, first, (size_t)(digits + sizeof(digits) - first));
+}
+
+static void write_key(const char *key, char separator, struct buffer *to)
+{
+    buffer_append_string(to, key);
+    buffer_append(to, &separator, 1);
+}
+
+void status_write_number(const char *key, u64 number, struct buffer *to)
+{
+    write_key(key, ':', to);
+    write_decimal(number, to);
+    buffer_append_string(to, "\r\n");
+}
+
 static void write_value(const struct status_head *of, const struct status_field *field,
                         struct buffer *to)
 {
@@ -16,7 +41,7 @@ static void write_value(const struct status_head *of, const struct status_field 
     else if (number == STATUS_UNKNOWN)
         buffer_append_string(to, "unknown");
     else
-        buffer_append_format(to, "%" PRIu64, number);
+        write_decimal(number, to);
 }
 
 /* "raft_peer_2:mode=probe,match=7"; a row with one field needs no name for it. */
@@ -28,8 +53,10 @@ static void write_row(const struct status_list *list, const struct status_head *
         const struct status_field *field = &list->table.fields[i];
         if (!status_has(row, field))
             continue;
+        if (i > 0)
+            buffer_append_string(to, ",");
         if (list->table.count > 1)
-            buffer_append_format(to, "%s%s=", i > 0 ? "," : "", field->key);
+            write_key(field->key, '=', to);
         write_value(row, field, to);
     }
     buffer_append_string(to, "\r\n");
@@ -42,7 +69,7 @@ void status_write_table(const struct status_table *table, const struct status_he
         const struct status_field *field = &table->fields[i];
         if (!status_has(of, field))
             continue;
-        buffer_append_format(to, "%s:", field->key);
+        write_key(field->key, ':', to);
         write_value(of, field, to);
         buffer_append_string(to, "\r\n");
     }

@@ -13,4 +13,7 @@ void status_write(const struct server_status *status, struct buffer *to);
 void status_write_table(const struct status_table *table, const struct status_head *of,
                         struct buffer *to);
 
+/* One line, "key:number". */
+void status_write_number(const char *key, u64 number, struct buffer *to);
+
 #endif

@@ -41,6 +41,8 @@ struct account {
     _Atomic u64 memory_max;     /* bytes that all connections together may hold */
     _Atomic u64 spare_bytes;    /* what the quota leaves of the host's memory; 0: unknown */
     _Atomic u64 memory;         /* bytes that they hold */
+    _Atomic u64 input_memory;   /* of those: replies.input_bytes of the open connections, */
+    _Atomic u64 reply_memory;   /* and unsent replies */
     _Atomic u32 connections;    /* that are open */
     _Atomic u64 output_bytes;   /* sent to all of them */
     struct error_counts errors; /* among their replies */

@@ -10,6 +10,7 @@
 
 struct clients;
 struct connection;
+struct loans;
 struct server_status;
 
 /* A reply, and whether it is a failure. Its text never tells: a script can return any error. */
@@ -17,12 +18,15 @@ struct slot_reply {
     const u8 *value;
     size_t size;
     struct command_outcome outcome;
+    /* These two save a copy of a large reply. Continuations get neither. */
+    const struct loans *loans; /* of which `value` is the text; NULL: it is the whole reply */
+    struct buffer *spare;      /* holds just `value`, and its memory may be taken; may be NULL */
 };
 
 static inline struct slot_reply slot_reply_of(const struct buffer *bytes,
                                               struct command_outcome outcome)
 {
-    return (struct slot_reply){bytes->data, bytes->size, outcome};
+    return (struct slot_reply){.value = bytes->data, .size = bytes->size, .outcome = outcome};
 }
 
 /* Replaces the contents of `text` by the failure's error. */

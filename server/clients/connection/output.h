@@ -18,21 +18,28 @@ enum {
     OUTPUT_PIECE_MAX = 64 * 1024 /* an answer that is larger has a piece of its size */
 };
 
+struct loans;
 struct output_piece;
 
 struct output {
     struct output_piece *first;
     struct output_piece *last;
-    size_t sent; /* bytes of the first piece that are sent already */
-    u64 size;    /* bytes not yet sent */
-    u64 pushed;  /* of those, bytes of push messages; less by at most one piece */
-    u64 shared;  /* bytes of the shared blocks that it refers to */
-    u64 memory;  /* bytes allocated, without those */
+    u32 sent;   /* bytes of the first piece that are sent already */
+    u32 shared; /* bytes of the shared blocks that it refers to */
+    u64 size;   /* bytes not yet sent */
+    u64 pushed; /* of those, bytes of push messages; less by at most one piece */
+    u64 memory; /* bytes allocated or borrowed, without the shared blocks */
 };
 
 void output_init(struct output *output);
 void output_deinit(struct output *output);
 void output_append(struct output *output, const void *data, size_t size);
+/* Appends the reply that has this text, and holds the blocks of its loans. Each counts in `memory`
+ * with its whole size, since the store may drop it at any time. */
+void output_append_lent(struct output *output, const u8 *text, size_t size,
+                        const struct loans *loans);
+/* Appends the buffer's bytes, of which there are some, by taking its memory. Leaves it empty. */
+void output_append_taken(struct output *output, struct buffer *buffer);
 /* Appends a push message: a copy of `head`, and a reference to `tail`, which may be NULL. */
 void output_push(struct output *output, const void *head, size_t size, struct shared_bytes *tail);
 /* Asserts that the counts are those of the pieces. */

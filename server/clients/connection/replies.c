@@ -1,4 +1,5 @@
 /* replies.c - gives slots, and moves their replies to the output. See replies.h. */
+#include "common/loans.h"
 #include "common/memory.h"
 #include "common/sockets.h"
 #include "common/value.h"
@@ -22,6 +23,7 @@ void replies_init(struct replies *replies, int fd, struct account *account, u64 
         replies->lanes[i].guess_bytes = (u32)(account->output_max / GUESS_DIVISOR);
     mutex_init(&replies->lock);
     replies_charge_locked(replies, 0);
+    atomic_fetch_add_explicit(&account->input_memory, own_bytes, memory_order_relaxed);
     atomic_fetch_add_explicit(&account->connections, 1, memory_order_relaxed);
 }
 
@@ -30,6 +32,8 @@ void replies_deinit(struct replies *replies)
     ASSERT(replies->phase == PHASE_CLOSED);
     replies_audit_locked(replies);
     account_add(replies->account, -replies->charged);
+    atomic_fetch_sub_explicit(&replies->account->reply_memory, replies->charged_replies,
+                              memory_order_relaxed);
     for (u64 n = replies->first; n != replies->end; n++)
         memory_free(slot_at(replies, n)->bytes);
     if (replies->slots != replies->built_in)
@@ -160,23 +164,50 @@ static void advance_locked(struct replies *replies)
     }
 }
 
-/* A large reply to a lone read is offered to the socket first, which saves a copy and a hand-off
- * to the port. Returns the bytes sent. A flush still follows, and notices any error. */
-static size_t send_directly_locked(struct replies *replies, const struct slot *slot,
-                                   const u8 *reply, size_t size)
+/* A large reply to a lone read is offered to the socket at once, which saves a hand-off to the
+ * port, and often a copy. A flush still follows, and notices any error. */
+static bool may_send_directly_locked(const struct replies *replies, const struct slot *slot,
+                                     size_t size)
 {
     if (size < DIRECT_SEND_MIN || size > DIRECT_SEND_MAX || replies->first + 1 != replies->end ||
         !slot_is_unlogged_read(slot) || replies->output.size > 0)
-        return 0;
-    if (replies->tls != NULL || replies->account->port_sends || replies->is_tracked ||
-        replies->loss != 0 || replies->refusals.reason != 0 || replies->fd < 0)
-        return 0;
-    ssize_t sent = sockets_send(replies->fd, reply, size);
+        return false;
+    return replies->tls == NULL && !replies->account->port_sends && !replies->is_tracked &&
+           replies->loss == 0 && replies->refusals.reason == 0 && replies->fd >= 0;
+}
+
+/* Takes the result of a direct send, and returns the bytes sent. */
+static size_t count_sent_locked(struct replies *replies, ssize_t sent)
+{
     if (sent <= 0)
         return 0;
     replies->sent += (u64)sent;
     atomic_fetch_add_explicit(&replies->account->output_bytes, (u64)sent, memory_order_relaxed);
     return (size_t)sent;
+}
+
+/* Moves the reply of the first slot to the output, with as few copies as it allows. */
+static void output_reply_locked(struct replies *replies, const struct slot *slot,
+                                const struct slot_reply *reply)
+{
+    struct output *output = &replies->output;
+    size_t lent_bytes = reply->loans != nullptr ? reply->loans->bytes : 0;
+    bool is_direct = may_send_directly_locked(replies, slot, reply->size + lent_bytes);
+    if (replies->gateway != nullptr)
+        replies_frame_locked(replies, reply->size + lent_bytes);
+    if (reply->loans != nullptr) {
+        output_append_lent(output, reply->value, reply->size, reply->loans);
+        if (is_direct)
+            (void)count_sent_locked(replies, output_send(output, replies->fd));
+    } else if (is_direct) {
+        size_t sent =
+            count_sent_locked(replies, sockets_send(replies->fd, reply->value, reply->size));
+        output_append(output, reply->value + sent, reply->size - sent);
+    } else if (reply->spare != nullptr && reply->size > OUTPUT_PIECE_MAX) {
+        output_append_taken(output, reply->spare);
+    } else {
+        output_append(output, reply->value, reply->size);
+    }
 }
 
 static void count_if_error(const struct replies *replies, const struct slot_reply *reply)
@@ -205,9 +236,10 @@ void replies_settle_locked(struct replies *replies, u64 number, const struct slo
             raise_effect_locked(replies, EFFECT_DONE);
     }
     if (number == replies->first && !slot->refused && slot->revision == 0) {
-        size_t sent = send_directly_locked(replies, slot, reply->value, size);
-        append_reply_locked(replies, reply->value + sent, size - sent);
+        if (size > 0)
+            output_reply_locked(replies, slot, reply);
     } else {
+        ASSERT(reply->loans == nullptr);
         replies_store_locked(replies, slot, reply->value, size);
     }
     advance_locked(replies);

@@ -181,12 +181,13 @@ struct replies {
     struct refusals refusals;
     struct watched watched;
 
-    u64 stored_bytes; /* in slots */
-    u64 flying_bytes; /* of the commands in flight */
-    u64 popped_bytes; /* of REPLY_POPPED replies, since all was last sent */
-    u64 charged;      /* bytes in the account */
-    u64 sent;         /* bytes */
-    u64 quorum_ns;    /* when a command that needs a quorum last succeeded; 0: none has */
+    u64 stored_bytes;    /* in slots */
+    u64 flying_bytes;    /* of the commands in flight */
+    u64 popped_bytes;    /* of REPLY_POPPED replies, since all was last sent */
+    u64 charged;         /* bytes in the account */
+    u64 charged_replies; /* and in its reply_memory */
+    u64 sent;            /* bytes */
+    u64 quorum_ns;       /* when a command that needs a quorum last succeeded; 0: none has */
 
     u32 logged_bytes_max; /* of the newest logged reply; see replies_guess_min_locked */
 
@@ -402,13 +403,11 @@ void replies_add_watched(struct replies *replies, const u8 *keys, size_t size);
 void replies_fail_watch(struct replies *replies);
 
 struct replies_measures {
-    u64 slots;        /* commands whose replies are not in the output */
-    u64 output_bytes; /* unsent, with pushes */
-    u64 sent_bytes;   /* since the start */
-    u64 memory;       /* all that the connection holds, with the shared messages in its output */
-    u64 input_memory; /* parts of that */
-    u64 reply_memory;
-    u64 flying_memory;
+    u64 slots;         /* commands whose replies are not in the output */
+    u64 output_bytes;  /* unsent, with pushes */
+    u64 sent_bytes;    /* since the start */
+    u64 memory;        /* all that the connection holds, with the shared messages in its output */
+    u64 flying_memory; /* a part of that */
     u64 popped_memory; /* at most: data that has no other copy */
     u64 first_slot;
     u64 quorum_ns; /* as in struct replies */

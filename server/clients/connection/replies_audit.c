@@ -76,6 +76,8 @@ void replies_audit_locked(const struct replies *replies)
     for (u32 i = 0; i < LANE_COUNT; i++)
         ASSERT(tally.awaited[i] == replies->lanes[i].awaited && replies->lanes[i].done_bytes == 0);
     ASSERT(replies_memory_locked(replies) - replies->charged + CHARGE_STEP <= 2 * CHARGE_STEP);
+    ASSERT(replies_reply_memory_locked(replies) - replies->charged_replies + CHARGE_STEP <=
+           2 * CHARGE_STEP);
     audit_phase(replies);
     output_audit(&replies->output);
 }

@@ -40,6 +40,11 @@ static inline u32 replies_guess_min_locked(const struct replies *replies,
     return (u32)u64_min(bytes_max, account_output_max(replies->account) / LOGGED_REPLIES_MAX);
 }
 
+static inline u64 replies_reply_memory_locked(const struct replies *replies)
+{
+    return replies->output.memory + replies->stored_bytes;
+}
+
 /* What the connection is charged for. */
 static inline u64 replies_memory_locked(const struct replies *replies)
 {
@@ -54,10 +59,16 @@ static inline void replies_charge_locked(struct replies *replies, u64 step)
 {
     u64 memory = replies_memory_locked(replies);
     u64 change = memory - replies->charged; /* modulo 2^64 */
-    if (change + step <= 2 * step)
-        return;
-    replies->charged = memory;
-    account_add(replies->account, change);
+    u64 reply_change = replies_reply_memory_locked(replies) - replies->charged_replies;
+    if (change + step > 2 * step) {
+        replies->charged = memory;
+        account_add(replies->account, change);
+    }
+    if (reply_change + step > 2 * step) {
+        replies->charged_replies += reply_change;
+        atomic_fetch_add_explicit(&replies->account->reply_memory, reply_change,
+                                  memory_order_relaxed);
+    }
 }
 
 /* Recomputes the counters from the slots, and asserts them. */

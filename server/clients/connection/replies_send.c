@@ -200,6 +200,8 @@ void replies_close(struct replies *replies)
     replies->fd = -1;
     replies->phase = PHASE_CLOSED;
     output_deinit(&replies->output);
+    atomic_fetch_sub_explicit(&replies->account->input_memory, replies->input_bytes,
+                              memory_order_relaxed);
     atomic_fetch_sub_explicit(&replies->account->connections, 1, memory_order_relaxed);
     replies_charge_locked(replies, 0);
     replies_unlock(replies);

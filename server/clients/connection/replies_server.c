@@ -1,6 +1,7 @@
 /* replies_server.c - ends the commands in flight: with the server's replies, or without them during
  * a stall. See replies.h. */
 #include "common/clock.h"
+#include "common/loans.h"
 #include "common/value.h"
 #include "server/clients/connection/replies_inside.h"
 
@@ -176,7 +177,8 @@ static void settle_value_locked(struct replies *replies, u64 number, const struc
     }
     struct buffer converted = {0};
     reply_convert(&converted, replies->protocol, reply->value, reply->size);
-    const struct slot_reply result = slot_reply_of(&converted, reply->outcome);
+    struct slot_reply result = slot_reply_of(&converted, reply->outcome);
+    result.spare = &converted;
     replies_settle_locked(replies, number, &result);
     buffer_deinit(&converted);
 }
@@ -195,6 +197,7 @@ static void deliver_locked(struct replies *replies, u64 number, const struct slo
             return;
         }
         filtered.reply = *reply;
+        filtered.reply.spare = nullptr;
         if (then->filter != NULL)
             then->filter(&replies->watched, slot->argument, &filtered);
         reply = &filtered.reply;
@@ -203,6 +206,24 @@ static void deliver_locked(struct replies *replies, u64 number, const struct slo
         settle_overflow_locked(replies, number);
     else
         settle_value_locked(replies, number, reply);
+}
+
+/* Only the output can refer to blocks. A reply that must wait in its slot, or be changed on its way
+ * there, is copied. */
+static void deliver_lent_locked(struct replies *replies, u64 number, const struct slot_reply *reply)
+{
+    const struct slot *slot = slot_at(replies, number);
+    ASSERT(slot_is_unlogged_read(slot));
+    if (slot->then == nullptr && number == replies->first && slot->revision == 0 &&
+        reply_is_alike(replies->protocol, reply->value, reply->size)) {
+        replies_settle_locked(replies, number, reply);
+        return;
+    }
+    struct buffer whole = {};
+    loans_copy(reply->loans, reply->value, reply->size, &whole);
+    const struct slot_reply copy = slot_reply_of(&whole, reply->outcome);
+    deliver_locked(replies, number, &copy);
+    buffer_deinit(&whole);
 }
 
 static void deliver_failure_locked(struct replies *replies, u64 number, enum command_failure why)
@@ -243,13 +264,14 @@ static u32 take_locked(struct replies *replies, const struct command *command,
         judged.outcome = replies_lane_outcome_locked(replies, reply);
         reply = &judged;
     }
-    struct slot *slot = replied_slot_locked(replies, number, reply->size, reply->outcome);
+    size_t size = reply->size + (reply->loans != nullptr ? reply->loans->bytes : 0);
+    struct slot *slot = replied_slot_locked(replies, number, size, reply->outcome);
     if (slot == NULL)
         return NOTICE_NONE;
     if (slot_is_unlogged_read(slot)) {
-        if (must_repeat_locked(replies, command, reply->size) ||
-            must_defer_locked(replies, number, reply->size)) {
-            defer_locked(replies, slot, command, reply->size);
+        if (must_repeat_locked(replies, command, size) ||
+            must_defer_locked(replies, number, size)) {
+            defer_locked(replies, slot, command, size);
             return replies_ask_for_port_locked(replies);
         }
         replies->deferrals.kept_end = u64_max(replies->deferrals.kept_end, number + 1);
@@ -264,7 +286,9 @@ static u32 take_locked(struct replies *replies, const struct command *command,
             replies->quorum_ns = now_ns;
     }
     u32 completed = replies->completed;
-    if (value_is_whole(reply->value, reply->size))
+    if (reply->loans != nullptr)
+        deliver_lent_locked(replies, number, reply);
+    else if (value_is_whole(reply->value, reply->size))
         deliver_locked(replies, number, reply);
     else /* another server has sent something that is no value */
         deliver_failure_locked(replies, number, COMMAND_UNKNOWN_OUTCOME);

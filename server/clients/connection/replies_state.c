@@ -36,6 +36,9 @@ void replies_set_tls(struct replies *replies, struct tls_stream *tls)
 void replies_set_input_bytes(struct replies *replies, u64 bytes)
 {
     mutex_lock(&replies->lock);
+    if (replies->phase != PHASE_CLOSED)
+        atomic_fetch_add_explicit(&replies->account->input_memory, bytes - replies->input_bytes,
+                                  memory_order_relaxed);
     replies->input_bytes = bytes;
     replies_charge_locked(replies, 0);
     replies_unlock(replies);
@@ -130,13 +133,11 @@ struct replies_measures replies_measure(struct replies *replies)
 {
     mutex_lock(&replies->lock);
     const struct output *output = &replies->output;
-    u64 own_bytes = output->memory + replies->stored_bytes;
+    u64 own_bytes = replies_reply_memory_locked(replies);
     struct replies_measures measures = {.slots = replies->end - replies->first,
                                         .output_bytes = output->size,
                                         .sent_bytes = replies->sent,
                                         .memory = replies_memory_locked(replies) + output->shared,
-                                        .input_memory = replies->input_bytes,
-                                        .reply_memory = own_bytes,
                                         .flying_memory = replies->flying_bytes,
                                         .popped_memory = u64_min(replies->popped_bytes, own_bytes),
                                         .quorum_ns = replies->quorum_ns,

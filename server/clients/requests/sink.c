@@ -4,6 +4,7 @@
  * other: the connection's, to put the answer in its place; and the lists', to remember whom to
  * send to or whom to hand to the port. */
 #include "common/clock.h"
+#include "common/loans.h"
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/clients/access/redact.h"
@@ -45,22 +46,20 @@ static void clients_notice(struct clients *clients, struct connection *connectio
         clients_wake(clients);
 }
 
-static void deliver(struct clients *clients, struct command *command, const u8 *answer, size_t size,
-                    struct command_outcome outcome)
+static void deliver(struct clients *clients, struct command *command, struct slot_reply reply)
 {
     struct connection *connection = command->owner;
-    clients_note_answer(clients, command, size > 0 && answer[0] == '-');
+    clients_note_answer(clients, command, reply.size > 0 && reply.value[0] == '-');
     u8 *redacted = NULL;
     if (command->class == COMMAND_BACKUP && command_backup_order(command).last.index == 0 &&
         !command_backup_order(command).archives) {
-        redacted = memcpy(memory_alloc(size), answer, size);
-        redact_log_reply(redacted, size);
-        answer = redacted;
+        redacted = memcpy(memory_alloc(reply.size), reply.value, reply.size);
+        redact_log_reply(redacted, reply.size);
+        reply.value = redacted;
     }
     if (command->is_applied)
         replies_hold(&connection->replies, command->slot, command->wait_index);
-    u32 notice =
-        replies_deliver(&connection->replies, command, &(struct slot_reply){answer, size, outcome});
+    u32 notice = replies_deliver(&connection->replies, command, &reply);
     memory_free(redacted);
     clients_notice(clients, connection, notice);
     connection_release(connection, 1);
@@ -70,7 +69,16 @@ static void deliver(struct clients *clients, struct command *command, const u8 *
 static void sink_answer(struct command_sink *sink, struct command *command, const u8 *answer,
                         size_t size)
 {
-    deliver(clients_of(sink), command, answer, size, (struct command_outcome){0});
+    deliver(clients_of(sink), command, (struct slot_reply){.value = answer, .size = size});
+}
+
+static void sink_answer_large(struct command_sink *sink, struct command *command,
+                              struct buffer *text, bool may_take, const struct loans *loans)
+{
+    struct slot_reply reply = slot_reply_of(text, (struct command_outcome){0});
+    reply.loans = loans->bytes > 0 ? loans : NULL;
+    reply.spare = may_take ? text : NULL;
+    deliver(clients_of(sink), command, reply);
 }
 
 static void sink_fail(struct command_sink *sink, struct command *command,
@@ -78,7 +86,7 @@ static void sink_fail(struct command_sink *sink, struct command *command,
 {
     struct buffer text = {0};
     failure_value(failure, &text);
-    deliver(clients_of(sink), command, text.data, text.size, outcome_of_failure(failure->why));
+    deliver(clients_of(sink), command, slot_reply_of(&text, outcome_of_failure(failure->why)));
     buffer_deinit(&text);
 }
 
@@ -249,6 +257,7 @@ static bool sink_is_abandoned(struct command_sink *sink, const struct command *c
 }
 
 const struct command_sink_ops clients_sink_ops = {.answer = sink_answer,
+                                                  .answer_large = sink_answer_large,
                                                   .answer_all = sink_answer_all,
                                                   .fail = sink_fail,
                                                   .redirect = sink_redirect,

@@ -1,6 +1,7 @@
 /* kv_execute_values.c - handlers of the string commands. */
 #include <stdckdint.h>
 
+#include "common/loans.h"
 #include "server/kv/commands/kv_execute_conditions.h"
 #include "server/kv/kv_wording.h"
 #include "server/kv/types/kv_float.h"
@@ -11,13 +12,18 @@ static struct kv_item *find(struct kv *kv, const struct kv_argument *key)
     return kv_find(kv, key, kv_hash_here(kv, key));
 }
 
-void kv_answer_value(struct buffer *answer, const struct kv_item *item)
+static void lend_value(struct buffer *answer, struct loans *loans, const struct kv_item *item)
 {
     if (item == NULL || item->type != KV_TYPE_STRING) {
         value_null(answer);
         return;
     }
-    kv_string_reply(answer, item, 0, item->size);
+    kv_string_reply(answer, loans, item, 0, item->size);
+}
+
+void kv_answer_value(struct buffer *answer, const struct kv_item *item)
+{
+    lend_value(answer, NULL, item);
 }
 
 void kv_execute_get(struct execution *execution)
@@ -26,7 +32,7 @@ void kv_execute_get(struct execution *execution)
         return;
     const struct kv_item *item = find(execution->kv, &execution->arguments[0]);
     if (kv_has_type(execution, item, KV_TYPE_STRING))
-        kv_answer_value(execution->answer, item);
+        lend_value(execution->answer, execution->kv->now.loans, item);
 }
 
 /* Looks up what the keys have, into kv->found. Returns how many bytes the answer will have. */
@@ -61,11 +67,13 @@ void kv_execute_mget(struct execution *execution)
     }
     if (execution->answer == NULL)
         return;
-    (void)buffer_reserve(execution->answer, size);
+    struct loans *loans = execution->kv->now.loans;
+    if (loans == NULL || size / execution->count < LOAN_BYTES_MIN)
+        (void)buffer_reserve(execution->answer, size);
     value_array(execution->answer, execution->count);
     for (u32 i = 0; i < execution->count; i++) {
         size_t before = execution->answer->size;
-        kv_answer_value(execution->answer, execution->kv->found[i]);
+        lend_value(execution->answer, loans, execution->kv->found[i]);
         kv_forest_note_progress(&execution->kv->forest, before, execution->answer->size);
     }
 }
@@ -345,7 +353,8 @@ void kv_execute_getrange(struct execution *execution)
     if (nothing || first > last)
         value_string(execution->answer, "");
     else
-        kv_string_reply(execution->answer, item, (u64)first, (u64)(last - first + 1));
+        kv_string_reply(execution->answer, execution->kv->now.loans, item, (u64)first,
+                        (u64)(last - first + 1));
 }
 
 /* The value with `part` over it from `offset` on, both within what it has. It is made anew: bytes

@@ -1,6 +1,8 @@
 /* kv_string.c - see kv_string.h. */
 #include "server/kv/types/kv_string.h"
 
+#include "common/loans.h"
+
 /* ---- pages ---- */
 
 static struct kv_argument page_key(u64 number, u8 bytes[KV_PAGE_KEY_SIZE])
@@ -163,9 +165,12 @@ bool kv_string_equals(const struct kv_item *item, const struct kv_argument *valu
     return true;
 }
 
-void kv_string_reply(struct buffer *answer, const struct kv_item *item, u64 offset, u64 size)
+void kv_string_reply(struct buffer *answer, struct loans *loans, const struct kv_item *item,
+                     u64 offset, u64 size)
 {
-    if (item != NULL && !item->paged)
+    if (item != NULL && kv_item_is_apart(item))
+        loans_reply(loans, answer, kv_item_block(item), kv_value_data(item) + offset, (u32)size);
+    else if (item != NULL && !item->paged)
         value_bytes(answer, kv_value_data(item) + offset, size);
     else if (answer != NULL)
         kv_string_read(item, offset, value_bytes_reserve(answer, size), size);

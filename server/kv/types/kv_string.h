@@ -30,8 +30,9 @@ static inline u32 kv_string_size(const struct kv_item *item)
 /* Bytes after the end are zeros. */
 void kv_string_read(const struct kv_item *item, u64 offset, u8 *to, u64 size);
 bool kv_string_equals(const struct kv_item *item, const struct kv_argument *value);
-/* Replies with a range, which must exist. */
-void kv_string_reply(struct buffer *answer, const struct kv_item *item, u64 offset, u64 size);
+/* Replies with a range, which must exist. `loans` is as in struct machine_context. */
+void kv_string_reply(struct buffer *answer, struct loans *loans, const struct kv_item *item,
+                     u64 offset, u64 size);
 
 /* Reads a string in order, without copying it. It must not be moved, nor the string changed. */
 struct kv_string_reader {

@@ -75,6 +75,13 @@ void server_answer(struct server *server, struct command *command, const u8 *ans
         command_answer(command, answer, size);
 }
 
+void server_answer_large(struct server *server, struct command *read, bool may_take,
+                         const struct loans *loans)
+{
+    note_sink(server, read);
+    read->sink->ops->answer_large(read->sink, read, &server->answer, may_take, loans);
+}
+
 void server_answer_applied(struct server *server, struct command *command, u64 index,
                            const u8 *answer, size_t size)
 {

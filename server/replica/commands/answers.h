@@ -17,6 +17,10 @@ static inline void server_acknowledge(struct server *server, u64 index)
 
 /* Answers through the command's sink, which is flushed at the end of the pile. */
 void server_answer(struct server *server, struct command *command, const u8 *answer, size_t size);
+/* The same for a read whose sink has `answer_large`. The reply is server->answer, with the loans.
+ */
+void server_answer_large(struct server *server, struct command *read, bool may_take,
+                         const struct loans *loans);
 /* For a barrier or a write `by_own_log`. The sink gets the reply and its log index at once, so it
  * knows a write's revision before the history shows it. */
 void server_answer_applied(struct server *server, struct command *command, u64 index,

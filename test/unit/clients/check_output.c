@@ -5,8 +5,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/loans.h"
 #include "common/memory.h"
 #include "common/rng.h"
+#include "common/value.h"
 #include "test/unit/support/unit.h"
 
 enum { LARGE = 1024 * 1024 };
@@ -124,6 +126,76 @@ START_TEST(output__shares_a_large_message_and_counts_pushes_apart)
     ck_assert_uint_eq(account.memory, sizeof(*shared) + sizeof(text));
     output_drop(&outputs[0], 1);
     ck_assert_uint_eq(account.memory, 0);
+}
+END_TEST
+
+/* Takes everything out of the output, in steps that end inside its pieces. */
+static void assert_holds(struct output *output, const struct buffer *expected)
+{
+    ck_assert_uint_eq(output->size, expected->size);
+    for (size_t at = 0, size; output->size > 0; at += size) {
+        const u8 *bytes = output_peek(output, &size);
+        size = u64_min(size, 7001);
+        ck_assert_mem_eq(bytes, expected->data + at, size);
+        output_drop(output, size);
+        output_audit(output);
+    }
+    ck_assert_uint_eq(output->memory, 0);
+}
+
+START_TEST(output__keeps_lent_blocks_and_is_charged_for_them)
+{
+    struct block *block = block_create(4 * LOAN_BYTES_MIN);
+    for (u32 i = 0; i < block->size; i++)
+        block->data[i] = (u8)(i % 251);
+    /* All of it, too small a share, an empty string, and a large enough share. */
+    const u32 sizes[] = {block->size, block->size / 2 - 1, 0, block->size / 2};
+    struct loans loans = {0};
+    struct buffer text = {0}, expected = {0}, copy = {0};
+    struct output output = {0};
+    value_array(&text, ARRAY_LENGTH(sizes));
+    value_array(&expected, ARRAY_LENGTH(sizes));
+    for (size_t i = 0; i < ARRAY_LENGTH(sizes); i++) {
+        const u8 *data = block->data + block->size - sizes[i];
+        loans_reply(&loans, &text, block, data, sizes[i]);
+        value_bytes(&expected, data, sizes[i]);
+    }
+    ck_assert(value_is_whole(text.data, text.size));
+    ck_assert_uint_eq(text.size + loans.bytes, expected.size);
+    loans_copy(&loans, text.data, text.size, &copy);
+    ck_assert_uint_eq(copy.size, expected.size);
+    ck_assert_mem_eq(copy.data, expected.data, copy.size);
+
+    output_append_lent(&output, text.data, text.size, &loans);
+    ck_assert_uint_eq(block->references, 3);
+    ck_assert_uint_ge(output.memory, 2 * (u64)block->size + sizes[1]);
+    loans_clear(&loans);
+    buffer_deinit(&text);
+    assert_holds(&output, &expected);
+    ck_assert_uint_eq(block->references, 1);
+    block_release(block);
+    buffer_deinit(&expected);
+    buffer_deinit(&copy);
+}
+END_TEST
+
+START_TEST(output__takes_a_buffer_between_other_bytes)
+{
+    struct buffer taken = {0}, expected = {0};
+    struct output output = {0};
+    for (int i = 0; i < 20000; i++)
+        value_integer(&taken, i);
+    value_ok(&expected);
+    buffer_append(&expected, taken.data, taken.size);
+    value_ok(&expected);
+    output_append(&output, "+OK\r\n", 5);
+    output_append_taken(&output, &taken);
+    output_append(&output, "+OK\r\n", 5);
+    ck_assert_ptr_null(taken.data);
+    ck_assert_uint_ge(output.memory, expected.size);
+    ck_assert_uint_le(output.memory, expected.size + 2 * OUTPUT_PIECE_MIN);
+    assert_holds(&output, &expected);
+    buffer_deinit(&expected);
 }
 END_TEST
 
