@@ -19,6 +19,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/tcp.h"
+#include "server/peers/ack_pace.h"
 #include "server/peers/secure.h"
 
 enum {
@@ -40,10 +41,9 @@ struct reader {
     u32 silent_bytes;   /* received since that was last posted */
     bool in_snapshot;   /* the last frame with a payload was part of one */
     struct report_limit ends;
-    u32 reads;      /* for delay_acks, */
-    u64 counted_ns; /* since this time */
-    u32 at;         /* bytes of the buffer that are dealt with */
-    u32 have;       /* bytes in the buffer */
+    struct ack_pace acks;
+    u32 at;   /* bytes of the buffer that are dealt with */
+    u32 have; /* bytes in the buffer */
     u8 buffer[READ_BUFFER_SIZE];
 };
 
@@ -237,22 +237,6 @@ static enum error_code read_frames(struct reader *reader, struct error *error)
     return ERROR_NONE;
 }
 
-/* Data flows only one way here, so the kernel would send a bare ACK for each message. While
- * messages come quickly, one for every two is enough. On a quiet connection each would wait for the
- * kernel's timer, and the sender would overestimate the round trip. */
-static void delay_acks(struct reader *reader)
-{
-    constexpr u32 READS = 32;
-    constexpr u64 GAP_NS_MAX = 5 * NS_PER_MS;
-    if (++reader->reads < READS)
-        return;
-    u64 now_ns = clock_monotonic_ns();
-    if (now_ns - reader->counted_ns < READS * GAP_NS_MAX)
-        tcp_delay_acks(reader->socket);
-    reader->reads = 0;
-    reader->counted_ns = now_ns;
-}
-
 /* Reads a connection to its end, and says why it ended. */
 static void read_connection(struct reader *reader, struct error *error)
 {
@@ -261,8 +245,7 @@ static void read_connection(struct reader *reader, struct error *error)
     reader->heard = (struct pulse){0};
     reader->silent_bytes = 0;
     reader->in_snapshot = false;
-    reader->reads = 0;
-    reader->counted_ns = clock_monotonic_ns();
+    reader->acks = (struct ack_pace){0};
     for (;;) {
         u32 got;
         if (receive(reader, reader->buffer + reader->have, READ_BUFFER_SIZE - reader->have,
@@ -271,7 +254,8 @@ static void read_connection(struct reader *reader, struct error *error)
         reader->have += got;
         if (read_frames(reader, error) != ERROR_NONE)
             return;
-        delay_acks(reader);
+        if (ack_pace_note_read(&reader->acks, clock_monotonic_ns()))
+            tcp_delay_acks(reader->socket);
         /* The beginning of a frame that is left is a small one's: it has room once at the front. */
         u32 left = reader->have - reader->at;
         if (left > 0 && reader->at > 0)

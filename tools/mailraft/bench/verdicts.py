@@ -41,7 +41,8 @@ def of_scripts(rows: Rows) -> Targets:
 
 def of_library(found: dict[str, Any]) -> Targets:
     for load, limit in library.TARGETS.items():
-        yield f"{load.name}: ops/s ÷ libraft", median(library.ratios(found["loads"][load.name], "rate")), AT_LEAST, limit
+        shares = library.ratios(found["loads"][load.name], "rate")
+        yield f"{load.name}: ops/s ÷ libraft", median(shares), AT_LEAST, limit
 
 
 def of_replicated(rows: Rows) -> Targets:
