@@ -3,7 +3,7 @@
 
 #include "test/unit/support/unit.h"
 
-constexpr u32 READS = 100'000;
+constexpr u32 READS = 100000;
 
 /* How often ACKs are delayed among READS reads. After each time, the next read is `stall_ns` late.
  */

@@ -144,7 +144,7 @@ void embedded_run_mailraft(struct embedded *run)
         return;
     }
     while (!leads(program.server))
-        (void)usleep(100'000);
+        (void)usleep(100000);
     begin_load(&program);
     for (;;)
         (void)pause();
