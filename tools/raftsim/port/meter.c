@@ -129,7 +129,8 @@ static bool is_abandoned(struct command_sink *sink, const struct command *comman
     return sink->ops->is_abandoned(sink, command);
 }
 
-/* The server must find the same optional functions as in the port's sink. */
+/* The server must find the same optional functions as in the port's sink. The exception is
+ * answer_large: a lent block is the store's allocation, so the meter would miss what is charged. */
 static void wrap_sink(struct sim_port *port, struct command_sink *inner)
 {
     const struct command_sink_ops *ops = inner->ops;
