@@ -173,8 +173,9 @@ static size_t add_frame(u8 *data, size_t size, size_t capacity, u32 choice)
                                          "SET a b\r\n",    "QUIT\r\n",    GATEWAY_RESUME,
                                          GATEWAY_GREETING, "RESET\r\n",   "*2\r\n$4\r\nECHO\r\n"};
     const char *input = inputs[(choice >> 8) % ARRAY_LENGTH(inputs)];
-    u32 kind = choice % (2 * GATEWAY_CREDIT) + 1;
-    struct gateway_frame frame = {.kind = kind > GATEWAY_CREDIT ? GATEWAY_INPUT : kind};
+    u8 kind = (u8)(choice % (2 * GATEWAY_CREDIT) + 1);
+    struct gateway_frame frame = {.kind = kind > GATEWAY_CREDIT ? GATEWAY_INPUT
+                                                                : (enum gateway_frame_kind)kind};
     frame.number = frame.kind > GATEWAY_DRAIN ? 1 + (choice >> 16) % NUMBERS : 0;
     if (frame.kind == GATEWAY_ATTACH) {
         frame.attach = (struct gateway_attach){
