@@ -225,8 +225,10 @@ enum gateway_handling gateway_handle(struct clients *clients, struct connection 
                                      const struct kv_argument *arguments, u32 count)
 {
     const struct gateway_lane *lane = connection->replies.gateway;
+    /* A gateway that stops refuses the rest of a pipeline, as a server does. */
     if (connection->replies.phase == PHASE_REFUSING)
-        return end(connection, END_MOVED);
+        return connection->replies.ending == END_UNBLOCKED ? HANDLING_NONE
+                                                           : end(connection, END_MOVED);
     if (lane->is_resuming)
         return handle_preamble(clients, connection, arguments, count);
     return lane->current <= lane->executed ? recall(clients, connection, &arguments[0])

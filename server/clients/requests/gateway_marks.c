@@ -197,7 +197,7 @@ static void await_delivery_unless_kept(struct gateway_lane *lane)
 bool gateway_settle(struct connection *connection)
 {
     if (connection->replies.gateway->step != GATEWAY_UNMARKED || connection->blocked != nullptr ||
-        connection->replies.ending != END_NONE || replies_measure(&connection->replies).slots > 0)
+        connection_has_ended(connection) || replies_measure(&connection->replies).slots > 0)
         return false;
     await_delivery_unless_kept(connection->replies.gateway);
     mark(connection);
@@ -208,8 +208,9 @@ bool gateway_may_parse(struct connection *connection)
 {
     if (connection->replies.gateway->step != GATEWAY_UNMARKED || gateway_settle(connection))
         return true;
-    replies_set_wait(&connection->replies, WAIT_ALL);
-    return false;
+    /* Behind a deferred read, WAIT_ALL would be over at once, and the port would spin. */
+    return replies_may_take(&connection->replies, TAKE_ALONE, 0).count > 0 &&
+           gateway_settle(connection);
 }
 
 /* ---- commands ---- */
