@@ -34,6 +34,7 @@ struct gateway_feed {
 
     /* requests/gateway_feeds.c */
     u32 next_serial;
+    u64 message_bytes;                     /* of those copies */
     struct gateway_message *first_message; /* owned, oldest first */
     struct gateway_message *last_message;
 };

@@ -33,7 +33,7 @@ void gateway_lane_destroy(struct gateway_lane *lane)
 u64 gateway_lane_memory(const struct gateway_lane *lane)
 {
     return sizeof(*lane) + lane->stream.inbox.capacity + lane->records.capacity +
-           lane->queued_login.capacity + lane->stream_ids.capacity;
+           lane->queued_login.capacity + lane->stream_ids.capacity + lane->feed.message_bytes;
 }
 
 void gateway_lane_begin_record(struct gateway_lane *lane, enum gateway_record_kind kind,

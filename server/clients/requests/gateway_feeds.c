@@ -10,6 +10,11 @@ constexpr u64 TICK_NS = 2 * NS_PER_S;
 
 /* ---- publishing ---- */
 
+static size_t size_of(const struct gateway_message *message)
+{
+    return sizeof(*message) + message->channel_size + message->text_size;
+}
+
 /* Replies come almost in order, so the search is short. */
 static struct gateway_message *take_message(struct gateway_feed *feed, u32 serial)
 {
@@ -20,6 +25,7 @@ static struct gateway_message *take_message(struct gateway_feed *feed, u32 seria
     *(previous != nullptr ? &previous->next : &feed->first_message) = message->next;
     if (feed->last_message == message)
         feed->last_message = previous;
+    feed->message_bytes -= size_of(message);
     return message;
 }
 
@@ -42,6 +48,7 @@ static void finish_publish(struct completion *completion)
     else
         completion_relay(completion);
     memory_free(kept);
+    connection_note_input(completion->connection);
 }
 
 void gateway_keep_message(struct connection *connection, const struct pubsub_message *message,
@@ -59,6 +66,7 @@ void gateway_keep_message(struct connection *connection, const struct pubsub_mes
     memcpy(kept->data + kept->channel_size, message->text.data, message->text.size);
     *(feed->last_message != nullptr ? &feed->last_message->next : &feed->first_message) = kept;
     feed->last_message = kept;
+    feed->message_bytes += size_of(kept);
     submission->then = &then;
     submission->argument = kept->serial;
 }
