@@ -174,7 +174,7 @@ $(B)/lib%.a:
 	$(Q)ar rcsT $@ $^
 $(B)/librooms.a: $(ROOMS)
 $(B)/libworld.a: $(WORLD)
-$(B)/libsim.a: $(SIM) $(SCENARIO)
+$(B)/libsim.a: $(SIM) $(SCENARIO) $(call object,$(wildcard tools/lib/gateway/*.c))
 $(B)/libhistory.a: $(HISTORY)
 $(B)/libexplain.a: $(call object,$(wildcard tools/lib/explain/*.c))
 $(B)/libgateway.a: $(call object,$(wildcard tools/lib/gateway/*.c))

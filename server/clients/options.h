@@ -126,6 +126,7 @@ struct clients_options {
     u64 stall_ns_max;         /* a connection: without progress, while something is waited for */
     bool redirect;            /* answer -MOVED instead of forwarding, for all clients */
     bool admin_only;          /* the state machine is not the key-value store */
+    u64 message_ring_bytes;   /* for tests; 0: MESSAGE_RING_BYTES */
     bool is_audited;          /* for tests: invariants are asserted after every change */
     struct login_options logins;
     struct config_hooks config;

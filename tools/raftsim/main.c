@@ -122,9 +122,13 @@ static void parse_design(struct argp_state *state, struct arguments *arguments, 
 static error_t parse_port(struct argp_state *state, const char *word)
 {
     struct arguments *arguments = state->input;
-    if (strcmp(word, "always") != 0 && strcmp(word, "never") != 0)
-        argp_error(state, "--port %s: expected always or never", word);
-    arguments->sweep.chaos.port = word[0] == 'a' ? CHAOS_PORT_ALWAYS : CHAOS_PORT_NEVER;
+    for (enum chaos_port port = CHAOS_PORT_ALWAYS; port <= CHAOS_PORT_GATEWAY; port++) {
+        if (strcmp(word, chaos_port_words[port]) == 0) {
+            arguments->sweep.chaos.port = port;
+            return 0;
+        }
+    }
+    argp_error(state, "--port %s: expected always, never or gateway", word);
     return 0;
 }
 
@@ -156,7 +160,9 @@ static const struct argp_option options[] = {
     {"seconds", 'T', "N", 0, "virtual seconds of faults (default: 30)", 1},
     {"load", OPTION_LOAD, "N", 0, "commands per second (default: 100)", 1},
     {"port", OPTION_PORT, "WHEN", 0,
-     "test the client port: always or never (default: in two of seven seeds)", 1},
+     "test the client port: always, never, or always through the gateway (default: in two of "
+     "seven seeds)",
+     1},
     {"cpu-time", OPTION_CPU_TIME, "TIME", 0,
      "fail a seed that uses more CPU time (default: 60s, and more for a longer or busier run)", 1},
     {"jobs", 'j', "N", 0, "chaos: parallel processes (default: 1)", 1},
@@ -480,8 +486,10 @@ static int load_machine(struct arguments *arguments)
     struct error error = {0};
     if (arguments->machine == NULL)
         return 0;
-    if (arguments->sweep.chaos.port == CHAOS_PORT_ALWAYS) {
-        (void)fprintf(stderr, "raftsim: --port always needs the key-value store: omit --machine\n");
+    enum chaos_port port = arguments->sweep.chaos.port;
+    if (port == CHAOS_PORT_ALWAYS || port == CHAOS_PORT_GATEWAY) {
+        (void)fprintf(stderr, "raftsim: --port %s needs the key-value store: omit --machine\n",
+                      chaos_port_words[port]);
         return error_exit_code(ERROR_USAGE);
     }
     if (guest_load(arguments->machine, stderr, &arguments->guest, &error) != ERROR_NONE) {

@@ -175,6 +175,8 @@ static void init_push(struct clients *clients)
     subscribers_init(&clients->feeds.pubsub.subscribers);
     lane_subscribers_init(&clients->feeds.pubsub.lanes, &clients->feeds.push,
                           &clients->feeds.pubsub.subscribers);
+    if (options->message_ring_bytes != 0)
+        clients->feeds.pubsub.lanes.ring.bytes_max = options->message_ring_bytes;
     receipts_init(&clients->feeds.pubsub.receipts, seed_draw());
     clients->feeds.sentinel_pubsub = (struct pubsub){
         .push = &clients->feeds.push, .may_deliver = login_has_caught_up, .clients = clients};

@@ -76,13 +76,13 @@ def judge_of(where, words):
     or ("process", test)."""
     if words[:1] == ["simulator"] and all(word in DESIGNS for word in words[1:]):
         return ("simulator", tuple(words[1:]) or ("per-state",))
-    if words in (["chaos"], ["chaos", "port"]):
+    if words in (["chaos"], ["chaos", "port"], ["chaos", "gateway"]):
         return ("chaos", tuple(words[1:]))
     if words[:1] == ["explore"] and len(words) <= 2:
         return ("explore", tuple(words[1:]))
     if len(words) == 2 and words[0] in ("unit", "process"):
         return (words[0], words[1])
-    raise EditError("%s: wanted: judge simulator [DESIGN...], or chaos [port], or explore [START], "
+    raise EditError("%s: wanted: judge simulator [DESIGN...], or chaos [port|gateway], or explore [START], "
                     "or unit PROGRAM, or process TEST" % where)
 
 

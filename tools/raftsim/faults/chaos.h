@@ -164,7 +164,14 @@ const char *chaos_kind_word(enum chaos_kind kind);
 /* ---- a whole run: load and chaos, then healing, progress and judgement ---- */
 
 /* Whether the servers of a run have the client port (port/port.h), and clients that speak RESP. */
-enum chaos_port { CHAOS_PORT_BY_SEED, CHAOS_PORT_ALWAYS, CHAOS_PORT_NEVER };
+enum chaos_port {
+    CHAOS_PORT_BY_SEED,
+    CHAOS_PORT_ALWAYS, /* without the gateway */
+    CHAOS_PORT_NEVER,
+    CHAOS_PORT_GATEWAY /* always, and most clients connect through the gateway */
+};
+/* The values of --port. */
+extern const char *const chaos_port_words[CHAOS_PORT_GATEWAY + 1];
 
 struct chaos_options {
     u32 servers;

@@ -12,6 +12,11 @@ enum { KEYS = 8, CLIENTS = 6, PIPING_CLIENTS = 3, PIPELINE = 8, SEARCHED_ONE_IN 
 enum { PORT_CYCLE = 7 };
 constexpr u64 COMMAND_LOG_ONE_IN = 2;
 
+const char *const chaos_port_words[] = {[CHAOS_PORT_BY_SEED] = "",
+                                        [CHAOS_PORT_ALWAYS] = "always",
+                                        [CHAOS_PORT_NEVER] = "never",
+                                        [CHAOS_PORT_GATEWAY] = "gateway"};
+
 /* The hardware and the build that a seed runs on. */
 static void vary(struct cluster_config *config, struct rng *rng)
 {
@@ -147,7 +152,7 @@ static void demand_progress(struct cluster *cluster)
 static bool tests_port(const struct chaos_options *options)
 {
     if (options->port != CHAOS_PORT_BY_SEED)
-        return options->port == CHAOS_PORT_ALWAYS;
+        return options->port != CHAOS_PORT_NEVER;
     return options->guest == NULL && options->seed % PORT_CYCLE < 2;
 }
 
@@ -163,6 +168,8 @@ static void prepare(const struct chaos_options *options, struct cluster_config *
     config->guest = options->guest;
     rng_init(&rng, options->seed ^ 0x6368616f73ULL);
     vary(config, &rng);
+    if (options->port == CHAOS_PORT_GATEWAY)
+        config->feature = 0;
     chaos_placement_draw_sites(config);
     config->saves_address = true;
     config->skip_protobuf = options->seed % 16 != 0;
@@ -185,6 +192,8 @@ static void prepare(const struct chaos_options *options, struct cluster_config *
         port_workload_configure(config);
         chaos_settings_add_port(config);
     }
+    if (options->port == CHAOS_PORT_GATEWAY)
+        port_workload_add_gateway(config);
     for (u32 i = 0; i < plan->count && i < options->left_out_count; i++)
         plan->faults[i].left_out = options->left_out[i];
 }
@@ -283,6 +292,8 @@ static void inject_last_fault(const struct chaos_options *options, struct cluste
         cluster_run(cluster, 2 * NS_PER_S);
         settle_and_check(options, cluster);
     }
+    if (cluster->config.lanes.is_used) /* the gateway has stopped, so these would add nothing */
+        return;
     if (!restored && cluster->ports != NULL && port_workload_add_last_fault(cluster))
         return;
     cluster->checks.healthy.enabled = false; /* these expect errors */

@@ -156,7 +156,7 @@ void sweep_replay_line(const struct chaos_options *chaos, char *line, size_t siz
                         chaos->duration_ns / NS_PER_S, chaos->load_per_second, chaos->seed);
     if (chaos->port != CHAOS_PORT_BY_SEED && used < (int)size)
         used += snprintf(line + used, size - (size_t)used, " --port %s",
-                         chaos->port == CHAOS_PORT_ALWAYS ? "always" : "never");
+                         chaos_port_words[chaos->port]);
     const char *before = " --without ";
     for (u32 i = 0; i < chaos->left_out_count && used < (int)size; i++) {
         if (!chaos->left_out[i])

@@ -1,6 +1,7 @@
 /* actors.c - the life of an actor: it connects, takes turns, and leaves in one of several ways. */
 #include "server/rules/membership/lineage.h"
 #include "tools/raftsim/port/commands.h"
+#include "tools/raftsim/port/gateway_host.h"
 #include "tools/raftsim/port/roles.h"
 
 static void take_turn(struct actor *actor)
@@ -106,8 +107,18 @@ void actor_tick(struct actor *actor)
 
 /* ---- arriving ---- */
 
+static bool uses_gateway(struct workload *workload, enum role_id role)
+{
+    const struct sim_gateway *gateway = workload->gateway;
+    if (gateway == NULL || gateway->is_retired || role == ROLE_KILLER)
+        return false;
+    return role >= ROLE_OPTIMIST || !gateway->has_direct || rng_chance(&workload->rng, 3, 4);
+}
+
 static server_id draw_server(struct workload *workload, enum role_id role)
 {
+    if (uses_gateway(workload, role))
+        return SERVER_NONE;
     if (role != ROLE_LOGIN && role != ROLE_POOLED && rng_chance(&workload->rng, 2, 3))
         return workload->favourite;
     return cluster_pick(&workload->rng, cluster_members_now(workload->ports->cluster) |
@@ -117,6 +128,8 @@ static server_id draw_server(struct workload *workload, enum role_id role)
 /* A server applies a new level before it tells its port, which refuses SELECT until then. */
 static bool has_all_features(const struct sim_port *port)
 {
+    if (port->is_gateway) /* it waits for a server that has them */
+        return true;
     const struct raft *raft = &port->live->raft;
     return !port->server->stray && port->members.feature == FEATURE_NEWEST &&
            raft->last_applied > 0 &&
@@ -146,10 +159,13 @@ struct actor *actor_start(struct workload *workload, enum role_id role, server_i
     actor->protocol = 2;
     rng_init(&actor->rng, rng_next(rng));
     actor->opened_ns = actor->progress_ns = actor->next_turn_ns = actor_now_ns(actor);
-    actor->client.socket.note_end = stops_note_end;
+    if (!actor_has_gateway(actor))
+        actor->client.socket.note_end = stops_note_end;
     actor->has_all_features = has_all_features(actor->client.socket.port);
     actor->began_healthy = actor_is_covered(actor);
     actor->leaves_ns = actor->opened_ns + rng_range(rng, 200, 2500) * NS_PER_MS;
+    if (actor_has_gateway(actor) && rng_chance(rng, 1, 4)) /* it outlasts a fault */
+        actor->leaves_ns += 4 * NS_PER_S;
     if (role != ROLE_PRODUCER && rng_chance(rng, 1, 3))
         actor->client.write_bytes_max = is_small ? 8U << rng_range(rng, 0, 5) : (u32)(8 * KIB);
     actor->next_active = workload->active;
@@ -192,4 +208,8 @@ void actor_start_any(struct workload *workload)
                        chosen == ROLE_BUSY_CACHE;
     if (!reads_large || !store_large_values(workload))
         (void)actor_start(workload, chosen, SERVER_NONE);
+    if (workload->gateway != NULL && rng_chance(&workload->rng, 1, 3))
+        (void)actor_start(workload,
+                          (enum role_id)rng_range(&workload->rng, ROLE_OPTIMIST, ROLE_SILENT),
+                          SERVER_NONE);
 }

@@ -1,9 +1,7 @@
 /* deadlines.c - checks that the port closes only the connections that it may, and that replies
  * and closes come in time. */
+#include "tools/raftsim/port/gateway_host.h"
 #include "tools/raftsim/port/roles.h"
-
-/* A command that began during a fault can wait for forward-timeout after it. */
-#define RECOVERY_NS (3 * NS_PER_S)
 
 static const char freed[] = "port: closed connections are freed";
 
@@ -62,11 +60,13 @@ static void judge_close(struct actor *actor)
 void deadlines_note_close(struct actor *actor)
 {
     const struct sim_socket *socket = &actor->client.socket;
-    if (socket->closer != CLOSED_BY_NOBODY && !actor->close_is_judged)
+    if (socket->closer != CLOSED_BY_NOBODY && !actor->close_is_judged && !actor_has_gateway(actor))
         judge_close(actor);
     if (!actor->client.is_closed || actor->closed_ns != 0)
         return;
     actor->closed_ns = actor_now_ns(actor);
+    if (actor_has_gateway(actor))
+        gateway_checks_close(actor);
     stops_check_close(actor);
     bool has_read_all = actor->is_owed_replies && socket->out.end_has_arrived &&
                         socket->out.read == socket->out.written;
@@ -105,6 +105,17 @@ static void check_finished(const struct actor *actor)
     }
 }
 
+/* The gateway carries the input of a client that has left through a prompt move. */
+static bool is_undelayed(const struct actor *actor)
+{
+    const struct sim_port *port = actor->client.socket.port;
+    if (!actor_has_gateway(actor))
+        return actor_is_covered(actor);
+    return port->calm_from_ns != TIME_NEVER && port->crowded_ns < actor->opened_ns &&
+           actor->opened_ns >= u64_max(ports_healthy_since_ns(port->ports),
+                                       actor->workload->gateway->delayed_until_ns);
+}
+
 static bool check_closed(const struct actor *actor, u64 healthy_ns)
 {
     const struct sim_socket *socket = &actor->client.socket;
@@ -116,14 +127,14 @@ static bool check_closed(const struct actor *actor, u64 healthy_ns)
         u64 since_ns = u64_max(actor->closed_ns, actor->is_light ? 0 : socket->port->short_ns);
         /* As in check_wait, its last command may wait behind large ones. */
         since_ns = u64_max(since_ns, socket->port->crowded_ns);
-        if (healthy_ns != TIME_NEVER && now_ns > healthy_ns + RECOVERY_NS &&
+        if (healthy_ns != TIME_NEVER && now_ns > healthy_ns + DEADLINES_RECOVERY_NS &&
             now_ns > since_ns + 2 * actor_patience_ns(actor))
             actor_fail(actor, NULL, freed,
                        "the port keeps a socket that was closed %" PRIu64 " ms ago",
                        (now_ns - actor->closed_ns) / NS_PER_MS);
         return true;
     }
-    if (actor->role == &roles[ROLE_PRODUCER] && actor_is_covered(actor) &&
+    if (actor->role == &roles[ROLE_PRODUCER] && is_undelayed(actor) &&
         !deadlines_may_cut_off(actor))
         check_finished(actor);
     return false;
@@ -152,12 +163,14 @@ static void check_wait(const struct actor *actor, u64 healthy_ns)
     const struct sim_port *port = actor->client.socket.port;
     u64 since_ns = u64_max(actor->progress_ns, actor->lagged_ns);
     if (!actor_is_covered(actor))
-        since_ns = u64_max(since_ns, healthy_ns + RECOVERY_NS);
+        since_ns = u64_max(since_ns, healthy_ns + DEADLINES_RECOVERY_NS);
     since_ns = u64_max(since_ns, port->crowded_ns);
     if (!actor->is_served) /* two reads may confirm its login first, each behind another batch */
         since_ns += 16 * port->ports->cluster->config.latency.max_ns;
     if (!actor->is_light) /* large commands and replies take turns */
         since_ns = u64_max(since_ns, port->short_ns);
+    if (actor->pending->kind == REQUEST_FOLLOW)
+        since_ns += actor->pending->timeout_ns;
     if (actor->pending->kind == REQUEST_POP) /* check_blocked judges the time before its pop */
         since_ns = u64_max(since_ns, actor->pending->applied_ns);
     u64 now_ns = actor_now_ns(actor);
@@ -192,10 +205,11 @@ static void check_must_close(const struct actor *actor)
         idle_ns > 2 * options_for(actor)->stall_ns_max + actor_patience_ns(actor) / 2)
         actor_fail(actor, NULL, "port: stalled clients are closed",
                    "half a command has been waiting for %" PRIu64 " ms", idle_ns / NS_PER_MS);
-    if (holds_up_write(actor))
+    bool is_buffered = actor_has_gateway(actor); /* the gateway reads a window for it */
+    if (!is_buffered && holds_up_write(actor))
         actor_fail(actor, actor->last, "port: stalled clients are closed",
                    "a client reads nothing while its next command waits");
-    if (actor->is_subscribed && actor->client.reads_from_ns == TIME_NEVER)
+    if (!is_buffered && actor->is_subscribed && actor->client.reads_from_ns == TIME_NEVER)
         pushes_check_limit(actor);
     if (actor->is_ending && idle_ns > actor_patience_ns(actor) &&
         (actor->pending == NULL || actor->pending->ban == BAN_AFTER_END))
@@ -248,7 +262,8 @@ bool deadlines_check(struct actor *actor)
         return true;
     check_shed(actor);
     jobs_check_waiter(actor);
-    stops_check_wait(actor);
+    if (!actor_has_gateway(actor))
+        stops_check_wait(actor);
     pushes_check_settled(actor);
     if (healthy_ns == TIME_NEVER)
         return true;

@@ -159,6 +159,7 @@ static void tell_stall(void *context)
 static void attach(struct sim_server *server, struct machine *machine, struct server_world *world)
 {
     struct ports *ports = server->cluster->ports;
+    const struct cluster_lanes *lanes = &server->cluster->config.lanes;
     struct sim_port *port = sim_alloc_zero(1, sizeof(*port));
     port->ports = ports;
     port->server = server;
@@ -174,7 +175,8 @@ static void attach(struct sim_server *server, struct machine *machine, struct se
     kv_keep_history(machine, port->history);
     kv_show_users(machine, port->users);
     kv_show_quota(machine, &port->quota);
-    port->store.lane_replies = kv_lane_replies_create(KV_LANE_REPLIES_BYTES);
+    port->store.lane_replies =
+        kv_lane_replies_create(lanes->is_used ? lanes->reply_bytes : KV_LANE_REPLIES_BYTES);
     kv_show(machine, &port->store);
     publications_init(&port->publications, UINT32_MAX); /* the events that fill it cannot wait */
     port->inner = *world;
@@ -209,6 +211,7 @@ static bool open_port(struct sim_server *server)
     options.peers.publish_context = options.peers.judge_context = port;
     options.peers.publications = &port->publications;
     options.liveness = &live->liveness;
+    options.message_ring_bytes = server->cluster->config.lanes.message_bytes;
     options.is_audited = true;
     port->store.report = &server->report;
     struct error error;

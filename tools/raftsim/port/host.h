@@ -44,6 +44,11 @@ struct sim_port {
     struct sim_port *older; /* in ports.newest */
     bool is_up;
 
+    /* A life of the gateway (gateway_host.h) has only these, sockets and a poller. */
+    bool is_gateway;
+    u64 calm_from_ns; /* when it will have recovered from its own faults; TIME_NEVER: it ends */
+    u64 killed_ns;    /* 0: it was not */
+
     struct settings *settings;
     struct server_world inner; /* the callbacks that the simulator had set */
     struct server *live;
@@ -170,6 +175,10 @@ static inline u64 ports_healthy_since_ns(const struct ports *ports)
 /* The same for one port; TIME_NEVER also if its server is no member. */
 static inline u64 sim_port_healthy_since_ns(const struct sim_port *port)
 {
+    if (port->is_gateway)
+        return port->calm_from_ns <= ports_now_ns(port->ports)
+                   ? u64_max(port->calm_from_ns, ports_healthy_since_ns(port->ports))
+                   : TIME_NEVER;
     return cluster_set_has(port->ports->cluster->members.all, port->server->id)
                ? ports_healthy_since_ns(port->ports)
                : TIME_NEVER;

@@ -48,6 +48,8 @@ const struct request *jobs_note_step(struct sim_port *port, const struct command
     if (command->class != COMMAND_WRITE)
         return pop;
     pop->submitted_ns = port->round_ns;
+    if (actor_has_gateway(pop->actor) && !actor_is_covered(pop->actor))
+        return pop; /* a lane's pop loses no job, and may arrive late or again */
     check_quorum(port, pop);
     check_client(port, pop);
     if (pop->key == QUEUE_EMPTY || pop->key == QUEUE_EMPTY_STREAM)

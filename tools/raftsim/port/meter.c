@@ -15,6 +15,12 @@ enum {
     UNWINDOWED_BYTES = 16 * 1024    /* steps of blocked clients, logins and admin commands */
 };
 
+/* In a run with the gateway, a port also has a buffer for all its links. */
+static u64 scratch_bytes(const struct sim_port *port)
+{
+    return SCRATCH_BYTES + (port->ports->cluster->config.lanes.is_used ? 384 * KIB : 0);
+}
+
 static u64 size_of(const struct command *command)
 {
     return (u64)COMMAND_SIZE + command->body.size;
@@ -244,7 +250,7 @@ static u64 popped_bytes(const struct sim_port *port)
     u64 bytes = 0;
     for (const struct actor *actor = workload != NULL ? workload->active : NULL; actor != NULL;
          actor = actor->next_active) {
-        if (actor->client.socket.port != port)
+        if (actor->client.socket.port != port && !actor_has_gateway(actor))
             continue;
         for (const struct request *each = actor->pending; each != NULL; each = each->next) {
             if ((each->kind == REQUEST_POP || each->kind == REQUEST_SWAP) && each->result != NULL)
@@ -263,13 +269,13 @@ void meter_check(struct sim_port *port, bool sleeps)
     /* A refused write can begin a shared block, which is the port's until it submits another. */
     port->may_have_refused |= sim_port_healthy_since_ns(port) == TIME_NEVER ||
                               port->live->raft.configuration.feature < FEATURE_NEWEST;
-    u64 scratch = SCRATCH_BYTES + (port->may_have_refused ? UNSUBMITTED_BYTES : 0);
+    u64 scratch = scratch_bytes(port) + (port->may_have_refused ? UNSUBMITTED_BYTES : 0);
     u64 account = port->read_account(port->clients);
     u64 held = port->server->process->metered_bytes;
     u64 flying = port->flying_bytes[0] + port->flying_bytes[1];
     u64 limit = port->ports->values.clients.memory_bytes_max;
     meter_sample(port);
-    check_peak(port, slack + SCRATCH_BYTES);
+    check_peak(port, slack + scratch_bytes(port));
     if (!sleeps || port->is_stopping)
         return;
     /* The port stops counting a command that it has given up during a stall. */

@@ -66,6 +66,9 @@ extern const struct port_ops port_ops;
 
 /* Adds the port, with the settings that these clients rely on. */
 void port_workload_configure(struct cluster_config *config);
+/* Makes most of them connect through the gateway (gateway_host.h). Call after all other settings.
+ */
+void port_workload_add_gateway(struct cluster_config *config);
 /* Clients arrive from now on. Call before the servers take their first step. */
 void port_workload_start(struct cluster *cluster, const struct chaos_options *options,
                          const struct chaos_plan *plan);

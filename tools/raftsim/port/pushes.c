@@ -1,4 +1,5 @@
 /* pushes.c - checks messages, keyspace events and invalidations. */
+#include "tools/raftsim/port/gateway_host.h"
 #include "tools/raftsim/port/write_order.h"
 
 enum { MESSAGE_OVERHEAD = 96 /* bytes around a message's text, at most */ };
@@ -73,16 +74,20 @@ static void take_message(struct actor *actor, const struct resp_value *channel,
                    (const char *)channel->text);
         return;
     }
-    if (has_received(actor, request->id))
+    bool is_repeated = has_received(actor, request->id);
+    if (is_repeated && !actor_has_gateway(request->actor))
         actor_fail(actor, request, in_order, "a message arrived twice");
     actor->received = sim_grow(actor->received, &actor->received_capacity, request->id, 1);
     actor->received[request->id] = 1;
     request->is_delivered = true;
     request_check_ban(request);
-    check_message_order(actor, request);
+    if (actor->workload->gateway != NULL)
+        gateway_checks_message(actor, request, is_repeated);
+    if (!is_repeated)
+        check_message_order(actor, request);
 }
 
-static bool is_missing(const struct actor *actor, const struct request *request)
+bool pushes_is_missing(const struct actor *actor, const struct request *request)
 {
     return (request->topic & actor->topics) != 0 && !has_received(actor, request->id);
 }
@@ -94,7 +99,7 @@ u64 pushes_backlog(const struct actor *actor)
     for (u32 id = 1; actor->topics != 0 && id <= workload->request_count; id++) {
         const struct request *request = workload->requests[id];
         u64 settled_ns = deciding(request)->settled_ns;
-        if (is_missing(actor, request) &&
+        if (pushes_is_missing(actor, request) &&
             (settled_ns == 0 || settled_ns + actor_patience_ns(actor) >= actor->opened_ns))
             bytes += (request->topic == TOPIC_EVENTS ? 0 : request->size) + (u64)MESSAGE_OVERHEAD;
     }
@@ -107,7 +112,7 @@ static void check_messages(struct actor *actor, u64 due_ns)
     for (; actor->checked_id < workload->request_count; actor->checked_id++) {
         const struct request *request = workload->requests[actor->checked_id + 1];
         const struct request *sender = deciding(request);
-        if (!is_missing(actor, request))
+        if (!pushes_is_missing(actor, request))
             continue;
         if (sender->settled_ns == 0 || sender->settled_ns > due_ns)
             return;
@@ -127,7 +132,7 @@ void pushes_check_limit(const struct actor *actor)
     for (u32 id = actor->checked_id + 1; id <= workload->request_count; id++) {
         const struct request *request = workload->requests[id];
         if (request->kind == REQUEST_PUBLISH && request->exec == NULL && request->has_succeeded &&
-            request->settled_ns < due_ns && is_missing(actor, request)) {
+            request->settled_ns < due_ns && pushes_is_missing(actor, request)) {
             bytes += request->size;
             largest = u64_max(largest, request->size);
         }
@@ -194,8 +199,8 @@ static void check_invalidations(const struct actor *actor, u64 due_ns)
         const struct request *write = actor->workload->registers[0][key].current;
         while (write != NULL && write->applied_ns > due_ns)
             write = write->result;
-        if (write != NULL && actor->cache[key].since_ns <= due_ns)
-            pushes_check_cache(actor, key, write->index, "the deadline");
+        if (write != NULL && actor->cache[key].since_ns <= due_ns && actor->has_all_features)
+            check_cache(actor, key, write->index, "the deadline");
     }
 }
 
@@ -221,9 +226,15 @@ void pushes_take(struct actor *actor, struct resp_cursor push)
 void pushes_check_due(struct actor *actor)
 {
     u64 now_ns = actor_now_ns(actor);
-    if (now_ns < actor->lagged_ns + actor_patience_ns(actor) || !actor_is_covered(actor))
+    u64 healthy_ns = sim_port_healthy_since_ns(actor->client.socket.port);
+    bool has_resumed = actor_has_gateway(actor) && healthy_ns != TIME_NEVER &&
+                       now_ns > healthy_ns + DEADLINES_RECOVERY_NS / 2;
+    if (now_ns < actor->lagged_ns + actor_patience_ns(actor) ||
+        !(actor_is_covered(actor) || has_resumed))
         return;
-    if (actor->is_subscribed)
+    if (actor_has_gateway(actor))
+        gateway_checks_messages_due(actor, now_ns - actor_patience_ns(actor));
+    if (actor->is_subscribed && actor_is_covered(actor))
         check_messages(actor, now_ns - actor_patience_ns(actor));
     if (actor->tracks)
         check_invalidations(actor, now_ns - actor_patience_ns(actor) / 2);

@@ -1,4 +1,5 @@
 /* replies.c - checks each reply against the oldest request that has none. */
+#include "tools/raftsim/port/gateway_host.h"
 #include "tools/raftsim/port/roles.h"
 
 static const char one_reply[] = "port: one reply per command";
@@ -42,7 +43,7 @@ static bool is_caused_by_state(const struct request *request, const struct resp_
         return !workload->queues[request->key].has_group ||
                workload->queues[request->key].dropped_ns > since_ns;
     /* Under writes, such a follower can need one snapshot after another, and never catch up. */
-    return healthy_may_lose_replies(cluster) &&
+    return healthy_may_lose_replies(cluster) && !actor_has_gateway(request->actor) &&
            (resp_is(error, failure_words(COMMAND_ANSWER_LOST)) ||
             resp_is(error, failure_words(COMMAND_BEHIND)));
 }
@@ -58,7 +59,8 @@ static bool is_excused(const struct request *request, const struct resp_value *e
         return !actor->is_light && port->limit_ns >= request->created_ns;
     /* A client would repeat the write before its blocking pop if the drain closed it instead. */
     if (resp_begins(error, "UNBLOCKED this server is stopping"))
-        return port->is_draining && actor->last_write != NULL;
+        return port->drain_ends_ns != 0 &&
+               (actor->last_write != NULL || actor->moved_ns >= request->created_ns);
     if (is_caused_by_state(request, error))
         return true;
     bool is_denial = resp_begins(error, "NOAUTH") || resp_begins(error, "NOPERM") ||
@@ -90,12 +92,14 @@ static void take_error(struct request *request, const struct resp_value *error)
     /* The reply to a write can be dropped for lack of memory, too. Its connection then ends. */
     bool is_definite = !resp_begins(error, "TIMEOUT") &&
                        (!resp_begins(error, "BUSY unread replies") || request->kind == REQUEST_GET);
-    if (actor_is_covered(actor) && !is_excused(request, error))
+    if (actor_has_gateway(actor) && !is_excused(request, error))
+        is_definite &= !gateway_checks_error(request, error);
+    else if (actor_is_covered(actor) && !is_excused(request, error))
         actor_fail(actor, request,
                    request->kind == REQUEST_LOGIN ? "port: a new user can log in"
                                                   : "port: no error without faults",
                    "the reply is -%.*s", shown(error), (const char *)error->text);
-    if (!is_excused(request, error))
+    if (!is_excused(request, error) && !actor_has_gateway(actor))
         stops_check_error(request, error);
     if (is_definite)
         request_ban(request, BAN_REJECTED);
@@ -141,6 +145,13 @@ static bool is_element(const struct request *request, struct resp_value head,
     return request->result != NULL && request_has_value(request->result, &element);
 }
 
+static bool is_feed_id(const struct resp_value *value, u32 position)
+{
+    char id[16];
+    (void)snprintf(id, sizeof(id), "1-%u", position);
+    return resp_is(value, id);
+}
+
 /* Whether the next value is what the witness has found for an applied command. */
 static bool is_result(const struct request *request, struct resp_cursor *reply)
 {
@@ -157,6 +168,8 @@ static bool is_result(const struct request *request, struct resp_cursor *reply)
         return value.type == ':' && value.number == request->length;
     case REQUEST_POP:
         return is_element(request, value, reply);
+    case REQUEST_APPEND:
+        return is_feed_id(&value, request->length - 1);
     case REQUEST_PUBLISH:
     case REQUEST_DROP_STREAM:
         return value.type == ':';
@@ -183,6 +196,8 @@ static void note_served(struct request *request)
     if (actor->is_served)
         return;
     actor->is_served = true;
+    if (port->is_gateway)
+        return;
     u32 served = 0;
     for (const struct actor *each = actor->workload->active; each != NULL; each = each->next_active)
         served += each->is_served && each->client.socket.port == port &&
@@ -195,6 +210,8 @@ static void note_served(struct request *request)
 static bool take_write(struct request *request, struct resp_cursor *reply)
 {
     witness_complete_write(request);
+    if (actor_has_gateway(request->actor))
+        gateway_checks_write(request);
     note_served(request);
     if (request->kind == REQUEST_EXEC)
         return is_transaction(request, reply);
@@ -206,7 +223,7 @@ static bool take_write(struct request *request, struct resp_cursor *reply)
 static bool take_read(struct request *request, const struct resp_value *value)
 {
     struct actor *actor = request->actor;
-    const struct request *write =
+    struct request *write =
         value->type == '$' && !value->is_null
             ? request_find(actor->workload, value->text, u64_min(value->size, TOKEN_SIZE))
             : NULL;
@@ -215,6 +232,7 @@ static bool take_read(struct request *request, const struct resp_value *value)
     if (request->ban == BAN_DENIED)
         request_check_ban(request);
     witness_complete_read(request, write);
+    request->result = write;
     note_served(request);
     if (actor->tracks)
         actor->cache[request->key] = (struct cached){true, write, actor_now_ns(actor)};
@@ -258,6 +276,20 @@ static bool take_timeout(struct request *request)
     return true;
 }
 
+static bool take_feed(struct request *request, struct resp_cursor reply)
+{
+    struct resp_value value = resp_next(&reply);
+    if (value.is_null) {
+        witness_complete_follow(request, NULL);
+        return take_timeout(request);
+    }
+    for (u32 count = 8; count > 0; count--) /* heads, the key, the ID and the field come first */
+        value = resp_next(&reply);
+    const struct request *entry = request_find(request->actor->workload, value.text, value.size);
+    witness_complete_follow(request, entry);
+    return entry != NULL && request_has_value(entry, &value);
+}
+
 static bool take_kill(const struct request *request, const struct resp_value *value)
 {
     const struct sim_socket *victim = &request->victim->client.socket;
@@ -276,6 +308,7 @@ static bool take_subscription(struct request *request, struct resp_cursor reply)
     actor->is_subscribed = request->kind == REQUEST_SUBSCRIBE;
     actor->subscribed_ns = actor_now_ns(actor);
     actor->checked_id = actor->workload->request_count;
+    actor->messages_seen = actor->workload->message_count;
     if (!actor->is_subscribed)
         actor->topics = 0;
     return head.type == (actor->protocol == 3 ? '>' : '*') && contains(&kind, "subscribe") &&
@@ -312,11 +345,14 @@ static bool take_success(struct request *request, struct resp_cursor reply)
         return take_reading_transaction(request, reply);
     case REQUEST_POP:
         return value.is_null ? take_timeout(request) : take_write(request, &reply);
+    case REQUEST_FOLLOW:
+        return take_feed(request, reply);
     case REQUEST_SET:
     case REQUEST_SWAP:
     case REQUEST_SET_THEN_FAIL:
     case REQUEST_TOUCH:
     case REQUEST_PUSH:
+    case REQUEST_APPEND:
     case REQUEST_RESET_STREAM:
     case REQUEST_DROP_STREAM:
     case REQUEST_FLUSH_STREAMS:

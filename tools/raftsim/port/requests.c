@@ -19,8 +19,10 @@ void actor_fail(const struct actor *actor, const struct request *request, const 
         (void)snprintf(about, sizeof(about), "; request %u, %s, sent at %" PRIu64 " ms",
                        request->id, request->name, request->created_ns / NS_PER_MS);
     const struct sim_socket *socket = &actor->client.socket;
-    PORT_FAIL(socket->port, property, "%s (%s %u at server %u%s)", text, actor->role->name,
-              socket->number, socket->port->server->id, about);
+    const struct sim_port *port = actor->lane_port != NULL ? actor->lane_port : socket->port;
+    PORT_FAIL(port, property, "%s (%s %u %sat server %u%s)", text, actor->role->name,
+              socket->number, actor_has_gateway(actor) ? "through the gateway, last " : "",
+              port->server->id, about);
 }
 
 /* ---- values ---- */
@@ -138,6 +140,7 @@ struct request *request_send(struct actor *actor, enum request_kind kind, u32 si
                                 .database = actor->database,
                                 .size = (u32)u64_max(size, TOKEN_SIZE),
                                 .created_ns = actor_now_ns(actor),
+                                .known_index = workload->known_index,
                                 .floor = workload->floor,
                                 .ban = actor->is_ending ? BAN_AFTER_END : BAN_NONE};
     workload->requests =

@@ -2,6 +2,7 @@
 #include "tools/raftsim/port/roles.h"
 
 #include "tools/raftsim/port/commands.h"
+#include "tools/raftsim/port/gateway_host.h"
 
 static u64 draw(struct actor *actor, u64 low, u64 high)
 {
@@ -461,4 +462,7 @@ const struct actor_role roles[ROLE_COUNT] = {
     [ROLE_LISTENER] = {"listener", listen_to_large, 0, 60, false},
     [ROLE_LOGIN] = {"user", users_act, 0, 400, true},
     [ROLE_POOLED] = {"pooled connection", users_change_login, 0, 300, true},
-    [ROLE_LOCAL_READER] = {"local reader", read_locally, 0, 60, true}};
+    [ROLE_LOCAL_READER] = {"local reader", read_locally, 0, 60, true},
+    [ROLE_OPTIMIST] = {"optimistic writer", gateway_roles_transact, 0, 150, true},
+    [ROLE_FOLLOWER] = {"feed reader", gateway_roles_follow, 0, 300, true},
+    [ROLE_SILENT] = {"silent writer", gateway_roles_mute, 0, 200, true}};

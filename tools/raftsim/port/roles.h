@@ -39,6 +39,9 @@ enum role_id {
     ROLE_LOGIN,
     ROLE_POOLED,
     ROLE_LOCAL_READER,
+    ROLE_OPTIMIST, /* these three are only clients of the gateway */
+    ROLE_FOLLOWER,
+    ROLE_SILENT,
     ROLE_COUNT
 };
 
@@ -55,12 +58,16 @@ void users_note_change(const struct request *request);
 
 /* ---- workload.c ---- */
 
+/* Lets time pass until `holds` does. At a deadline, fails with `what`. */
+void workload_await(struct workload *workload, bool (*holds)(void *context), void *context,
+                    const char *what);
 /* Lets time pass until all actors have left. */
 void workload_await_departure(struct workload *workload);
 
 /* ---- actors.c ---- */
 
-/* Connects an actor; `server` SERVER_NONE: to any. Returns NULL if that server does not listen. */
+/* Connects an actor; `server` SERVER_NONE: to any, or to the gateway. Returns NULL if that does not
+ * listen. */
 struct actor *actor_start(struct workload *workload, enum role_id role, server_id server);
 /* Connects an actor with one of the run's roles. */
 void actor_start_any(struct workload *workload);

@@ -138,11 +138,9 @@ static void arrive_at_client(void *object, u64 unused)
 
 /* ---- the client's end ---- */
 
-bool sim_socket_connect(struct sim_socket *socket, struct sim_port *port, u64 capacity,
-                        u64 latency_ns)
+static void add_socket(struct sim_socket *socket, struct sim_port *port, u64 capacity,
+                       u64 latency_ns)
 {
-    if (port == NULL || !port->is_listening)
-        return false;
     struct ports *ports = port->ports;
     *socket = (struct sim_socket){.port = port,
                                   .number = ++ports->socket_count,
@@ -157,10 +155,36 @@ bool sim_socket_connect(struct sim_socket *socket, struct sim_port *port, u64 ca
         sim_grow(port->sockets, &port->socket_capacity, port->socket_count, sizeof(socket));
     port->sockets[port->socket_count++] = socket;
     port->unaccepted++;
-    if (port->socket_count > ports->values.clients.connections_max)
-        port->full_ns = ports_now_ns(ports);
+}
+
+/* The sockets that wait at either listener are the last ones of the port. */
+static int accept_socket(struct sim_port *port, u32 position)
+{
+    struct sim_socket **waiting = port->sockets + port->socket_count - port->unaccepted;
+    struct sim_socket *socket = waiting[position];
+    memmove(waiting + 1, waiting, position * sizeof(struct sim_socket *));
+    waiting[0] = socket;
+    port->unaccepted--;
+    socket->is_accepted = true;
+    return FD_SOCKET + (int)socket->number;
+}
+
+bool sim_socket_connect(struct sim_socket *socket, struct sim_port *port, u64 capacity,
+                        u64 latency_ns)
+{
+    if (port == NULL || !port->is_listening)
+        return false;
+    add_socket(socket, port, capacity, latency_ns);
+    if (port->socket_count > port->ports->values.clients.connections_max)
+        port->full_ns = ports_now_ns(port->ports);
     sim_poller_notice(port, NULL);
     return true;
+}
+
+int sim_socket_dial(struct sim_socket *socket, struct sim_port *port, u64 capacity, u64 latency_ns)
+{
+    add_socket(socket, port, capacity, latency_ns);
+    return accept_socket(port, port->unaccepted - 1);
 }
 
 size_t sim_socket_write(struct sim_socket *socket, const u8 *bytes, size_t size)
@@ -416,7 +440,6 @@ enum error_code sockets_listen(struct listeners *listeners, [[maybe_unused]] con
     return ERROR_NONE;
 }
 
-/* The sockets that wait at either listener are the last ones of the port. */
 int sockets_accept(const struct listeners *listeners)
 {
     struct sim_port *port = sim_port_running();
@@ -425,14 +448,8 @@ int sockets_accept(const struct listeners *listeners)
         return -1;
     struct sim_socket **waiting = port->sockets + port->socket_count - port->unaccepted;
     for (u32 i = 0; i < port->unaccepted; i++) {
-        struct sim_socket *socket = waiting[i];
-        if (socket->is_for_sentinel != (listeners->set >= FD_SENTINEL_LISTENER))
-            continue;
-        memmove(waiting + 1, waiting, i * sizeof(struct sim_socket *));
-        waiting[0] = socket;
-        port->unaccepted--;
-        socket->is_accepted = true;
-        return FD_SOCKET + (int)socket->number;
+        if (waiting[i]->is_for_sentinel == (listeners->set >= FD_SENTINEL_LISTENER))
+            return accept_socket(port, i);
     }
     return -1;
 }

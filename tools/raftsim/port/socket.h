@@ -57,6 +57,8 @@ struct sim_socket {
 /* Returns false if nobody listens. The socket must stay in place until the cluster is destroyed. */
 bool sim_socket_connect(struct sim_socket *socket, struct sim_port *port, u64 capacity,
                         u64 latency_ns);
+/* The same for a connection that the port's process has opened. Returns its descriptor. */
+int sim_socket_dial(struct sim_socket *socket, struct sim_port *port, u64 capacity, u64 latency_ns);
 /* These return the number of bytes that the buffers allow. */
 size_t sim_socket_write(struct sim_socket *socket, const u8 *bytes, size_t size);
 size_t sim_socket_read(struct sim_socket *socket, u8 *to, size_t room);

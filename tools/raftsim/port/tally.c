@@ -9,9 +9,35 @@ void port_tally_add(struct port_tally *sum, const struct port_tally *more)
     sum->resent += more->resent;
     for (u32 i = 0; i < EXCUSE_NONE; i++)
         sum->excused[i] += more->excused[i];
+    sum->moves += more->moves;
+    for (u32 i = 0; i < GATEWAY_EXCUSE_NONE; i++)
+        sum->gateway_excused[i] += more->gateway_excused[i];
 }
 
-void port_tally_print(const struct port_tally *tally, FILE *to)
+static void print_gateway(const struct port_tally *tally, FILE *to)
+{
+    static const char *const names[GATEWAY_EXCUSE_NONE] = {
+        [GATEWAY_EXCUSE_DEPARTURE] = "departure",
+        [GATEWAY_EXCUSE_CRASH] = "gateway's crash",
+        [GATEWAY_EXCUSE_REPLY_BOUND] = "reply not kept",
+        [GATEWAY_EXCUSE_MESSAGE_BOUND] = "message not kept",
+        [GATEWAY_EXCUSE_LANE_BOUND] = "lane forgotten",
+        [GATEWAY_EXCUSE_DIRECT_MESSAGE] = "direct message",
+        [GATEWAY_EXCUSE_PASSWORD] = "revoked user",
+        [GATEWAY_EXCUSE_MEMORY] = "memory limit",
+        [GATEWAY_EXCUSE_RESTORE] = "restore",
+        [GATEWAY_EXCUSE_PINNED] = "keyspace events",
+        [GATEWAY_EXCUSE_STALL] = "stalled client",
+        [GATEWAY_EXCUSE_OUTAGE] = "no server"};
+    if (tally->moves == 0)
+        return;
+    (void)fprintf(to, "clients moved by the gateway: %" PRIu64 "; excused by", tally->moves);
+    for (u32 i = 0; i < GATEWAY_EXCUSE_NONE; i++)
+        (void)fprintf(to, "%s %s: %" PRIu64, i > 0 ? "," : "", names[i], tally->gateway_excused[i]);
+    (void)fprintf(to, "\n");
+}
+
+static void print_applications(const struct port_tally *tally, FILE *to)
 {
     static const char *const names[EXCUSE_NONE] = {
         [EXCUSE_TIMEOUT_REPLY] = "-TIMEOUT",        [EXCUSE_SERVER_FAILED] = "crash or freeze",
@@ -25,4 +51,10 @@ void port_tally_print(const struct port_tally *tally, FILE *to)
     for (u32 i = 0; i < EXCUSE_NONE; i++)
         (void)fprintf(to, "%s %s: %" PRIu64, i > 0 ? "," : "", names[i], tally->excused[i]);
     (void)fprintf(to, "\n");
+}
+
+void port_tally_print(const struct port_tally *tally, FILE *to)
+{
+    print_applications(tally, to);
+    print_gateway(tally, to);
 }

@@ -59,11 +59,23 @@ static void reset_stream(struct workload *workload, u8 key, bool has_group, u64 
                                                  .dropped_ns = ports_now_ns(workload->ports)};
 }
 
+static void append(struct request ***list, u64 *capacity, u32 *count, struct request *request)
+{
+    *list = sim_grow(*list, capacity, *count, sizeof(request));
+    (*list)[(*count)++] = request;
+}
+
 static void execute(struct workload *workload, struct request *request, u64 index)
 {
     enum request_kind kind = request->kind;
     request->index = index;
     request->applied_ns = ports_now_ns(workload->ports);
+    if (request->topic != 0)
+        append(&workload->messages, &workload->message_capacity, &workload->message_count, request);
+    if (kind == REQUEST_APPEND) {
+        append(&workload->feed, &workload->feed_capacity, &workload->feed_length, request);
+        request->length = workload->feed_length;
+    }
     if (kind == REQUEST_SET || kind == REQUEST_SWAP || kind == REQUEST_SET_THEN_FAIL)
         write_register(workload, request);
     else if (kind == REQUEST_GET)
@@ -78,6 +90,21 @@ static void execute(struct workload *workload, struct request *request, u64 inde
         reset_stream(workload, key, false, index);
 }
 
+/* The WATCH took effect after it was sent, and before the read that followed it. */
+static void check_watch(const struct workload *workload, const struct request *exec)
+{
+    const struct request *watch = exec->watch;
+    const struct request *current = workload->registers[watch->database][watch->key].current;
+    if (!watch->has_succeeded || !watch->next->has_succeeded)
+        return;
+    if (!exec->is_aborted && watch->next->result != current)
+        actor_fail(exec->actor, exec, "port: WATCH holds",
+                   "a transaction ran although its watched key had changed");
+    else if (exec->is_aborted && (current == NULL || current->index <= watch->floor))
+        actor_fail(exec->actor, exec, "port: WATCH holds",
+                   "a transaction was aborted although its watched key had not changed");
+}
+
 static void execute_transaction(struct workload *workload, struct request *exec, u64 index,
                                 const u8 *command, size_t size)
 {
@@ -89,7 +116,10 @@ static void execute_transaction(struct workload *workload, struct request *exec,
             count++;
     }
     u32 queued = 0;
-    exec->is_aborted = exec->guard != NULL && exec->guard->index != 0;
+    if (exec->watch != NULL)
+        check_watch(workload, exec);
+    else
+        exec->is_aborted = exec->guard != NULL && exec->guard->index != 0;
     for (struct request *each = exec->first; each != exec; each = each->next, queued++) {
         if (!exec->is_aborted)
             execute(workload, each, index);
@@ -106,7 +136,8 @@ static void check_order(struct request *request)
         actor_fail(actor, request, order, "a write took effect after request %u, which followed it",
                    actor->effect_id);
     actor->effect_id = request->id;
-    if (request->end > actor->client.socket.read_before_reset)
+    /* The gateway, like Redis, reads what has arrived before a reset. */
+    if (request->end > actor->client.socket.read_before_reset && !actor_has_gateway(actor))
         actor_fail(actor, request, "port: nothing runs after the end",
                    "a command was executed that the port read after the connection was reset");
 }
@@ -134,12 +165,17 @@ void witness_port_applied(struct cluster *cluster, u64 index, const u8 *command,
     request->is_refused = is_refusal(reply);
     if (request->is_refused)
         return;
+    bool is_null = reply->data[0] == '_' || memcmp(reply->data, "*-1", 3) == 0;
+    if (request->is_aborted && is_null && actor_has_gateway(request->actor))
+        return; /* a lane repeats an attempt that has done nothing */
     if (request->index != 0) {
         actor_fail(request->actor, request, "port: applied once",
                    "entries %" PRIu64 " and %" PRIu64 " have the same command", request->index,
                    index);
         return;
     }
+    if (request->watch != NULL)
+        request->is_aborted = is_null;
     if (request->kind == REQUEST_EXEC)
         execute_transaction(workload, request, index, command, size);
     execute(workload, request, index);
@@ -177,6 +213,18 @@ void witness_complete_write(struct request *request)
     else if (request->is_overtaken)
         actor_fail(actor, request, order, "a later PUBLISH was delivered before this write");
     complete(request, request->index);
+}
+
+void witness_complete_follow(struct request *request, const struct request *entry)
+{
+    const struct workload *workload = request->actor->workload;
+    const struct request *wanted =
+        request->length < workload->feed_length ? workload->feed[request->length] : NULL;
+    u64 index = u64_max(request->floor, request->actor->floor);
+    if (entry != NULL ? entry != wanted : wanted != NULL && wanted->index <= index)
+        actor_fail(request->actor, request, linearizability,
+                   "XREAD did not return the feed's entry at position %u", request->length);
+    complete(request, entry != NULL ? u64_max(index, entry->index) : index);
 }
 
 static u64 replaced_index(const struct model_register *model, const struct request *write)

@@ -1,8 +1,10 @@
 /* workload.c - the start and the end of the port's clients in a chaos run. See port.h. */
 #include "tools/raftsim/faults/chaos.h"
 
+#include "server/kv/lanes/kv_lane_replies.h"
 #include "tools/raftsim/port/app.h"
 #include "tools/raftsim/port/commands.h"
+#include "tools/raftsim/port/gateway_host.h"
 #include "tools/raftsim/port/roles.h"
 
 #define TICK_NS (50 * NS_PER_MS)
@@ -20,6 +22,22 @@ void port_workload_configure(struct cluster_config *config)
     config->port = &port_ops;
     for (size_t i = 0; i < ARRAY_LENGTH(options); i++)
         config->options[config->option_count++] = options[i];
+}
+
+/* The bounds of the servers' tables are lowered in some runs, so that they are reached. */
+void port_workload_add_gateway(struct cluster_config *config)
+{
+    struct rng rng;
+    rng_init(&rng, config->seed ^ 0x67617465ULL);
+    config->lanes = (struct cluster_lanes){
+        .is_used = true,
+        .count_max = rng_chance(&rng, 1, 6) ? (u32)rng_range(&rng, 2, 12) : 0,
+        .reply_bytes = rng_chance(&rng, 1, 6) ? 8 * KIB : KV_LANE_REPLIES_BYTES,
+        .message_bytes = rng_chance(&rng, 1, 6) ? 2 * KIB : 16 * MIB};
+    for (u32 i = 0; i < config->option_count; i++) {
+        if (strcmp(config->options[i].key, "max-clients") == 0)
+            config->options[i].value = "1000";
+    }
 }
 
 static struct workload *workload_create(struct ports *ports, const struct chaos_options *options)
@@ -68,6 +86,9 @@ void workload_destroy(struct workload *workload)
         return;
     for (u32 id = 1; id <= workload->request_count; id++)
         sim_free(workload->requests[id]);
+    sim_gateway_destroy(workload->gateway);
+    sim_free(workload->feed);
+    sim_free(workload->messages);
     sim_free(workload->requests);
     sim_free(workload);
 }
@@ -85,6 +106,8 @@ static void tick(void *object, u64 unused)
     workload->read_budget += 32 * KIB;
     workload->pipeline_budget += 5;
     conditions_sample(workload);
+    if (workload->gateway != NULL)
+        gateway_checks_sample(workload->gateway);
     if (!cluster_set_has(cluster->members.all, workload->favourite))
         workload->favourite = cluster_pick(&workload->rng, cluster->members.all);
     if (workload->ports->current[workload->favourite] != NULL)
@@ -125,6 +148,8 @@ void port_workload_start(struct cluster *cluster, const struct chaos_options *op
     cluster->checks.has_endless_reads = workload->has_local_reads;
     if (plan->is_planned && placement_transfer_is_quick(cluster))
         workload->planned_until_ns = plan->duration_ns;
+    if (cluster->config.lanes.is_used)
+        sim_gateway_start(workload);
     world_at(&cluster->world, 0, tick, workload, 0);
     if (options->load_per_second > 0)
         world_at(&cluster->world, 0, arrive, workload, 0);
@@ -143,17 +168,26 @@ static bool is_deserted(void *context)
     return ports->workload->active == NULL;
 }
 
-static void await(struct ports *ports, bool (*holds)(void *ports), const char *what)
+void workload_await(struct workload *workload, bool (*holds)(void *context), void *context,
+                    const char *what)
 {
-    struct cluster *cluster = ports->cluster;
+    struct cluster *cluster = workload->ports->cluster;
     u64 deadline_ns = cluster->world.now_ns + checks_time_to_settle_ns(cluster) + 20 * NS_PER_S;
-    if (!cluster_run_until(cluster, holds, ports, deadline_ns))
+    if (!cluster_run_until(cluster, holds, context, deadline_ns))
         cluster_fail(cluster, "progress", 0, "after all faults were healed, %s", what);
 }
 
 void workload_await_departure(struct workload *workload)
 {
-    await(workload->ports, is_deserted, "some clients did not finish");
+    workload_await(workload, is_deserted, workload->ports, "some clients did not finish");
+}
+
+/* A server that has not learnt of its removal awaits the outcome of a lane's pop. */
+static bool holds_lost_writes(const struct sim_port *port)
+{
+    const struct cluster *cluster = port->ports->cluster;
+    return cluster->config.lanes.is_used && port->flying_count > 0 &&
+           !cluster_set_has(cluster->members.all, port->server->id);
 }
 
 void port_workload_finish(struct cluster *cluster)
@@ -162,7 +196,9 @@ void port_workload_finish(struct cluster *cluster)
     if (ports->workload->is_finished) /* a restore has replaced the cluster that they knew */
         return;
     ports->workload->is_finished = true;
-    await(ports, is_healthy, "the servers did not become healthy");
+    workload_await(ports->workload, is_healthy, ports, "the servers did not become healthy");
+    if (ports->workload->gateway != NULL)
+        sim_gateway_finish(ports->workload->gateway);
     for (struct actor *actor = ports->workload->active; actor != NULL; actor = actor->next_active)
         actor->leaves_ns = u64_min(actor->leaves_ns, cluster->world.now_ns + NS_PER_S);
     for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
@@ -173,7 +209,8 @@ void port_workload_finish(struct cluster *cluster)
     workload_await_departure(ports->workload);
     for (server_id id = 1; id <= cluster->count && !cluster->failed; id++) {
         const struct sim_port *port = ports->current[id];
-        if (port != NULL && port->clients != NULL && clients_memory(port->clients) != 0)
+        if (port != NULL && port->clients != NULL && !holds_lost_writes(port) &&
+            clients_memory(port->clients) != 0)
             PORT_FAIL(port, "port: the account is what is held",
                       "server %u has no client, and an account of %" PRIu64 " bytes", id,
                       clients_memory(port->clients));
@@ -197,5 +234,7 @@ struct port_tally port_workload_tally(const struct cluster *cluster)
     struct port_tally tally = {.lost_jobs = ports != NULL ? ports->workload->lost_jobs : 0};
     if (ports != NULL && ports->apps != NULL)
         port_tally_add(&tally, &ports->apps->tally);
+    if (ports != NULL && ports->workload->gateway != NULL)
+        port_tally_add(&tally, &ports->workload->gateway->tally);
     return tally;
 }

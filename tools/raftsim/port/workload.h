@@ -42,6 +42,8 @@ enum request_kind {
     REQUEST_TOUCH,         /* sets a key that no actor reads */
     REQUEST_PUSH,
     REQUEST_POP,
+    REQUEST_APPEND,       /* to the feed, a stream without groups */
+    REQUEST_FOLLOW,       /* waits for the feed's entry at position `length` */
     REQUEST_RESET_STREAM, /* empties a stream, and gives it a group */
     REQUEST_DROP_STREAM,
     REQUEST_FLUSH_STREAMS,
@@ -91,14 +93,16 @@ struct request {
     struct request *exec;  /* of its transaction; NULL: it is in none */
     struct request *first; /* EXEC: the first queued request */
     struct request *guard; /* EXEC: changes a watched key. PUBLISH: the write before it. */
+    struct request *watch; /* EXEC: a WATCH of a register, which a GET of it follows */
     struct actor *victim;  /* KILL */
     struct port_user *user;
 
     u64 created_ns;
-    u64 floor;      /* the latest log index that a completed request had seen by then */
-    u64 end;        /* its offset in the actor's stream */
-    u64 packet;     /* the offset after the write that completed it; 0: it is not written yet */
-    u64 settled_ns; /* when its reply came or no longer could; 0: it is pending */
+    u64 known_index; /* workload.known_index by then */
+    u64 floor;       /* the latest log index that a completed request had seen by then */
+    u64 end;         /* its offset in the actor's stream */
+    u64 packet;      /* the offset after the write that completed it; 0: it is not written yet */
+    u64 settled_ns;  /* when its reply came or no longer could; 0: it is pending */
     bool has_succeeded;
     bool is_delivered; /* as a message */
     bool is_overtaken; /* by a message that its connection published later */
@@ -113,13 +117,14 @@ struct request {
     u64 submitted_ns;       /* POP: when the port last submitted it as a write */
     u64 replaced_index;     /* of the next write to its register; 0: there is none */
     struct request *result; /* the write whose value it got or popped; NULL: none */
-    u32 length;             /* PUSH: of the queue afterwards */
+    u32 length;             /* PUSH, APPEND: of the queue or the feed afterwards */
     bool is_refused;        /* by the store, which has applied its entry without an effect */
     bool is_aborted;        /* EXEC */
     struct request *behind; /* PUSH: in its queue */
 };
 
 struct actor_role;
+struct sim_gateway;
 
 struct actor {
     struct resp_client client;
@@ -184,6 +189,14 @@ struct actor {
         const struct request *write; /* NULL: the key was missing */
         u64 since_ns;
     } cache[REGISTERS];
+
+    /* Only clients of the gateway. */
+    const struct sim_port *lane_port; /* where its lane was last attached; NULL: nowhere yet */
+    u64 moved_ns;                     /* when that was, if it was not the first time */
+    u64 written_index;                /* of its latest write that has succeeded */
+    u32 messages_seen;                /* none before this one of workload.messages is due */
+    struct request *watch;            /* of its open transaction; NULL: it has none */
+    struct request *multi;
 };
 
 struct workload {
@@ -198,6 +211,8 @@ struct workload {
     bool is_finished;  /* no more actors arrive by themselves */
     u64 over_quota_ns; /* when the store last was; 0: never */
     u64 lost_jobs;
+    struct sim_gateway *gateway; /* NULL: the run has none */
+    u64 known_index;             /* a commit index that the gateway must have learnt */
 
     /* Drawn for the run. */
     u32 roles; /* a bit for each one that is enabled */
@@ -232,11 +247,22 @@ struct workload {
         bool has_group;
         u64 dropped_ns; /* when it last lacked a group */
     } queues[QUEUES];
+    struct request **feed;
+    u64 feed_capacity;
+    u32 feed_length;
+    struct request **messages; /* that the log has published, in its order */
+    u64 message_capacity;
+    u32 message_count;
 };
 
 static inline u64 actor_now_ns(const struct actor *actor)
 {
     return ports_now_ns(actor->workload->ports);
+}
+
+static inline bool actor_has_gateway(const struct actor *actor)
+{
+    return actor->client.socket.port->is_gateway;
 }
 
 static inline bool actor_is_covered(const struct actor *actor)
@@ -274,6 +300,8 @@ void request_check_ban(const struct request *request);
 /* These check that the request's position in the log fits the history, when its reply arrives. */
 void witness_complete_write(struct request *request);
 void witness_complete_read(struct request *request, const struct request *write);
+/* `entry` is the APPEND that it has returned; NULL: it has timed out. */
+void witness_complete_follow(struct request *request, const struct request *entry);
 /* No reply tells what became of it. */
 void witness_abandon(struct request *request);
 /* The index at which `write` was replaced in database 0; NULL is the missing key. 0: it was not.
@@ -292,6 +320,8 @@ void pushes_check_settled(const struct actor *actor);
 void pushes_check_limit(const struct actor *actor);
 /* Fails if its cache has a value that was replaced at or before `index`; `key` REGISTERS: any. */
 void pushes_check_cache(const struct actor *actor, u8 key, u64 index, const char *when);
+/* Whether it is subscribed to the request's message, and has not received it. */
+bool pushes_is_missing(const struct actor *actor, const struct request *request);
 /* Bytes of the messages that have been published for it, and that it has not read. */
 u64 pushes_backlog(const struct actor *actor);
 
@@ -330,6 +360,8 @@ void stops_check_close(struct actor *actor);
 bool deadlines_may_cut_off(const struct actor *actor);
 /* Checks a close by the port, once, and settles the requests of a closed client. */
 void deadlines_note_close(struct actor *actor);
+/* A command that began during a fault can wait for forward-timeout after it. */
+constexpr u64 DEADLINES_RECOVERY_NS = 3 * NS_PER_S;
 /* Periodically. Returns false once nothing more can become due for the actor. */
 bool deadlines_check(struct actor *actor);
 

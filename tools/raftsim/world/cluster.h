@@ -96,6 +96,14 @@ struct cluster_option {
     const char *value;
 };
 
+/* For runs with a gateway: what servers keep for its clients' moves. */
+struct cluster_lanes {
+    bool is_used;
+    u32 count_max;     /* of the replicated lanes; 0: as shipped */
+    u64 reply_bytes;   /* of each server's cache of replies */
+    u64 message_bytes; /* of its ring of messages */
+};
+
 struct cluster_config {
     u32 servers; /* 1 .. servers are the configuration */
     u32 spares;  /* servers + 1 .. servers + spares exist, are not started, and outside of it */
@@ -125,6 +133,7 @@ struct cluster_config {
     struct cluster_initial initial[CLUSTER_SERVERS_MAX + 1]; /* by id */
     const struct guest *guest;   /* the machine, borrowed; NULL: the key-value store */
     const struct port_ops *port; /* runs the client port (port/port.h); NULL: there is none */
+    struct cluster_lanes lanes;
     const struct design *code;   /* runs in place of the design (variants.h); may be NULL */
     struct recording *recording; /* for that code's probes (live/probe.h); may be NULL */
 

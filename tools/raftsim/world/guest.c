@@ -3,7 +3,7 @@
 
 #include "common/crc32c.h"
 #include "common/value.h"
-#include "server/kv/kv.h"
+#include "server/kv/kv_store.h"
 #include "server/machine/adapter.h"
 #include "tools/raftsim/checks/checks_see.h"
 
@@ -257,7 +257,11 @@ struct machine *guest_create(struct guest_host *host)
 
 struct machine *guest_machine(struct sim_server *server)
 {
-    return cluster_has_guest(server->cluster) ? guest_create(&server->guest_host) : kv_create();
+    if (cluster_has_guest(server->cluster))
+        return guest_create(&server->guest_host);
+    struct machine *machine = kv_create();
+    kv_of(machine)->lanes.count_max = server->cluster->config.lanes.count_max;
+    return machine;
 }
 
 void guest_end(struct guest_host *host)

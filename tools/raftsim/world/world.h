@@ -83,6 +83,7 @@ struct process {
     u64 memory_count;             /* allocations alive */
     u64 metered_bytes;            /* in those that a metered coroutine has made */
     u64 metered_peak;             /* of that; its reader resets it */
+    u64 seeds;                    /* that it has drawn, if it is no server */
     struct coroutine *coroutines; /* alive, newest first */
     struct coroutine *held_first; /* ready, but it is paused */
     struct coroutine *held_last;

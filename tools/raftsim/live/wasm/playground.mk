@@ -12,7 +12,7 @@ WASM_LINK := -O2 -g0 --no-entry -sASYNCIFY -sALLOW_MEMORY_GROWTH -sINITIAL_MEMOR
 
 # These need Linux, Lua or OpenSSL, or are not used by a live session. An undefined symbol fails the link.
 WASM_OMITTED := $(addprefix common/,tls% sha256.c process.c tcp.c vfs_posix.c listeners.c caller.c resolver.c credentials.c) \
-	$(addprefix server/,kv/lua/% library/% raftd/% clients/% peers/%) tools/lib/history/event_times.c \
+	$(addprefix server/,kv/lua/% library/% raftd/% clients/% peers/%) tools/lib/history/event_times.c tools/lib/gateway/% \
 	$(addprefix tools/raftsim/,commands/% explore/% differ/% partitions/% port/% world/fiber.c play/sweep.c play/shrink.c \
 		play/cpu_limit.c live/live.c live/tabs.c)
 WASM_SOURCES := $(filter-out $(WASM_OMITTED),$(COMMON_SOURCES) $(SERVER_SOURCES) $(SIM_SOURCES) $(PROTO_SOURCES) \
