@@ -5,6 +5,7 @@ import re
 import sys
 from pathlib import Path
 from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 
@@ -12,7 +13,10 @@ from cluster import BUILD, PATIENCE, TOP, Case, run
 from conftest import is_privileged
 
 from mailraft.stress import checks, evidence
+from mailraft.stress.messages.drain import Drain
 from mailraft.stress.messages.run import QueueRun
+from mailraft.stress.messages.target import Session
+from mailraft.stress.messages.verdict import judge
 
 pytestmark = pytest.mark.extended
 
@@ -54,6 +58,15 @@ def send(data, message):
         state["ready"] += {"1.2": [], "2.2": ["2.2", "2.2", b"\\xff".decode("latin-1")], "3.2": [],
                            "3.3": ["3.3", "3.2"]}.get(message, [message])
 '''
+JOINS_LATE = '''
+del leads
+def ready(data):
+    with broker(data) as state:
+        if state["ready"] and "joined" not in state: state.update(ready=[], joined=True)
+        return "joined" in state
+def send(data, message):
+    with broker(data) as state: state["ready"] += [message] * (1 + (message == "1.2"))
+'''
 
 
 class WithQueue(Case):
@@ -89,7 +102,7 @@ class Loading(WithQueue):
 
 
 class Exposure(Case):
-    def verdict(self, confirmed_at=15, servers=3, leaders=(1,), **fault):
+    def verdict(self, confirmed_at=15, servers=3, leaders=(1,), received_at=30, **fault):
         nodes = list(range(1, servers + 1))
         one = QueueRun.__new__(QueueRun)
         one.options, one.began_ns, one.wall_ns = SimpleNamespace(has_patterns=False), 5, 0
@@ -97,7 +110,8 @@ class Exposure(Case):
                                       leaderships=lambda: [(4 * at, node, 0, True) for at, node in enumerate(leaders)])
         one.faults = [SimpleNamespace(**{"name": "kill", "hit": {2}, "proof": "killed", "failover": "", "began_ns": 10,
                                          "ended_ns": 20, **fault})]
-        one.operations = [{"op": "send", "st": "ok", "c": 1, "t0": confirmed_at - 1, "t1": confirmed_at}]
+        one.operations = [{"op": "send", "v": "m", "st": "ok", "c": 1, "t0": confirmed_at - 1, "t1": confirmed_at},
+                          *({"op": "receive", "out": "m", "t0": at} for at in (received_at, 40))]
         return "{0.state}: {0.words}".format(one.exposure())
 
     def test_a_pass_needs_a_failover_and_a_send_during_a_fault(self):
@@ -108,6 +122,12 @@ class Exposure(Case):
         for time in 9, 21:
             self.assertRegex(self.verdict(time, failover="server 2"), "^unclear: no send was confirmed during")
 
+    def test_a_restart_of_all_servers_puts_the_backlog_at_risk(self):
+        for facts in {"hit": {1, 2, 3}}, {"servers": 1, "hit": {1}}:
+            self.assertRegex(self.verdict(5, **facts), "^kept: .* 1 messages were queued")
+            for other in {"confirmed_at": 5, "received_at": 8}, {"confirmed_at": 25}, {"confirmed_at": 5, "proof": ""}:
+                self.assertRegex(self.verdict(**facts, **other), "^unclear: .*no send was confirmed during")
+
     def test_only_a_send_proves_that_a_paused_server_replied(self):
         node = SimpleNamespace(address="a", number=1, downtime=evidence.Timeline())
         node.downtime.begin("paused")
@@ -115,6 +135,45 @@ class Exposure(Case):
         for name, count in ("send", 1), ("receive", 0), ("acknowledge", 0):
             operation = {"op": name, "k": "queue", "v": "1", "c": 1, "via": "a", "st": "ok", **times}
             self.assertEqual(len(evidence.contradictions([operation], [node], evidence.Timeline())), count)
+
+
+class Advice(Case):
+    """Operations are (name, message, status), one after the other. The drain follows them."""
+    SEND, RECEIVE = ("send", "a", "ok"), ("receive", "a", "ok")
+
+    def evidence(self, promise, *steps):
+        operations = [{"op": name, "out" if name == "receive" else "v": message, "st": status, "c": 1, "via": "a",
+                       "t0": 2 * at, "t1": 2 * at + 1}
+                      for at, (name, message, status) in enumerate([*steps, ("receive", None, "ok")])]
+        operations[-1]["final"] = True
+        path = Path(self.directory, "history.jsonl")
+        path.write_text("".join(json.dumps(operation) + "\n" for operation in operations))
+        queue = SimpleNamespace(build=BUILD, delivery="exactly once", is_ordered=True, redelivery_seconds=2,
+                                has_acknowledge=any(step[0] == "acknowledge" for step in steps))
+        return next(one.words for one in judge(queue, str(path), operations, "")[0] if one.promise == promise)
+
+    def test_it_names_the_mistake_of_an_adapter_that_explains_the_example(self):
+        acknowledge, other = ("acknowledge", "a", "ok"), (("send", "b", "ok"), ("receive", "b", "ok"))
+        for promise, steps, words in (
+                (checks.NO_MESSAGE_LOST, [self.RECEIVE, ("acknowledge", "a", "fail")], "not_executed()"),
+                (checks.NO_MESSAGE_LOST, [self.RECEIVE, *other, ("acknowledge", "b", "ok")], "redelivery-seconds (2)"),
+                (checks.NO_MESSAGE_UNEXPECTED, [self.RECEIVE, ("receive", "", "ok")], "None if there is no message"),
+                (checks.NO_MESSAGE_TWICE, [self.RECEIVE, acknowledge, self.RECEIVE], "acknowledge() waits"),
+                (checks.MESSAGES_IN_ORDER, [*other, self.RECEIVE], "without prefetch")):
+            self.assertIn(words, self.evidence(promise, self.SEND, *steps))
+
+    def test_excused_messages_are_counted(self):
+        self.assertEqual(self.evidence(checks.NO_MESSAGE_LOST, self.SEND, ("receive", None, "unknown")),
+                         "0 lost, not counting 1 that receives of unknown outcome may have taken; 1 confirmed")
+
+
+class Draining(Case):
+    def test_it_pauses_after_a_receive_of_unknown_outcome(self):
+        """Each such receive excuses a lost message."""
+        queue = SimpleNamespace(redelivery_seconds=1, call_seconds=1, is_ordered=False, mistake=str)
+        with mock.patch.object(Session, "consume", side_effect=ConnectionError("reset")) as consume:
+            self.assertIn("did not finish", Drain(queue, [SimpleNamespace(number=1)], 0).run())
+        self.assertLessEqual(consume.call_count, 2)
 
 
 class WithHosts(WithQueue):
@@ -148,6 +207,13 @@ class Toy(WithHosts):
         self.assertEqual({letter for letter, _ in marks}, set("ABCD"))
         self.assertCountEqual([words for letter, words in marks if letter == "A"],
                               ["send &quot;1.2&quot;: confirmed", "receive: nothing; the drain ends"])
+
+    def test_a_server_may_discard_messages_before_it_is_ready(self):
+        """It also stores one message twice, which the promise allows."""
+        code, text, _ = self.toy(JOINS_LATE, "delivery at least once\nredelivery-seconds 2")
+        self.assertEqual(code, 0, text)
+        self.assertIn('| allowed exception to "no message is consumed twice" |', text)
+        self.assertNotIn("counterexample", text)
 
     def test_an_unfinished_drain_is_inconclusive(self):
         code, text, verdicts = self.toy("def acknowledge(data, receipt): pass",

@@ -1,7 +1,7 @@
 """The operations behind a violation, in seconds from the start, with their servers and the faults in effect."""
 import re
 import string
-from typing import Any, Iterable, Iterator, NamedTuple
+from typing import Any, Container, Iterable, Iterator, NamedTuple
 
 from mailraft.harness import history
 
@@ -107,9 +107,10 @@ class Counterexamples:
         number, last = max(begun, key=lambda pair: int(pair[1].ended_ns))
         return f"none; fault {number} ended {(one.t0 - last.ended_ns) / 1e9:.2f} s earlier"
 
-    def tables(self) -> Iterator[tuple[tuple[str, ...], list[tuple[str, ...]]]]:
+    def tables(self, allowed: Container[str] = ()) -> Iterator[tuple[tuple[str, ...], list[tuple[str, ...]]]]:
+        """`allowed` has the guarantees that the system does not promise."""
         for promise, marks in self.marks.items():
-            yield (f'counterexample to "{promise}"', *COLUMNS), [
+            yield (f'{"allowed exception" if promise in allowed else "counterexample"} to "{promise}"', *COLUMNS), [
                 (label, seconds(one.t0, self.run.began_ns), seconds(one.t1, self.run.began_ns),
                  str(server or one.via or "-"), one.client or "-", one.words, self.faults(one))
                 for label, one, server in marks]

@@ -31,6 +31,7 @@ class Report:
                       key=lambda o: o["t1"])
         self.done, self.system = done, run.system()
         self.counterexamples = counterexample.Counterexamples(run)
+        self.skipped = [promise for promise, state, _ in run.verdicts if state == checks.SKIPPED]
         self.explanations = [words for _, _, words in run.verdicts if isinstance(words, Explanation)]
         begins = [run.began_ns] + [fault.began_ns for fault in run.faults if fault.first]
         self.phases = [Phase(a, max(a, b), done) for a, b in zip(begins, begins[1:] + [run.healed_ns])]
@@ -64,10 +65,9 @@ class Report:
 
     def summary(self):
         counts = [sum(o["st"] == state for o in self.operations) for state in ("ok", "unknown", "fail")]
-        skipped = sum(verdict.state == checks.SKIPPED for verdict in self.run.verdicts)
         return "%d servers (%s), %d clients: %d operations done, %d of unknown outcome, %d refused.%s" % (
             len(self.run.cluster.servers), self.run.options.design, self.run.options.clients, *counts,
-            (" Checks skipped: %d." % skipped if skipped else "")
+            (" Checks skipped: %d." % len(self.skipped) if self.skipped else "")
             + (" Partitions that left no leader: %d." % len(self.run.outages) if self.run.outages else ""))
 
     def tables(self):
@@ -111,7 +111,7 @@ class Report:
 
     def markdown(self):
         lines = ["# " + self.title(), "", summary.text(self.summary())]
-        for table in (*self.tables(), *self.counterexamples.tables()):
+        for table in (*self.tables(), *self.counterexamples.tables(self.skipped)):
             lines += ["", *summary.markdown_table(*table)]
         for explanation in self.explanations:
             lines += explanation.markdown()
@@ -122,7 +122,7 @@ class Report:
     def page(self):
         parts = ["<h1>%s</h1><p>%s</p>" % (html.escape(self.title()), html.escape(self.summary())),
                  self.chart(), *(explanation.page() for explanation in self.explanations),
-                 *(summary.html_table(*table) for table in self.counterexamples.tables())]
+                 *(summary.html_table(*table) for table in self.counterexamples.tables(self.skipped))]
         parts += ["<p>%s</p><pre>%s</pre>" % (html.escape(title), html.escape(words))
                   for title, words in self.evidence()]
         parts += [summary.html_table(*table) for table in self.tables()]

@@ -10,14 +10,13 @@ import random
 
 from mailraft.harness import resp
 from mailraft.stress import target_run
-from mailraft.stress.messages.target import Queue, Session
+from mailraft.stress.messages.target import UNKNOWN_SECONDS, Queue, Session
 from mailraft.stress.target_cluster import TargetCluster
 
 BACKLOG = 1000  # messages; at first, half of those confirmed
 BRAKE = 10  # senders are this much slower above twice that backlog. They never stop, because it includes lost messages
 SKIP_EVERY = 50  # of a receiver's messages, one is not acknowledged, beginning with the first
 POLL_SECONDS = 0.02
-UNKNOWN_SECONDS = 1  # a receiver's pause after an error, because each unknown outcome can excuse an anomaly
 
 
 class Clients(target_run.Clients):

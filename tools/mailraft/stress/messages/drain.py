@@ -11,7 +11,7 @@ from mailraft.harness import resp
 from mailraft.harness.patience import ANSWER_SECONDS
 from mailraft.stress.counterexample import Operation
 from mailraft.stress.messages.ledger import DRAIN
-from mailraft.stress.messages.target import Queue, Session
+from mailraft.stress.messages.target import UNKNOWN_SECONDS, Queue, Session
 
 PAUSE_SECONDS = 0.2
 
@@ -41,6 +41,7 @@ class Drain:
             except (OSError, resp.Refusal) as error:
                 if isinstance(error, OSError) or session.caller is None:  # or the acknowledgement was refused
                     self.disturb(session, str(error))
+                    time.sleep(UNKNOWN_SECONDS)
                 return None
             if receive["out"] is None:
                 return receive

@@ -29,6 +29,7 @@ class Ledger:
         self.probes = itertools.count(FIRST_PROBE)  # each is a sender of its own, and so has no order to keep
         self.changed = threading.Condition()
         self.sending, self.takes_sends = 0, True
+        self.is_ready = False  # the cluster has formed
 
     def call(self, caller: Caller, operation: Operation, *arguments: str) -> Operation:
         """Raises OSError or resp.Refusal, like the connection."""
@@ -50,10 +51,12 @@ class Ledger:
                 raise ConnectionError("the drain has begun")
             self.sent.add(message)
             self.sending += 1
-        operation = {"op": "send", "v": message}
+        operation, is_early = {"op": "send", "v": message}, not self.is_ready
         try:
             return self.call(caller, operation, message)
         finally:
+            if is_early and operation["st"] == resp.DONE:  # a server may discard its data when it joins
+                operation["st"] = resp.UNKNOWN
             with self.changed:
                 self.confirmed += operation["st"] == resp.DONE
                 self.sending -= 1

@@ -11,6 +11,7 @@ from mailraft.stress.messages.ledger import FIRST_PROBE, TRIAL, Caller, Ledger
 from mailraft.stress.target import Store
 
 QUIET_SECONDS = 5  # the default of redelivery-seconds, for an adapter without acknowledge()
+UNKNOWN_SECONDS = 1  # a receiver's pause after an error, because each unknown outcome can excuse an anomaly
 SHORT = 16  # characters; a longer value of a probe is meant to fill a packet
 
 
@@ -89,6 +90,7 @@ class Queue(Adapted):
         """Without this, a send() to the wrong queue would look like a system that loses messages.
 
         Any message will do: probes may be ahead of this one, and arrive faster than one client can take them."""
+        self.ledger.is_ready = True
         with contextlib.closing(Session(self, node, TRIAL, ANSWER_SECONDS)) as session:
             session.send(f"trial.{time.monotonic_ns()}")
             patience = Patience(ANSWER_SECONDS)

@@ -13,7 +13,7 @@ from mailraft.stress.messages.target import Queue
 PROMISES = {"lost": checks.NO_MESSAGE_LOST, "unexpected": checks.NO_MESSAGE_UNEXPECTED,
             "duplicate": checks.NO_MESSAGE_TWICE, "reordered": checks.MESSAGES_IN_ORDER}
 # The lines of raftcheck's report; see tools/lib/history/collection.c.
-FIGURE = re.compile(r"^(\w+): (\d+)(, besides .* excuse)?( \(allowed\))?$", re.M)
+FIGURE = re.compile(r"^(\w+): (\d+)(?:, besides (\d+) .* excuse)?( \(allowed\))?$", re.M)
 STEP = re.compile(r"^  line (\d+),", re.M)
 
 
@@ -33,11 +33,16 @@ def step(operation: Operation) -> Step:
 
 def advice(kind: str, operations: list[Operation], queue: Queue) -> str:
     """For an example that a wrong target or adapter can also cause."""
-    if kind == "lost" and any(operation.get("out") for operation in operations):
-        return f" Check that the broker redelivers within redelivery-seconds ({queue.redelivery_seconds})."
     if kind in ("lost", "unexpected") and any(operation["st"] == resp.REFUSED for operation in operations):
         return " Check that not_executed() returns True only if the call had no effect."
-    return " Check that the client library does not resend." if kind == "duplicate" else ""
+    if kind == "lost" and any(operation.get("out") for operation in operations):
+        return f" Check that the broker redelivers within redelivery-seconds ({queue.redelivery_seconds})."
+    if kind == "unexpected":
+        return " Check that receive() returns only a message's body, and None if there is no message."
+    if kind == "duplicate":
+        return " Check that the client library does not resend" + (
+            ", and that acknowledge() waits for the broker's confirmation." if queue.has_acknowledge else ".")
+    return " Check that receive() fetches one message at a time, without prefetch." if kind == "reordered" else ""
 
 
 def examples(texts: list[str], operations: list[Operation]) -> dict[str, Example]:
@@ -64,7 +69,8 @@ def judge(queue: Queue, path: str, operations: list[Operation], unfinished: str
     found, verdicts = examples(texts, operations), []
     for kind, promise in PROMISES.items():
         count, excused, is_allowed = figures[kind]
-        words = f"{count} {kind}{excused}; {counts['confirmed']} confirmed"
+        doubt = f", not counting {excused} that receives of unknown outcome may have taken" if excused else ""
+        words = f"{count} {kind}{doubt}; {counts['confirmed']} confirmed"
         state = checks.SKIPPED if is_allowed else checks.BROKEN if counts[kind] else checks.KEPT
         if is_allowed:
             words = "not promised: " + words
