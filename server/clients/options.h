@@ -136,6 +136,8 @@ struct clients_options {
     u64 keyspace_from;           /* later revisions than this */
     struct kv_quota_view *quota; /* borrowed; NULL: none */
     struct kv_view *store;       /* borrowed; NULL: none */
+    /* What the store has published before the port existed; borrowed, and emptied. May be NULL. */
+    struct message_ring *replayed_messages;
     enum publish_path publish_path;
     enum readonly_reads readonly_reads;
     struct slow_log_bounds slow_log;

@@ -66,6 +66,7 @@ struct mailraft {
     struct kv_users_board *users; /* NULL: the machine is the program's own */
     struct kv_quota_view quota;
     struct kv_view store;
+    struct message_ring *replayed_messages; /* until the client port takes them */
     struct server *server;
     struct relay relay;
     struct tls *tls; /* NULL: there are no certificates */

@@ -14,6 +14,7 @@
 #include "common/rng.h"
 #include "common/signal_guard.h"
 #include "common/value.h"
+#include "server/clients/push/message_ring.h"
 #include "server/kv/acl/kv_users.h"
 #include "server/kv/kv_history.h"
 #include "server/kv/lanes/kv_lane_replies.h"
@@ -267,6 +268,7 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
         kv_show_quota(machine, &server->quota);
         server->store = (struct kv_view){0};
         server->store.lane_replies = kv_lane_replies_create(kv_lane_replies_limit(value_bytes));
+        server->replayed_messages = message_ring_create_for_replay(&server->store);
         kv_show(machine, &server->store);
     }
     world.serves_when_diverged =
@@ -342,6 +344,7 @@ static enum error_code open_clients(struct mailraft *server, struct error *error
     options.logins.users = server->users;
     options.quota = &server->quota;
     options.store = &server->store;
+    options.replayed_messages = server->replayed_messages;
     server->store.report = &server->report;
     options.logins.rescue.is_set =
         server->data != NULL && rescue_take(server->data, &options.logins.rescue.digest);
@@ -492,6 +495,7 @@ static void close_all(struct mailraft *server)
     if (server->history != NULL)
         kv_history_destroy(server->history);
     kv_lane_replies_destroy(server->store.lane_replies);
+    message_ring_destroy(server->replayed_messages);
     kv_users_board_destroy(server->users);
     if (server->vfs != NULL && server->data == NULL)
         vfs_memory_destroy(server->vfs);
@@ -507,6 +511,8 @@ static void close_all(struct mailraft *server)
     server->login_watch = NULL;
     server->tls = NULL;
     server->history = NULL;
+    server->store.lane_replies = NULL;
+    server->replayed_messages = NULL;
     server->users = NULL;
     server->vfs = NULL;
     server->thread = (struct thread){0};

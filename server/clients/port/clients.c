@@ -409,7 +409,10 @@ enum error_code clients_create(const struct clients_options *options, struct mai
     if (options->store != NULL) { /* the server thread has not started yet */
         options->store->publish = publish_applied;
         options->store->messages_replaced = replace_messages;
-        options->store->message_count = 0;
+        if (options->replayed_messages != NULL)
+            message_ring_take(&clients->feeds.pubsub.lanes.ring, options->replayed_messages);
+        else
+            options->store->message_count = 0;
         options->store->applied = note_applied;
         options->store->skipped = note_skipped_entries;
         options->store->notify_changed = follow_notify;

@@ -110,6 +110,61 @@ void message_ring_note_direct_loss(struct message_ring *ring, u64 lost_ns)
     mutex_unlock(&ring->lock);
 }
 
+/* ---- before the port exists ---- */
+
+static void add_replayed(void *context, const struct kv_message *message)
+{
+    if (message->number == 0)
+        return;
+    struct block *block = block_create(message->channel.size + message->text.size);
+    memcpy(block->data, message->channel.data, message->channel.size);
+    memcpy(block->data + message->channel.size, message->text.data, message->text.size);
+    message_ring_add(context, (struct ring_message){.block = block,
+                                                    .channel_size = message->channel.size,
+                                                    .sharded = message->sharded});
+    block_release(block);
+}
+
+static void restart_replay(void *context, const struct kv_messages *state)
+{
+    message_ring_restart(context, state);
+}
+
+struct message_ring *message_ring_create_for_replay(struct kv_view *store)
+{
+    struct message_ring *ring = memory_alloc(sizeof(*ring));
+    message_ring_init(ring, MESSAGE_RING_BYTES);
+    store->publish = add_replayed;
+    store->messages_replaced = restart_replay;
+    store->context = ring;
+    return ring;
+}
+
+void message_ring_destroy(struct message_ring *ring)
+{
+    if (ring != nullptr)
+        message_ring_deinit(ring);
+    memory_free(ring);
+}
+
+void message_ring_take(struct message_ring *ring, struct message_ring *from)
+{
+    mutex_lock(&ring->lock);
+    ASSERT(ring->count == 0 && ring->messages == nullptr);
+    ring->bytes = from->bytes;
+    ring->messages = from->messages;
+    ring->capacity = from->capacity;
+    ring->floor = from->floor;
+    ring->count = from->count;
+    from->floor = from->count; /* its blocks are now this ring's */
+    kv_channels_copy(&ring->all, &from->all);
+    kv_channels_copy(&ring->gone, &from->gone);
+    mutex_unlock(&ring->lock);
+    from->messages = nullptr;
+    from->capacity = 0;
+    message_ring_restart(from, &(struct kv_messages){});
+}
+
 /* ---- reading ---- */
 
 u64 message_ring_count(struct message_ring *ring)

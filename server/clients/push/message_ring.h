@@ -47,6 +47,14 @@ struct message_ring {
 void message_ring_init(struct message_ring *ring, u64 bytes_max);
 void message_ring_deinit(struct message_ring *ring);
 
+/* A server replays its log before it has a port. This creates a ring that receives the store's
+ * messages until the port replaces the store's callbacks. */
+struct message_ring *message_ring_create_for_replay(struct kv_view *store);
+/* NULL is a no-op. */
+void message_ring_destroy(struct message_ring *ring);
+/* Moves the logged messages into a ring that has had none. Thread: the only user of `from`. */
+void message_ring_take(struct message_ring *ring, struct message_ring *from);
+
 /* Continues from a state whose messages this ring has not seen. Thread: the server's. */
 void message_ring_restart(struct message_ring *ring, const struct kv_messages *state);
 /* Adds the next message. Its block is borrowed. Thread: the server's. */

@@ -38,6 +38,17 @@ class Lanes(Case):
         self.members = self.cluster(settings=CALM + "redis-mode standalone\n" + settings).start()
         return self.members.wait_for_leader(), *self.members.followers()
 
+    def test_a_restarted_server_has_the_messages_that_it_replayed_before_it_listened(self):
+        leader, restarted, _ = self.start()
+        lane, publisher = subscriber(self, leader, "SUBSCRIBE news"), Lane(self, leader)
+        for command in "PUBLISH news 1", "PUBLISH news 2", "INCR n", "INCR n":
+            publisher(command)
+        self.members.wait_until_equal()
+        self.assertEqual(restarted.end(signal.SIGTERM), 0)
+        restarted.start()
+        self.members.wait_until_joined()
+        self.assertEqual(after_move(lane, restarted), [["message", "news", "1"], ["message", "news", "2"]])
+
     def assert_lost(self, lane, server):
         with self.assertRaises(Lost) as lost:
             after_move(lane, server)

@@ -14,12 +14,15 @@ class StrictLoad(contextlib.AbstractContextManager):
 
     def __init__(self, case, *credentials):
         self.case, self.credentials = case, credentials
-        self.turns = dict.fromkeys((self.count, self.transact, self.produce, self.consume), 0)
+        self.turns = dict.fromkeys((self.count, self.transact, self.produce, self.consume, self.publish), 0)
         self.stopping = threading.Event()
         self.pool = ThreadPoolExecutor(len(self.turns))
 
     def __enter__(self):
         self.dropped = self.case.gateway.dropped()
+        self.subscriber = self.case.wire(*self.credentials)
+        self.subscriber.socket.settimeout(3 * PATIENCE)
+        self.subscriber("SUBSCRIBE news")
         self.futures = [self.pool.submit(self.work, turn, self.case.wire(*self.credentials)) for turn in self.turns]
         self.wait_for_more()
         return self
@@ -64,6 +67,10 @@ class StrictLoad(contextlib.AbstractContextManager):
     def transact(self, wire, number):
         self.case.assertEqual(wire.pipeline("WATCH t", "STRLEN t"), ["+OK", number - 1])
         self.case.assertEqual(wire.pipeline("MULTI", "APPEND t x", "EXEC"), ["+OK", "+QUEUED", [number]])
+
+    def publish(self, wire, number):
+        self.case.assertIsInstance(wire("PUBLISH", "news", number), int)
+        self.case.assertEqual(self.subscriber.read(), ["message", "news", str(number)])
 
     def produce(self, wire, number):
         self.case.assertIsInstance(wire("RPUSH", "jobs", number), int)
