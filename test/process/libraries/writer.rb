@@ -15,7 +15,7 @@ role, mode, _name, *words = ARGV
 login = {password: ENV.fetch("REDIS_PASSWORD"), ssl: !ENV.fetch("REDIS_TLS").empty?}
 sentinels = words.map { |word| word.split(":") }.map { |host, port| {host: host, port: Integer(port), **login} }
 options = mode == "sentinel" ? {url: "redis://test", sentinels: sentinels} : {url: "redis://#{words[0]}"}
-options[:network_timeout] = Float(ENV["REDIS_TIMEOUT"]) if ENV["REDIS_TIMEOUT"]
+options[:network_timeout] = options[:pool_timeout] = Float(ENV["REDIS_TIMEOUT"]) if ENV["REDIS_TIMEOUT"]
 require "sidekiq/cli" if role == "sidekiq-worker"
 Sidekiq.redis = options.merge(login)
 

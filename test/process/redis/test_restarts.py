@@ -207,7 +207,8 @@ class Long(Trial):
         self.restart(Name(self))
 
     def check_gateway(self, tls, cycle, faults):
-        """go-redis and Sidekiq resend after their own timeouts of 3 and 5 s. Only a run for the table keeps those."""
+        """go-redis and Sidekiq resend after their own timeouts of 3 and 5 s, and Sidekiq's pool waits for only 1 s.
+        Only a run for the table keeps those limits."""
         access = Gateway(self, tls=tls)
         if not RESULTS:
             access.environment["REDIS_TIMEOUT"] = str(PATIENCE)
