@@ -139,6 +139,15 @@ void gateway_note_login(struct connection *connection, const struct kv_argument 
         gateway_end_transaction(connection, true);
 }
 
+/* A client that needed no password has a login too. If that is withdrawn, the client must not
+ * continue as a stranger, who would get NOAUTH for a write that was executed. */
+static void update_login(struct connection *connection)
+{
+    if (!connection->replies.gateway->cookies.has_login && connection->user != nullptr &&
+        connection->login.is_confirmed)
+        gateway_note_login(connection, &connection->user->name, &no_bytes);
+}
+
 void gateway_end_transaction(struct connection *connection, bool was_executed)
 {
     struct gateway_lane *lane = connection->replies.gateway;
@@ -173,6 +182,7 @@ static void mark(struct connection *connection)
     struct gateway_lane *lane = connection->replies.gateway;
     bool keeps = is_open(connection);
     if (!keeps) {
+        update_login(connection);
         update_settings(connection);
         update_watches(connection);
     }
@@ -226,19 +236,22 @@ void gateway_begin_command(struct connection *connection, size_t end)
 }
 
 /* A denial may be due to a table of users that this server could not bring up to date. */
-static enum end_reason why_preamble_failed(const struct clients *clients,
-                                           const struct connection *connection)
+static enum end_reason why_replay_failed(const struct clients *clients,
+                                         const struct connection *connection)
 {
     bool is_in_doubt = connection->login.check.failed || clients->service.failure.failed ||
                        clients->service.refusal.failed;
     return is_in_doubt ? END_MOVED : END_NO_RESUME;
 }
 
+/* Each replayed command after the preamble had MARK_KEEP, and must leave that state again. If MULTI
+ * is now refused, the queued commands would otherwise be executed one by one. */
 static void end_replayed_command(const struct clients *clients, struct connection *connection)
 {
     struct gateway_lane *lane = connection->replies.gateway;
-    if (lane->is_resuming && lane->has_error)
-        connection_end(connection, why_preamble_failed(clients, connection));
+    bool was_kept = lane->current > lane->attach.start;
+    if (was_kept ? !is_open(connection) : lane->is_resuming && lane->has_error)
+        connection_end(connection, why_replay_failed(clients, connection));
     if (connection->transaction != nullptr && lane->cookies.has_abort)
         connection->transaction->spoilt = true;
 }
@@ -250,6 +263,8 @@ void gateway_end_command(const struct clients *clients, struct connection *conne
     bool is_replay = lane->current <= lane->attach.progress.delivered;
     connection->modes.replays = false;
     lane->step = GATEWAY_BETWEEN;
+    if (is_done && lane->is_resuming && lane->current >= lane->attach.start)
+        connection_end(connection, END_NO_RESUME); /* an empty command in place of LANE.RESUME */
     if (!is_done || connection_has_ended(connection))
         return;
     if (is_replay) {

@@ -74,6 +74,23 @@ class Resends(Case):
             lane.move(self.members[2])
         self.assertEqual((caught.exception.args, lane.known.output), ((DETACH_LOST,), b""))
 
+    def test_a_client_without_a_password_is_not_resumed_once_it_needs_one(self):
+        lane = Lane(self, self.members[1])
+        self.assertEqual((lane("INCR a"), lane("INCR a"), lane.move(self.members[2])), ([1], [2], [2]))
+        self.assertEqual(lane("INCR a"), [3])
+        self.assertEqual(Wire(self, self.members[3])("ACL SETUSER default resetpass >new"), "+OK")
+        with self.assertRaises(Lost) as caught:
+            lane.move(self.members[3])
+        self.assertEqual((caught.exception.args, lane.known.output), ((DETACH_LOST,), b""))
+
+    def test_queued_commands_do_not_run_if_their_multi_is_now_refused(self):
+        lane = self.logged_in()
+        self.assertEqual((lane("MULTI", "INCR a"), lane("INCR a")), (["+OK", "+QUEUED"], ["+QUEUED"]))
+        self.change("ACL", "SETUSER", "app", "-multi")
+        with self.assertRaises(Lost) as caught:
+            lane.move(self.members[2])
+        self.assertEqual((caught.exception.args, self.admin.get("a")), ((DETACH_LOST,), None))
+
     def test_an_abandoned_pop_takes_no_job(self):
         lane = Lane(self, self.members[1])
         lane.send("BLPOP jobs 1000")
