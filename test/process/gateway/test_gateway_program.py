@@ -4,6 +4,7 @@ import shutil
 import signal
 import socket
 import stat
+from types import SimpleNamespace
 
 import pytest
 
@@ -69,6 +70,11 @@ class Tls(WithGateway):
         stranger = Authority(os.path.join(self.directory, "stranger"))
         for options in ([stranger.certificate], [self.authority.certificate, "--tls-name", "other.test"]):
             self.check_unusable(self.new_gateway(self.members.servers, "--cacert", *options), "certificate")
+
+    def test_a_peer_port_is_named_as_a_possible_mistake(self):
+        self.members = self.tls_cluster("peer-tls require\n").start()
+        peer = SimpleNamespace(address=f"127.0.0.1:{self.members[1].peer_port}")
+        self.check_unusable(self.new_gateway([peer], "--cacert", self.authority.certificate), "a client port")
 
     def test_its_own_certificate_is_presented_and_reloaded(self):
         self.members = self.tls_cluster("tls-auth-clients yes\n").start("--allow-faults")

@@ -251,6 +251,38 @@ START_TEST(outage__closes_only_a_client_that_has_sent_nothing_to_a_server)
 }
 END_TEST
 
+START_TEST(outage__is_logged_once_if_it_outlasts_an_election)
+{
+    (void)set_up("01");
+    set_ready(0, false);
+    pass(5000);
+    set_ready(1, false);
+    pass(1500);
+    ck_assert_uint_eq(logged("cannot use server"), 0);
+    pass(5000);
+    ck_assert_uint_eq(logged("cannot use server"), 2);
+    ck_assert_uint_eq(logged("host1:6001: it is stopping, lags or has no leader"), 1);
+    set_ready(1, true);
+    ck_assert_uint_eq(logged("server host1:6001 is ready"), 1);
+    end();
+}
+END_TEST
+
+START_TEST(outage__since_the_start_is_explained_to_a_client_that_has_waited)
+{
+    prepare();
+    rig.servers[0].is_down = true;
+    begin("0");
+    int client = client_that_said("bb");
+    pass(59000);
+    expect_reply(client, "");
+    pass(2100);
+    expect_reply(client,
+                 "-ERR raftgate cannot use server host0:6001: Connection refused\r\n<closed>");
+    end();
+}
+END_TEST
+
 START_TEST(address__that_is_no_longer_listed_serves_until_it_fails)
 {
     (void)set_up("0");

@@ -259,6 +259,8 @@ static void apply_timeouts(struct gateway *gateway, struct gate_client *client)
             gate_client_close(gateway, client);
         } else if (age_ns >= TIMEOUT_NS && client->sent == client->lane.offset) {
             gate_client_note_drop(gateway, client->address, DROP_NO_SERVER);
+            if (gateway->cluster == 0) /* it has never had a server, so a HOST may be wrong */
+                gate_tell_trouble(gateway, client);
             gate_client_close(gateway, client);
         }
         return;

@@ -206,6 +206,7 @@ static void tick(struct gateway *gateway)
     remove_unlisted(gateway);
     for (u32 i = 0; i < gateway->link_count; i++)
         gate_link_tick(gateway, gateway->links[i], pings, late_ns >= STALL_NS_MIN ? late_ns : 0);
+    gate_note_outage(gateway);
     if (gateway->accept_ns != 0 && gateway->accept_ns <= now_ns)
         set_accepting(gateway, true);
     if (gateway->stop_ns != 0 && gateway->stop_ns <= now_ns)

@@ -232,6 +232,7 @@ struct gateway {
     u64 cluster;                  /* its incarnation; 0: none is chosen yet */
     u64 cluster_ranks;            /* bit set of the HOSTs at which it has been seen */
     u64 first_ready_ns;           /* when the first server of any cluster was ready; 0: none was */
+    u64 served_ns;                /* when a server was last ready, or else the first tick */
     u64 commit_index;
 
     struct report_limit drop_lines[DROP_CAUSES], move_lines, link_lines, accept_lines;
@@ -325,6 +326,10 @@ void gate_link_fail(struct gateway *gateway, struct gate_link *link, enum gate_f
 /* Records it, and logs it unless it is a repetition. */
 void gate_note_trouble(struct gateway *gateway, struct gate_link *link, enum gate_failure failure,
                        const char *text);
+/* Logs why the connected servers are not ready, once none has been for a while. */
+void gate_note_outage(struct gateway *gateway);
+/* Gives a client that was never attached the reason as an error. No server may be ready. */
+void gate_tell_trouble(struct gateway *gateway, struct gate_client *client);
 /* Explains a first line that is not the welcome. `line` has no control characters. */
 enum gate_failure gate_explain_refusal(const char *line, bool uses_tls, char text[GATE_TEXT_SIZE]);
 /* Whether no server can take a client until an operator acts. */

@@ -92,7 +92,8 @@ static void fail_with_tls(struct gateway *gateway, struct gate_link *link,
 {
     bool lasts = error->code == ERROR_MISMATCH && link->state != GATE_UP;
     gate_link_fail(gateway, link, lasts ? GATE_LASTING : GATE_PASSING, "%s%s", error->text,
-                   lasts ? " (check --cacert, --cert and --key)" : "");
+                   lasts ? " (check --cacert, --cert and --key, and that this is a client port)"
+                         : "");
 }
 
 static void greet(struct gate_link *link)

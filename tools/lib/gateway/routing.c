@@ -316,17 +316,12 @@ static void attach_waiting(struct gateway *gateway)
 
 static void refuse_new_clients(struct gateway *gateway)
 {
-    char line[sizeof(gateway->trouble) + 32];
-    const char *trouble = gateway_trouble(gateway);
-    ASSERT(trouble != nullptr);
-    size_t size = (size_t)snprintf(line, sizeof(line), "-ERR raftgate %s\r\n", trouble);
     GATE_LIST_EACH (node, &gateway->waiting) {
         struct gate_client *client = CONTAINER_OF(node, struct gate_client, in_state);
         if (client->lane.id != 0)
             continue;
         gateway->counters.dropped[DROP_NO_SERVER]++;
-        gate_queue_append(&client->output, line, size, gate_account(gateway));
-        client->released = client->output.size;
+        gate_tell_trouble(gateway, client);
         gate_client_close(gateway, client);
     }
 }

@@ -5,6 +5,9 @@
 #include "common/tls.h"
 #include "tools/lib/gateway/inside.h"
 
+/* With no server ready for this long, it is no ordinary election. */
+constexpr u64 OUTAGE_NS = 2 * NS_PER_S;
+
 static bool begins(const char *line, const char *prefix)
 {
     return strncmp(line, prefix, strlen(prefix)) == 0;
@@ -36,21 +39,51 @@ enum gate_failure gate_explain_refusal(const char *line, bool uses_tls, char tex
     return begins(line, "-ERR ") && !is_full ? GATE_LASTING : GATE_PASSING;
 }
 
-void gate_note_trouble(struct gateway *gateway, struct gate_link *link, enum gate_failure failure,
-                       const char *text)
+static void log_trouble(struct gateway *gateway, struct gate_link *link, enum gate_failure failure,
+                        const char *text)
 {
     const struct gateway_server *server = &link->server;
     u32 checksum = crc32c(0, text, strlen(text)) | 1;
-    link->failure = failure;
-    (void)snprintf(link->trouble, sizeof(link->trouble), "%s", text);
-    gateway->must_route = true;
-    /* The passing failures of one outage vary, and only the first is news. */
-    if (link->logged == checksum || (link->logged != 0 && failure == GATE_PASSING))
+    if (link->logged == checksum)
         return;
     link->logged = checksum;
     REPORT_LIMITED(gateway->options.report, &gateway->link_lines,
                    failure == GATE_LASTING ? REPORT_ERROR : REPORT_WARN, GATE_ROOM,
                    "cannot use server %s: %s address=%s", server->name, text, server->address);
+}
+
+void gate_note_trouble(struct gateway *gateway, struct gate_link *link, enum gate_failure failure,
+                       const char *text)
+{
+    link->failure = failure;
+    (void)snprintf(link->trouble, sizeof(link->trouble), "%s", text);
+    gateway->must_route = true;
+    /* The passing failures of one outage vary, and only the first is news. */
+    if (link->logged == 0 || failure == GATE_LASTING)
+        log_trouble(gateway, link, failure, text);
+}
+
+/* For a link that is UP. */
+static const char *why_not_ready(const struct gate_link *link)
+{
+    return link->is_silent ? "it does not respond" : "it is stopping, lags or has no leader";
+}
+
+void gate_note_outage(struct gateway *gateway)
+{
+    bool is_ready = false;
+    for (u32 i = 0; i < gateway->link_count; i++)
+        is_ready |= gate_link_is_ready(gateway, gateway->links[i]);
+    if (is_ready || gateway->served_ns == 0)
+        gateway->served_ns = gateway->now_ns;
+    if (gateway->now_ns - gateway->served_ns < OUTAGE_NS)
+        return;
+    for (u32 i = 0; i < gateway->link_count; i++) {
+        struct gate_link *link = gateway->links[i];
+        if (link->state == GATE_UP && link->failure != GATE_LASTING &&
+            (link->is_silent || !link->status.is_ready))
+            log_trouble(gateway, link, GATE_PASSING, why_not_ready(link));
+    }
 }
 
 /* An address that has never worked gives no hope: localhost often has one where nothing listens. */
@@ -87,8 +120,18 @@ const char *gateway_trouble(struct gateway *gateway)
         return "no HOST resolves to an address";
     const char *why = chosen->trouble[0] != '\0' ? chosen->trouble : "connecting";
     if (chosen->state == GATE_UP && chosen->failure != GATE_LASTING)
-        why = chosen->is_silent ? "it does not respond" : "it is stopping, lags or has no leader";
+        why = why_not_ready(chosen);
     (void)snprintf(gateway->trouble, sizeof(gateway->trouble), "cannot use server %s: %s",
                    chosen->server.name, why);
     return gateway->trouble;
+}
+
+void gate_tell_trouble(struct gateway *gateway, struct gate_client *client)
+{
+    char line[sizeof(gateway->trouble) + 32];
+    const char *trouble = gateway_trouble(gateway);
+    ASSERT(trouble != nullptr && client->lane.id == 0);
+    size_t size = (size_t)snprintf(line, sizeof(line), "-ERR raftgate %s\r\n", trouble);
+    gate_queue_append(&client->output, line, size, gate_account(gateway));
+    client->released = client->output.size;
 }
