@@ -79,7 +79,8 @@ struct gateway_lane {
     struct buffer stream_ids;   /* from the preamble, for a resent XREAD */
 
     /* Guarded by the lock of struct replies. */
-    bool is_fresh; /* see DETACH_AFRESH */
+    bool is_fresh;        /* see DETACH_AFRESH */
+    _Atomic u32 unlogged; /* entries that were refused before the log, but have used a position */
     /* Records that wait for replies. Each trailer is a u64 `end`, a u32 size and the records, which
      * follow the replies of the slots before `end`. */
     struct buffer trailers;

@@ -95,6 +95,8 @@ static bool is_error(const struct slot_reply *reply, const char *error)
 struct command_outcome replies_lane_outcome_locked(struct replies *replies,
                                                    const struct slot_reply *reply)
 {
+    if (reply->outcome.failed && failure_is_definite(reply->outcome.why))
+        replies->gateway->unlogged++;
     bool is_forgotten = is_error(reply, "-" KV_LANE_FORGOTTEN "\r\n");
     if (!is_forgotten && !is_error(reply, "-" KV_LANE_STALE "\r\n"))
         return reply->outcome;

@@ -18,9 +18,24 @@ void gateway_note_progress(struct connection *connection)
     lane->awaits_delivery = false;
 }
 
+/* After a refusal such as -NOSPACE, the store admits no later position. Once all commands have
+ * their replies, the refused entries are therefore the newest, and their positions can be used
+ * again. Until then a further entry finds the gap, and the lane moves. */
+static void reuse_positions(struct connection *connection)
+{
+    struct gateway_lane *lane = connection->replies.gateway;
+    if (lane->unslotted > 0 || replies_measure(&connection->replies).slots > 0)
+        return;
+    ASSERT(lane->unlogged <= lane->position);
+    lane->position -= atomic_exchange(&lane->unlogged, 0);
+    lane->needs_delivery = lane->marked; /* no server keeps those refusals */
+}
+
 bool gateway_may_log(struct connection *connection)
 {
     struct gateway_lane *lane = connection->replies.gateway;
+    if (atomic_load_explicit(&lane->unlogged, memory_order_relaxed) > 0)
+        reuse_positions(connection);
     gateway_note_progress(connection);
     if (is_confirmed(lane))
         return true;

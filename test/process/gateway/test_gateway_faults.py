@@ -10,6 +10,7 @@ import balancer
 from cluster import DESIGNS, RAFTCTL, run, wait_until
 from gateway_load import StrictLoad
 from gateways import WithGateway
+from lane_speaker import Lane
 from small_disks import MIB, SmallDisks
 from upgrading import SMALL_FILES, SMALL_LOGS
 
@@ -198,6 +199,19 @@ class Disks(Faults, SmallDisks):
         reply = wait_until("writes resume", lambda: isinstance(reply := wire("RPUSH", "l", value), int) and reply)
         self.assertEqual(reply, length + 1)
         self.assertEqual(self.gateway.dropped(), {})
+
+    def test_a_refused_write_does_not_move_its_lane(self):
+        """A move would disconnect a client whose state cannot move. The lane raises Lost if its server ends it."""
+        members = self.cluster_on_small_disks(32 * MIB).start()
+        lane, push, length = Lane(self, members[1]), ("RPUSH", "l", "x" * 20000), 0
+        fillers = [self.fill(server) for server in members.servers]
+        while (replies := lane(push)) == [length + 1]:
+            length += 1
+        self.assertRegex(replies[0], "^-NOSPACE")
+        for path in fillers:
+            os.remove(path)
+        reply = wait_until("writes resume", lambda: isinstance(reply := lane(push)[0], int) and reply)
+        self.assertEqual(reply, length + 1)
 
     def test_clients_leave_a_server_whose_disk_is_full(self):
         """If it leads, it refuses writes until it has handed over, as it does for direct clients."""

@@ -150,7 +150,7 @@ class Blocks(Results):
         both = [SimpleNamespace(name=name, reads=True) for name in (regression.THIS, regression.OTHER)]
         found = regression.time_pairs(bench, run, both, [turns.Load(name, 1) for name in rates], regression.LIMIT)
         self.assertEqual([len(row["rate"]) for row in found], [3, 9, 9])
-        self.assertEqual(regression.unexplained(found, ""), ["slow"])
+        self.assertEqual(regression.too_slow(found), ["slow"])
 
     def test_bars_show_medians_in_order_and_stay_in_the_chart(self):
         picture = ElementTree.fromstring(chart.draw_ratios("a < b", {"low": [0.1, 0.5, 2], "high": [float("inf")]}))
