@@ -263,10 +263,12 @@ void gateway_end_command(const struct clients *clients, struct connection *conne
     bool is_replay = lane->current <= lane->attach.progress.delivered;
     connection->modes.replays = false;
     lane->step = GATEWAY_BETWEEN;
-    if (is_done && lane->is_resuming && lane->current >= lane->attach.start)
-        connection_end(connection, END_NO_RESUME); /* an empty command in place of LANE.RESUME */
     if (!is_done || connection_has_ended(connection))
         return;
+    if (lane->is_resuming && lane->current >= lane->attach.start) {
+        connection_end(connection, END_NO_RESUME); /* an empty command in place of LANE.RESUME */
+        return;
+    }
     if (is_replay) {
         end_replayed_command(clients, connection);
         return;

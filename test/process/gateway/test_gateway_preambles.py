@@ -6,7 +6,7 @@ import struct
 import pytest
 
 from cluster import Case
-from lane_speaker import ABANDON, ATTACH, DETACH, DETACH_LOST, FIRST_OFFSET, INPUT, LEAVE, Link
+from lane_speaker import ABANDON, ATTACH, DETACH, DETACH_CLOSE, DETACH_LOST, DETACH_MOVE, FIRST_OFFSET, INPUT, LEAVE, Link
 from wire import Wire
 
 pytestmark = pytest.mark.extended
@@ -47,6 +47,11 @@ class Preambles(Case):
         for preamble in b"\r\n", b"*0\r\n", b"*0":
             self.attach(1, preamble, b"\r\n\r\n")
             self.assertEqual(self.next_detach(), DETACH_LOST)
+
+    def test_a_lane_whose_opening_entry_fails_may_try_again(self):
+        for epoch, wanted in (2, DETACH_CLOSE), (1, DETACH_MOVE):
+            self.attach(1, b"LANE.RESUME\r\n", b"QUIT\r\n", epoch=epoch, resent=6)
+            self.assertEqual(self.next_detach(), wanted)
 
     def test_random_commands_and_offsets(self):
         dice = random.Random(int(os.environ.get("SEED", 1)))
