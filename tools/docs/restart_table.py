@@ -16,7 +16,8 @@ COLUMNS = {"restarts": ("test_restart_haproxy_near", "test_restart_haproxy_far",
            "restarts in Sentinel mode": ("test_restart_sentinel_near", "test_restart_sentinel_far"),
            "crashes behind HAProxy": ("test_crash_haproxy",),
            "crashes, freezes, restarts and partitions behind raftgate": ("test_gateway_plain", "test_gateway_tls"),
-           "crashes of all servers behind raftgate": ("test_gateway_outage_plain", "test_gateway_outage_tls")}
+           "crashes of all servers behind raftgate, with longer timeouts in go-redis and Sidekiq":
+               ("test_gateway_outage_plain", "test_gateway_outage_tls")}
 TESTS = [name for names in COLUMNS.values() for name in names]
 HARM = {"errors": "{} error{}", "unanswered": "**{} call{} hung**", "duplicates": "**{} duplicate{}**",
         "lost": "**{} lost**", "lost_updates": "**{} lost update{}**", "exits": "**{} exit{}**"}

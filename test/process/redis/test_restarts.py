@@ -208,9 +208,9 @@ class Long(Trial):
 
     def check_gateway(self, tls, cycle, faults):
         """go-redis and Sidekiq resend after their own timeouts of 3 and 5 s, and Sidekiq's pool waits for only 1 s.
-        Only a run for the table keeps those limits."""
+        Only a run of single faults for the table keeps those limits."""
         access = Gateway(self, tls=tls)
-        if not RESULTS:
+        if not RESULTS or self.kill_all in cycle:
             access.environment["REDIS_TIMEOUT"] = str(PATIENCE)
         accounts = self.measure(access, all_libraries(), cycle, faults)
         print(access.gateway.log_text())
