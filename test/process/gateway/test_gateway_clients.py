@@ -6,8 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from cluster import CALM, PATIENCE, wait_until
-from gateways import WithGateway
+from cluster import PATIENCE, wait_until
+from gateways import WithGateway, calm_down
 from mailraft.harness import resp
 
 pytestmark = pytest.mark.extended
@@ -16,7 +16,8 @@ pytestmark = pytest.mark.extended
 class Clients(WithGateway):
     def setUp(self):
         super().setUp()
-        self.start(CALM, relayed=True)
+        self.start(relayed=True)
+        calm_down(self.members)
         self.other = self.wire()
 
     def lose_replies(self, wire, *commands, until):

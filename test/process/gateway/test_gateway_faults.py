@@ -81,6 +81,7 @@ class Long(Faults):
             members = self.cluster(name=design)
             members.options = "--design", design
             self.put_in_front(members.start("--allow-faults"))
+            self.assertEqual({server.info()["raft_design"] for server in members.servers}, {design})
             self.inject_all(2)
             self.assertEqual(self.gateway.end(signal.SIGTERM), 0)
             members.end_all()

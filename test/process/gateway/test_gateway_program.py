@@ -8,9 +8,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster import BUILD, CALM, RAFTCTL, SLOW, run, wait_until
+from cluster import BUILD, RAFTCTL, SLOW, run, wait_until
 from fixtures import fixture_file
-from gateways import WithGateway
+from gateways import WithGateway, calm_down
 from mailraft.harness.authority import Authority
 from wire import Wire
 
@@ -64,7 +64,8 @@ class Start(WithGateway):
 
 class Tls(WithGateway):
     def test_a_server_needs_a_trusted_certificate_for_its_name(self):
-        self.start(tls=True)
+        self.start(tls=True, relayed=True)
+        calm_down(self.members)
         self.move()
         self.assertEqual(self.wire()("INCR n"), 1)
         stranger = Authority(os.path.join(self.directory, "stranger"))
@@ -105,6 +106,7 @@ class Tls(WithGateway):
 class Stop(WithGateway):
     def test_it_answers_what_has_run_and_runs_nothing_else(self):
         self.start()
+        calm_down(self.members)
         idle, blocked, busy = self.wire(), self.wire(), self.wire()
         self.assertEqual(idle("PING"), "+PONG")
         blocked.send("BLPOP jobs 0")
@@ -125,6 +127,7 @@ class Stop(WithGateway):
     @pytest.mark.nightly
     def test_it_stops_without_a_server(self):
         self.start()
+        calm_down(self.members)
         wire = self.wire()
         self.assertEqual(wire("PING"), "+PONG")
         for server in self.members.servers:
@@ -135,6 +138,7 @@ class Stop(WithGateway):
 
     def test_its_crash_frees_the_servers(self):
         self.start()
+        calm_down(self.members)
         self.wire().send("BLPOP jobs 0")
         self.wait_for_blocked(1)
         self.gateway.kill()
@@ -155,7 +159,8 @@ class Memory(WithGateway):
         self.assertEqual(small("LLEN l"), 12)
 
     def test_a_thousand_idle_clients_take_under_20_mib_and_all_move(self):
-        self.start(CALM, tls=True, relayed=True)
+        self.start(tls=True, relayed=True)
+        calm_down(self.members)
         wires = [self.wire() for _ in range(1000)]
         for wanted in range(1, 1001), range(1001, 2001):
             for wire in wires:

@@ -4,7 +4,8 @@ import signal
 
 import pytest
 
-from cluster import CALM, Case, wait_until
+from cluster import Case, wait_until
+from gateways import calm_down
 from lane_speaker import DETACH_LOST, Lane, Lost
 from wire import Wire
 
@@ -16,7 +17,7 @@ SCRIPT = "return redis.call('incr', KEYS[1])"
 class Resends(Case):
     def setUp(self):
         super().setUp()
-        self.members = self.cluster(3, CALM).start()
+        self.members = calm_down(self.cluster().start())
         self.admin = self.members[3].client()
 
     def logged_in(self):

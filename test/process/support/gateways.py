@@ -8,7 +8,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from cluster import BUILD, PATIENCE, Case, wait_until
+from cluster import BUILD, CALM, PATIENCE, Case, wait_until
 from link_relay import Relay
 from mailraft.harness.authority import Authority
 from mailraft.harness.gateway import Gateway
@@ -16,6 +16,14 @@ from tls_clusters import SETTINGS as TLS_SETTINGS
 from wire import Wire
 
 CLIENT_IDS_PER_SERVER = 10 ** 12
+
+
+def calm_down(members):
+    """Gives running servers the timers of CALM, which would delay their first election by seconds."""
+    for server in members.servers:
+        with server.client() as client:
+            client.config_set(*CALM.split())
+    return members
 
 
 class WithGateway(Case):
