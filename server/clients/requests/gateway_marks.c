@@ -5,6 +5,7 @@
 
 #include "common/value.h"
 #include "server/clients/connection/transaction.h"
+#include "server/clients/requests/submit.h"
 
 /* ---- cookies ---- */
 
@@ -240,7 +241,7 @@ static enum end_reason why_replay_failed(const struct clients *clients,
                                          const struct connection *connection)
 {
     bool is_in_doubt = connection->login.check.failed || clients->service.failure.failed ||
-                       clients->service.refusal.failed;
+                       dispatch_refuses(clients, connection, nullptr);
     return is_in_doubt ? END_MOVED : END_NO_RESUME;
 }
 

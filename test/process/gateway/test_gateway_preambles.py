@@ -6,7 +6,8 @@ import struct
 import pytest
 
 from cluster import Case
-from lane_speaker import ABANDON, ATTACH, DETACH, DETACH_CLOSE, DETACH_LOST, DETACH_MOVE, FIRST_OFFSET, INPUT, LEAVE, Link
+from lane_speaker import (ABANDON, ATTACH, DETACH, DETACH_CLOSE, DETACH_LOST, DETACH_MOVE, FIRST_OFFSET, INPUT, LEAVE,
+                          Link)
 from wire import Wire
 
 pytestmark = pytest.mark.extended
