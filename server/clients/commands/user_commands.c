@@ -54,6 +54,9 @@ bool call_authenticate(struct call *call, const struct kv_argument *user,
         login_begin(connection, admitted, &digest);
         if (connection_is_lane(connection))
             gateway_note_login(connection, user, password);
+    } else if (admitted != nullptr && admitted == connection->user &&
+               connection_is_lane(connection) && connection->transaction == nullptr) {
+        gateway_note_login(connection, user, password); /* the password may be a new one */
     }
     if (admitted != NULL && admitted != connection->user) {
         reply_error(&call->reply,

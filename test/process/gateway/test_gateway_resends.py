@@ -84,6 +84,14 @@ class Resends(Case):
             lane.move(self.members[3])
         self.assertEqual((caught.exception.args, lane.known.output), ((DETACH_LOST,), b""))
 
+    def test_a_subscriber_moves_with_the_password_of_its_latest_auth(self):
+        lane = self.logged_in()
+        lane("HELLO 3", "SUBSCRIBE c")
+        self.change("ACL", "SETUSER", "app", ">new")
+        self.assertEqual((lane("AUTH app new"), lane("INCR a")), (["+OK"], [1]))
+        self.change("ACL", "SETUSER", "app", "<old")
+        self.assertEqual(lane.move(self.members[2]), [1])
+
     def test_queued_commands_do_not_run_if_their_multi_is_now_refused(self):
         lane = self.logged_in()
         self.assertEqual((lane("MULTI", "INCR a"), lane("INCR a")), (["+OK", "+QUEUED"], ["+QUEUED"]))
