@@ -1,5 +1,6 @@
 """Clients behind raftgate notice no fault of the cluster."""
 import os
+import re
 import signal
 import threading
 from types import SimpleNamespace
@@ -202,17 +203,17 @@ class Disks(Faults, SmallDisks):
         self.assertEqual(self.gateway.dropped(), {})
 
     def test_a_refused_write_does_not_move_its_lane(self):
-        """A move would disconnect a client whose state cannot move. The lane raises Lost if its server ends it."""
+        """A move would disconnect a client whose state cannot move."""
         members = self.cluster_on_small_disks(32 * MIB).start()
-        lane, push, length = Lane(self, members[1]), ("RPUSH", "l", "x" * 20000), 0
+        lane, write = Lane(self, members[1]), ("SET", "k", "x" * 60000)
         fillers = [self.fill(server) for server in members.servers]
-        while (replies := lane(push)) == [length + 1]:
-            length += 1
-        self.assertRegex(replies[0], "^-NOSPACE")
+        replies = {lane(write)[0] for _ in range(400)}
+        self.assertTrue(any(re.match("-NOSPACE.*nothing was executed", reply) for reply in replies), replies)
+        epoch = lane.epoch
         for path in fillers:
             os.remove(path)
-        reply = wait_until("writes resume", lambda: isinstance(reply := lane(push)[0], int) and reply)
-        self.assertEqual(reply, length + 1)
+        wait_until("writes resume", lambda: not lane(write)[0].startswith("-NOSPACE"))
+        self.assertEqual((lane("STRLEN k"), lane.epoch), ([60000], epoch))
 
     def test_clients_leave_a_server_whose_disk_is_full(self):
         """If it leads, it refuses writes until it has handed over, as it does for direct clients."""
