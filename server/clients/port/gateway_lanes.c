@@ -10,6 +10,7 @@
 
 constexpr u32 TABLE_CAPACITY_MIN = 64;
 constexpr u32 REFUSAL_SIZE_MAX = 256;
+constexpr u64 SILENCE_NS = 500 * NS_PER_MS; /* in which a gateway sends several PINGs */
 
 static struct gateway_stream *stream_of(const struct connection *lane)
 {
@@ -229,6 +230,14 @@ void gateway_lane_move(struct clients *clients, struct connection *lane)
     port_close(clients, lane, END_MOVED);
 }
 
+/* A client looks stalled while its gateway is frozen or cut off. */
+static enum end_reason blame(const struct clients *clients, const struct connection *lane)
+{
+    enum end_reason why = lane->replies.ending;
+    bool is_silent = clients->now_ns >= stream_of(lane)->link->input.heard_ns + SILENCE_NS;
+    return is_silent && why == END_STALLED ? END_MOVED : why;
+}
+
 void gateway_lane_forget(struct clients *clients, struct connection *lane)
 {
     struct gateway_stream *stream = stream_of(lane);
@@ -236,5 +245,5 @@ void gateway_lane_forget(struct clients *clients, struct connection *lane)
     stream->link->gateway_link->lanes[stream->number] = nullptr;
     clients->gateway_lane_count--;
     send_detach(stream->link, stream->number,
-                gateway_lane_detach(lane->replies.gateway, lane->replies.ending));
+                gateway_lane_detach(lane->replies.gateway, blame(clients, lane)));
 }
