@@ -59,6 +59,11 @@ static void sample(struct sim_gateway *gateway)
     for (server_id id = 1; id <= cluster->count; id++) {
         if (ports->current[id] != nullptr)
             merge_conditions(gateway->port, ports->current[id]);
+        const struct disk *disk = &cluster->servers[id].disk;
+        gateway->full_ns =
+            disk->full || disk->size != 0
+                ? cluster->world.now_ns
+                : u64_max(gateway->full_ns, cluster->checks.healthy.history[id].shortage_ns);
     }
     if (gateway->base != cluster->checks.base)
         gateway->is_restoring = true;
@@ -100,14 +105,24 @@ static bool has_skipped(const struct actor *actor, u64 applied_ns)
 
 /* ---- errors ---- */
 
+/* In its reply. A logged read that has no reply yet returns about what its register holds. */
+static u64 value_size(const struct request *request)
+{
+    const struct request *write = request->result;
+    if (write == nullptr && request->kind == REQUEST_GET)
+        write = request->actor->workload->registers[request->database][request->key].current;
+    return write != nullptr ? write->size : 0;
+}
+
 static bool may_lack_reply(const struct request *request, u64 applied_ns)
 {
     const struct workload *workload = request->actor->workload;
     u64 bytes = 0;
     for (u32 id = 1; id <= workload->request_count; id++) {
         const struct request *each = workload->requests[id];
-        if (each->applied_ns >= applied_ns || each->created_ns >= applied_ns)
-            bytes += KEPT_OVERHEAD + (each->result != nullptr ? each->result->size : 0);
+        if (each->applied_ns >= applied_ns || each->settled_ns >= applied_ns ||
+            each->settled_ns == 0)
+            bytes += KEPT_OVERHEAD + value_size(each);
     }
     return has_skipped(request->actor, applied_ns) ||
            bytes > workload->ports->cluster->config.lanes.reply_bytes;
@@ -120,34 +135,35 @@ static bool may_be_forgotten(const struct request *request)
     return cluster->checks.oracle.lanes.horizon > request->known_index;
 }
 
-/* A full disk is no passing failure: one Redis refuses writes too. */
-static bool may_lack_space(const struct request *request, const struct resp_value *error)
+static bool may_lack_space(const struct request *request)
 {
-    const struct cluster *cluster = request->actor->workload->ports->cluster;
-    if (memmem(error->text, error->size, "NOSPACE ", 8) == nullptr &&
-        memmem(error->text, error->size, "OOM ", 4) == nullptr)
-        return false;
-    for (server_id id = 1; id <= cluster->count; id++) {
-        if (cluster->checks.healthy.history[id].shortage_ns + STATUS_AGE_NS > request->created_ns ||
-            cluster->servers[id].disk.size != 0)
-            return true;
-    }
-    return false;
+    u64 full_ns = gateway_of(request->actor)->full_ns;
+    return full_ns != 0 && full_ns + STATUS_AGE_NS > request->created_ns;
+}
+
+/* A full disk is no passing failure: one Redis refuses writes too. */
+static bool is_about_space(const struct resp_value *error)
+{
+    return memmem(error->text, error->size, "NOSPACE ", 8) != nullptr ||
+           memmem(error->text, error->size, "OOM ", 4) != nullptr;
 }
 
 bool gateway_checks_error(struct request *request, const struct resp_value *error)
 {
     const struct actor *actor = request->actor;
     bool has_moved = actor->moved_ns >= request->created_ns;
-    bool is_read = request->kind == REQUEST_GET || request->kind == REQUEST_READ_EXEC;
-    if (resp_begins(error, "EXECUTED") && has_moved && (request->index != 0 || is_read) &&
-        may_lack_reply(request, is_read ? request->created_ns : request->applied_ns)) {
+    sample(gateway_of(actor));
+    /* The witness gives no index to an entry without a token, or one that a quota has refused. */
+    bool is_logged = request->index != 0 || request->is_refused || request->kind == REQUEST_GET ||
+                     request->kind == REQUEST_READ_EXEC || request->user != nullptr;
+    if (resp_begins(error, "EXECUTED") && has_moved && is_logged &&
+        may_lack_reply(request, u64_max(request->created_ns, request->applied_ns))) {
         count(actor, GATEWAY_EXCUSE_REPLY_BOUND);
         return true;
     }
     if (resp_begins(error, "TIMEOUT") && has_moved && may_be_forgotten(request))
         count(actor, GATEWAY_EXCUSE_LANE_BOUND);
-    else if (!may_lack_space(request, error))
+    else if (!is_about_space(error) || !may_lack_space(request))
         actor_fail(actor, request, "gateway: no passing error", "the reply is -%.*s",
                    (int)u64_min(error->size, 100), (const char *)error->text);
     return false;
@@ -178,23 +194,12 @@ static const struct request *next_due(struct actor *actor)
     return nullptr;
 }
 
-/* A direct message that is published again after a move takes either path. */
-static bool may_have_bypassed_log(const struct request *message)
-{
-    const struct cluster *cluster = message->actor->workload->ports->cluster;
-    for (server_id id = 1; id <= cluster->count; id++) {
-        if (cluster->checks.healthy.history[id].shortage_ns + STATUS_AGE_NS > message->created_ns ||
-            cluster->servers[id].disk.size != 0)
-            return true;
-    }
-    return false;
-}
-
 void gateway_checks_message(struct actor *actor, const struct request *message, bool is_repeated)
 {
     if (actor_has_gateway(message->actor) && (is_repeated || message->index == 0)) {
+        sample(gateway_of(actor));
         bool has_moved = message->actor->moved_ns >= message->created_ns;
-        if (may_have_bypassed_log(message) && (has_moved || !is_repeated))
+        if (may_lack_space(message) && (has_moved || !is_repeated))
             count(actor, GATEWAY_EXCUSE_DIRECT_MESSAGE);
         else
             actor_fail(actor, message, "gateway: messages arrive once, without a gap",
@@ -218,20 +223,34 @@ void gateway_checks_messages_due(struct actor *actor, u64 due_ns)
 
 /* ---- disconnections ---- */
 
+/* A subscriber's first position is that of the last logged message, however old that is. */
+static u64 first_position_ns(const struct actor *actor)
+{
+    const struct workload *workload = actor->workload;
+    for (u32 i = workload->message_count; i > 0; i--) {
+        const struct request *message = workload->messages[i - 1];
+        if (message->kind == REQUEST_PUBLISH && message->applied_ns < actor->opened_ns)
+            return message->created_ns;
+    }
+    return 0;
+}
+
+/* A server that has lost a direct message does not know its channel. */
 static bool may_have_missed_direct(const struct actor *actor)
 {
     const struct workload *workload = actor->workload;
+    u64 since_ns = first_position_ns(actor);
     for (u32 id = workload->request_count; id > 0; id--) {
         const struct request *each = workload->requests[id];
         if (each->kind == REQUEST_PUBLISH && each->exec == nullptr && each->index == 0 &&
-            (each->topic & actor->topics) != 0 &&
-            (!actor_has_gateway(each->actor) || may_have_bypassed_log(each)) &&
-            (each->settled_ns == 0 || each->settled_ns + STATUS_AGE_NS >= actor->opened_ns))
+            (!actor_has_gateway(each->actor) || may_lack_space(each)) &&
+            (each->settled_ns == 0 || each->settled_ns + STATUS_AGE_NS >= since_ns))
             return true;
     }
     return false;
 }
 
+/* A ring keeps no message of more than half its size. */
 static bool may_lack_messages(struct actor *actor)
 {
     const struct workload *workload = actor->workload;
@@ -240,17 +259,22 @@ static bool may_lack_messages(struct actor *actor)
     for (u32 i = actor->messages_seen; due != nullptr && i < workload->message_count; i++)
         bytes += workload->messages[i]->size + KEPT_OVERHEAD;
     return due != nullptr && (has_skipped(actor, due->applied_ns) ||
-                              bytes > workload->ports->cluster->config.lanes.message_bytes);
+                              bytes > workload->ports->cluster->config.lanes.message_bytes / 2);
 }
 
 static enum gateway_excuse excuse_for_subscriber(struct actor *actor)
 {
-    if (actor->topics == TOPIC_EVENTS && !actor_is_covered(actor))
+    const struct sim_port *port = actor->client.socket.port;
+    /* Without faults, a lane moves only if it was forgotten, or a snapshot has lost its reply. */
+    bool may_move = !actor_is_covered(actor) || port->crowded_ns >= actor->opened_ns ||
+                    has_skipped(actor, actor->opened_ns);
+    if (actor->topics == TOPIC_EVENTS && may_move)
         return GATEWAY_EXCUSE_PINNED;
     if (pushes_backlog(actor) > actor->workload->ports->values.clients.output_bytes_max ||
         may_lack_messages(actor))
         return GATEWAY_EXCUSE_MESSAGE_BOUND;
-    return may_have_missed_direct(actor) ? GATEWAY_EXCUSE_DIRECT_MESSAGE : GATEWAY_EXCUSE_NONE;
+    return may_move && may_have_missed_direct(actor) ? GATEWAY_EXCUSE_DIRECT_MESSAGE
+                                                     : GATEWAY_EXCUSE_NONE;
 }
 
 static enum gateway_excuse excuse_for_close(struct actor *actor)
@@ -307,7 +331,7 @@ void gateway_checks_close(struct actor *actor)
     const struct sim_socket *socket = &actor->client.socket;
     const struct request *unanswered = first_unanswered(actor);
     bool has_ended = actor->is_ending || actor->client.ending == ENDING_SHUTDOWN;
-    if (!socket->closed_first || !sim_socket_is_over(socket)) {
+    if (!sim_socket_is_over(socket)) {
         if (unanswered != nullptr)
             count(actor, GATEWAY_EXCUSE_DEPARTURE);
         return;

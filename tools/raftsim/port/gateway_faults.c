@@ -205,7 +205,8 @@ static void strike(void *object, [[maybe_unused]] u64 unused)
 void gateway_faults_start(struct sim_gateway *gateway)
 {
     static const u32 gaps_ms[] = {400, 1200, 1200, 3000, 8000};
-    gateway->faults = (u32)(rng_next(&gateway->rng) | rng_next(&gateway->rng));
+    gateway->faults = (u32)rng_next(&gateway->rng);
+    gateway->faults |= (u32)rng_next(&gateway->rng); /* each kind is in three runs of four */
     gateway->fault_gap_ns =
         gaps_ms[rng_range(&gateway->rng, 0, ARRAY_LENGTH(gaps_ms) - 1)] * NS_PER_MS;
     world_at(&sim_gateway_cluster(gateway)->world, draw_ns(gateway, 0, 2000), strike, gateway, 0);

@@ -65,6 +65,7 @@ struct sim_gateway {
     bool is_restoring; /* there has been no healthy period since a restore */
     u64 restoring_ns;  /* when that was last so */
     u64 crowded_ns;    /* when its clients last had input and output of half its memory limit */
+    u64 full_ns;       /* when a disk was last full, or limited in size; 0: never */
     u64 sampled_index; /* the next workload.known_index */
     u64 sampled_ns;
     struct port_tally tally;

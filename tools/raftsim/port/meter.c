@@ -8,6 +8,7 @@
 
 enum {
     SCRATCH_BYTES = 160 * 1024,     /* buffers and tables that belong to no connection */
+    LINKS_BYTES = 384 * 1024,       /* the buffer that all links of gateways share */
     CONNECTION_SLACK = 4 * 1024,    /* the account follows each connection in such steps */
     UNSUBMITTED_BYTES = 320 * 1024, /* blocks for commands that a stalled server was not given */
     CONNECTION_FLOOR = 16 * 1024,   /* a connection is not evicted for less */
@@ -15,10 +16,9 @@ enum {
     UNWINDOWED_BYTES = 16 * 1024    /* steps of blocked clients, logins and admin commands */
 };
 
-/* In a run with the gateway, a port also has a buffer for all its links. */
 static u64 scratch_bytes(const struct sim_port *port)
 {
-    return SCRATCH_BYTES + (port->ports->cluster->config.lanes.is_used ? 384 * KIB : 0);
+    return SCRATCH_BYTES + (port->ports->cluster->config.lanes.is_used ? LINKS_BYTES : 0);
 }
 
 static u64 size_of(const struct command *command)
@@ -239,6 +239,11 @@ static void check_peak(struct sim_port *port, u64 slack)
                   "the port of server %u held %" PRIu64 " bytes for %u connections, and "
                   "clients-memory-bytes is %" PRIu64,
                   port->server->id, peak, port->socket_count, limit);
+    /* The eviction of a lane closes no socket, at which the account would be sampled. */
+    u64 flying = port->flying_bytes[0] + port->flying_bytes[1];
+    if (port->ports->cluster->config.lanes.is_used &&
+        peak + flying > limit - limit / 8 + LINKS_BYTES)
+        port->limit_ns = ports_now_ns(port->ports);
     port->server->process->metered_peak = 0;
 }
 
