@@ -21,6 +21,7 @@ LAB_TESTS = ("test_lab.", "test_lab_archive.", "test_lab_grades.", "test_lab_pre
 # The group "overload" runs this alone, because it takes gigabytes of memory.
 BULK_LOAD_TEST = "test_bulk_load."
 # These run none of the variant's programs, and "process/extended" or CI runs them.
+GATEWAY_CHAOS = "--servers 3 --design mixed --seconds 20 --port gateway"
 TESTS_WITHOUT_PROGRAMS = ("test_alert_rules.", "test_lint_cycles.", "test_nightly.", "test_planted.", "test_runners.")
 # These ignore DESIGN, and "process/extended" or CI runs them.
 TESTS_WITHOUT_DESIGN = (*TESTS_WITHOUT_PROGRAMS, "test_install.", "test_lab_grades.", "test_raftcheck.",
@@ -96,6 +97,7 @@ def ci() -> Iterator[Step]:
                   "test/run-scenarios build/release dispatch step",
                   *(f"{RAFTSIM} differ --seeds 1..10 --pile {pile}" for pile in (1, 8)),
                   *fixed_seeds(30),
+                  f'{RAFTSIM} chaos {GATEWAY_CHAOS} -j "$(nproc)" --seeds 1..10',
                   f"{RAFTSIM} partitions --design mixed",
                   f'{RAFTSIM} explore --cpu --time 10s -j "$(nproc)"')
     # An exhaustive search, a violation without a rule, and a goal.
@@ -195,6 +197,7 @@ def long_sweeps() -> Iterator[Step]:
     yield from fresh_seeds("sim/mixed-", 7000, 1750, "--servers 5 --design mixed --seconds 20")
     # Only two of seven seeds have a client port otherwise.
     yield from fresh_seeds("sim/port-", 2000, 1000, "--servers 3 --design mixed --seconds 20 --port always")
+    yield from fresh_seeds("sim/gateway-", 1000, 1000, GATEWAY_CHAOS)
     # The seeds of sim/mixed again, in the per-state design alone.
     yield from release_only(fresh_seeds("sim/five-", 7000, 1750, "--servers 5 --seconds 20"))
 

@@ -11,15 +11,15 @@ static void digest_line(void *context, const char *line, size_t size)
     *crc = crc32c(*crc, line, size);
 }
 
-static u32 digest_of(enum cluster_design design, u64 seed, struct chaos_result *result)
+static u32 digest_of(enum cluster_design design, enum chaos_port port, struct chaos_result *result)
 {
     u32 crc = 0;
     const struct chaos_options options = {.servers = 3,
                                           .duration_ns = 5 * NS_PER_S,
-                                          .seed = seed,
+                                          .seed = design + 1,
                                           .load_per_second = 100,
                                           .design = design,
-                                          .port = CHAOS_PORT_ALWAYS,
+                                          .port = port,
                                           .trace = digest_line,
                                           .trace_context = &crc};
     chaos_run(&options, result);
@@ -32,14 +32,27 @@ START_TEST(chaos_run__of_the_port_repeats_from_its_seed)
     for (u32 design = 0; design < CLUSTER_DESIGNS; design++) {
         struct chaos_result first;
         struct chaos_result second;
-        u32 crc = digest_of((enum cluster_design)design, design + 1, &first);
+        u32 crc = digest_of((enum cluster_design)design, CHAOS_PORT_ALWAYS, &first);
         void *shift = malloc(12345); /* the heap is not the same the second time */
-        ck_assert_uint_eq(digest_of((enum cluster_design)design, design + 1, &second), crc);
+        ck_assert_uint_eq(digest_of((enum cluster_design)design, CHAOS_PORT_ALWAYS, &second), crc);
         free(shift);
         ck_assert_uint_eq(first.events, second.events);
         operations += first.operations;
     }
     ck_assert_uint_gt(operations, 500);
+}
+END_TEST
+
+START_TEST(chaos_run__of_the_gateway_moves_clients_and_repeats_from_its_seed)
+{
+    u64 moves = 0;
+    for (u32 design = 0; design < CLUSTER_MIXED; design++) {
+        struct chaos_result result;
+        u32 crc = digest_of((enum cluster_design)design, CHAOS_PORT_GATEWAY, &result);
+        ck_assert_uint_eq(digest_of((enum cluster_design)design, CHAOS_PORT_GATEWAY, &result), crc);
+        moves += result.tally.moves;
+    }
+    ck_assert_uint_gt(moves, 0);
 }
 END_TEST
 
