@@ -244,6 +244,8 @@ static bool is_seeding(struct call *call)
     if (call->clients->access.is_of_log || !call->clients->options.logins.password.is_set)
         return false;
     reply_error(&call->reply, "BUSY requirepass is still being replicated; try again");
+    if (connection_is_lane(call->connection)) /* its gateway tries again */
+        connection_end(call->connection, END_MOVED);
     return true;
 }
 
