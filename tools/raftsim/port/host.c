@@ -3,6 +3,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "server/clients/push/message_ring.h"
 #include "server/kv/acl/kv_users.h"
 #include "server/kv/lanes/kv_lane_replies.h"
 #include "tools/raftsim/port/app.h"
@@ -177,6 +178,8 @@ static void attach(struct sim_server *server, struct machine *machine, struct se
     kv_show_quota(machine, &port->quota);
     port->store.lane_replies =
         kv_lane_replies_create(lanes->is_used ? lanes->reply_bytes : KV_LANE_REPLIES_BYTES);
+    if (lanes->is_used) /* only the gateway's subscribers need it */
+        port->replayed_messages = message_ring_create_for_replay(&port->store);
     kv_show(machine, &port->store);
     publications_init(&port->publications, UINT32_MAX); /* the events that fill it cannot wait */
     port->inner = *world;
@@ -204,6 +207,7 @@ static bool open_port(struct sim_server *server)
     options.logins.users = port->users;
     options.quota = &port->quota;
     options.store = &port->store;
+    options.replayed_messages = port->replayed_messages;
     options.keyspace_from = live->raft.log.last_index;
     options.peers.publish = port_links_publish;
     options.peers.is_congested = port_links_are_congested;
@@ -286,6 +290,7 @@ static void detach(struct sim_server *server)
     if (port->history != NULL)
         kv_history_destroy(port->history);
     kv_lane_replies_destroy(port->store.lane_replies);
+    message_ring_destroy(port->replayed_messages);
     kv_users_board_destroy(port->users);
     publications_deinit(&port->publications);
     settings_deinit(port->settings);

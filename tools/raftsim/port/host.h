@@ -57,6 +57,7 @@ struct sim_port {
     struct kv_users_board *users;
     struct kv_quota_view quota;
     struct kv_view store;
+    struct message_ring *replayed_messages;
     struct configuration members; /* as the port was last given them */
     struct publications publications;
     struct watcher watcher;
