@@ -59,8 +59,7 @@ static bool is_excused(const struct request *request, const struct resp_value *e
         return !actor->is_light && port->limit_ns >= request->created_ns;
     /* A client would repeat the write before its blocking pop if the drain closed it instead. */
     if (resp_begins(error, "UNBLOCKED this server is stopping"))
-        return port->drain_ends_ns != 0 &&
-               (actor->last_write != NULL || actor->moved_ns >= request->created_ns);
+        return port->drain_ends_ns != 0 && (actor->last_write != NULL || actor_has_gateway(actor));
     if (is_caused_by_state(request, error))
         return true;
     bool is_denial = resp_begins(error, "NOAUTH") || resp_begins(error, "NOPERM") ||
