@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from mailraft.bench import disks, memory, recovery, targets
-from mailraft.bench import chart, everyday, library, per_machine, replicated, round_trips, scripts, turns
+from mailraft.bench import chart, everyday, gateway, library, per_machine, replicated, round_trips, scripts, turns
 from mailraft.bench.spread import figure, spread
 from mailraft.stress import checks
 
@@ -228,6 +228,22 @@ def library_table(found: dict[str, Any]) -> str:
          *(spread(library.ratios(rounds, key)) for key in ("rate", "cpu"))] for load, rounds in found["loads"].items()))
 
 
+def gateway_tables(found: dict[str, Any]) -> str:
+    def ratios(load: str, key: str, other: str) -> str:
+        return spread(gateway.ratios(found, load, key, other))
+    count = len(found["loads"][gateway.SHORT][gateway.OURS])
+    loads = table([f"Load ({count} rounds)", "ops/s", "ops/s ÷ direct", "p50 ÷ HAProxy", "CPU ÷ HAProxy",
+                   "The leader's CPU ÷ direct"], (
+        [load, spread([row["rate"] for row in ways[gateway.OURS]]), ratios(load, "rate", gateway.DIRECT),
+         ratios(load, "p50", gateway.HAPROXY), ratios(load, "own_cpu", gateway.HAPROXY),
+         ratios(load, "leader_cpu", gateway.DIRECT)] for load, ways in found["loads"].items()))
+    pauses = table(["The leader's fault", "Pause behind raftgate, ms", "Pause at a surviving server, ms"], (
+        [fault, *(spread([row[way] for row in rows]) for way in (gateway.OURS, gateway.DIRECT))]
+        for fault, rows in found["pauses"].items()))
+    return (f"{loads}\n\n{pauses}\n\n"
+            f"With {gateway.IDLE_CLIENTS:,} idle clients, raftgate takes {figure(found['idle_mib'])} MiB.")
+
+
 def show_library(found: dict[str, Any]) -> None:
     print(library_table(found) + "\n")
 
@@ -419,6 +435,7 @@ BLOCKS: dict[str, tuple[str, Callable[[Results], str]]] = {
     "per-machine": ("per-machine", cost_per_machine),
     "scripts": ("scripts", lambda results: script_table(results["scripts"])),
     "library": ("library", lambda results: library_table(results["library"])),
+    "gateway": ("gateway", lambda results: gateway_tables(results["gateway"])),
     "round-trips": ("round-trips", lambda results: trips(results["round-trips"])),
     "everyday-chart": ("everyday", lambda _: f"![Throughput relative to one Redis, by load]({EVERYDAY_CHART})"),
 }

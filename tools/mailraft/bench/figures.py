@@ -48,6 +48,7 @@ PLAN = {
     "everyday": Part("--rounds 3 --seconds 0.4", 115),
     "scripts": Part("--rounds 10 --seconds 0.8", 150),
     "library": Part("--rounds 4 --seconds 1", 80),
+    "gateway": Part("--rounds 6 --seconds 0.7", 90),
     "replicated": Part("--rounds 10 --seconds 1.5", 275),
     "zones": Part("--rounds 3 --seconds 1", 45),
     "sustained": Part("--sustain 120", 340),

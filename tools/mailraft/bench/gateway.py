@@ -158,10 +158,15 @@ def show(found: dict[str, Any]) -> None:
                  for name, rows in found["pauses"].items()])
 
 
+def ratios(found: dict[str, Any], load: str, key: str, other: str) -> list[float]:
+    """raftgate's figure divided by that of another way to connect, for each round."""
+    ways = found["loads"][load]
+    return [ours[key] / theirs[key] for ours, theirs in zip(ways[OURS], ways[other])]
+
+
 def targets(found: dict[str, Any]) -> Iterator[tuple[str, float, str, float]]:
     def ratio(load: str, key: str, other: str) -> float:
-        ways = found["loads"][load]
-        return float(median(ours[key] / theirs[key] for ours, theirs in zip(ways[OURS], ways[other])))
+        return float(median(ratios(found, load, key, other)))
     for name in (*(load.name for load in BUSY + LONE), SHORT):
         yield f"{name}: raftgate's CPU ÷ HAProxy's", ratio(name, "own_cpu", HAPROXY), AT_MOST, 1
     for name in (*(load.name for load in LONE), SHORT):
