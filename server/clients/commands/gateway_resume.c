@@ -54,13 +54,33 @@ static bool take_executed_offset(struct gateway_lane *lane, const struct buffer 
     return true;
 }
 
+/* Submits the opening entry if input was resent, and then a barrier. The entry alone is none: a
+ * server without a session takes its reply from the leader. Returns HANDLING_NONE after both. */
+static enum gateway_handling catch_up(struct clients *clients, struct connection *connection)
+{
+    struct gateway_lane *lane = connection->replies.gateway;
+    struct suspension *suspension = connection->suspension;
+    if (suspension_follows(connection, STEP_PREREQUISITE) && suspension->result.size > 0) {
+        if (lane->is_fenced)
+            return suspension->result.data[0] != '-' ? HANDLING_NONE : end(connection, END_MOVED);
+        if (!take_executed_offset(lane, &suspension->result))
+            return end(connection, END_MOVED);
+        lane->is_fenced = true;
+        buffer_clear(&suspension->result);
+    }
+    enum command_class class = lane->is_fenced ? COMMAND_READ : COMMAND_WRITE;
+    if (checks_has_turn(clients, connection, lane_of(class), REPLY_SHORT))
+        suspension_submit(clients, connection, STEP_PREREQUISITE,
+                          (struct submission){.class = class});
+    return HANDLING_WAIT;
+}
+
 /* A client without a login has had no write executed that it does not know of: that write would
  * have waited until the gateway had the login's cookie. */
 static enum gateway_handling resume(struct clients *clients, struct connection *connection)
 {
     struct gateway_lane *lane = connection->replies.gateway;
     struct login *login = &connection->login;
-    bool is_resent = lane->attach.resent_end > lane->attach.progress.delivered;
     if (!checks_may_take(clients, connection, TAKE_ALONE))
         return HANDLING_WAIT;
     if (dispatch_refuses(clients, connection, nullptr))
@@ -73,18 +93,12 @@ static enum gateway_handling resume(struct clients *clients, struct connection *
             return end(connection, END_MOVED);
         login->is_confirmed = true;
     }
-    if (suspension_follows(connection, STEP_PREREQUISITE)) {
-        const struct buffer *result = &connection->suspension->result;
-        if (is_resent ? !take_executed_offset(lane, result) : result->data[0] == '-')
-            return end(connection, END_MOVED);
-    } else if (connection->user != nullptr) {
-        suspension_submit(clients, connection, STEP_PREREQUISITE,
-                          (struct submission){.class = is_resent ? COMMAND_WRITE : COMMAND_READ,
-                                              .by_own_log = is_resent});
-        return HANDLING_WAIT;
-    } else if (lane->cookies.has_login) {
+    if (connection->user == nullptr && lane->cookies.has_login)
         return end(connection, END_NO_RESUME); /* the current table has refused it */
-    }
+    enum gateway_handling handling =
+        connection->user != nullptr ? catch_up(clients, connection) : HANDLING_NONE;
+    if (handling != HANDLING_NONE)
+        return handling;
     connection->modes.replays = false;
     lane->step = GATEWAY_BETWEEN;
     if (!gateway_resume_feeds(clients, connection))

@@ -2,8 +2,8 @@
  * resent commands that an earlier attachment has executed.
  *
  * LANE.RESUME ends the preamble. It confirms the login. If input was resent, it then commits an
- * entry that ends all earlier attachments and returns the last executed offset. Otherwise it waits
- * at a barrier. Either way, this server has then applied all that the client has seen.
+ * entry that ends all earlier attachments and returns the last executed offset. Finally it waits
+ * at a barrier, so that this server has applied all that the client has seen or has had executed.
  *
  * Thread: the port's. */
 #ifndef MAILRAFT_CLIENTS_GATEWAY_RESUME_H

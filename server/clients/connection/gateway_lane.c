@@ -11,6 +11,7 @@ struct gateway_lane *gateway_lane_create(const struct gateway_attach *attach)
     lane->parsed = attach->start - attach->preamble_size;
     lane->checkpoint = attach->start;
     lane->marked = attach->progress.delivered;
+    lane->is_fenced = attach->resent_end == attach->progress.delivered;
     lane->is_resuming = attach->preamble_size > 0;
     return lane;
 }

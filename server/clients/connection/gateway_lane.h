@@ -69,6 +69,7 @@ struct gateway_lane {
     enum gateway_step step;
     u8 pins;          /* a set of enum gateway_pin */
     bool is_resuming; /* the preamble has not ended */
+    bool is_fenced;   /* no earlier attachment can execute anything more */
     bool is_unsure;   /* the lane was forgotten, so those writes only may have been executed */
     bool is_kept;     /* every server keeps the current command's reply, or can repeat it */
     bool has_error;   /* the port has given the current command an error of its own */

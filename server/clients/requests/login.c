@@ -2,6 +2,7 @@
 #include "server/clients/requests/login.h"
 
 #include "common/memory.h"
+#include "server/clients/requests/checks.h"
 #include "server/clients/requests/gateway_marks.h"
 #include "server/clients/requests/publishing.h"
 #include "server/clients/requests/revocation.h"
@@ -268,6 +269,10 @@ bool login_check_users(struct clients *clients, struct connection *connection)
         (login->check.failed || !revocation_doubts_users(clients)))
         return true;
     if (!suspension_checks_users(connection)) {
+        /* All lanes of a gateway arrive at once, and may leave before their reads return. */
+        if (connection_is_lane(connection) &&
+            !checks_has_turn(clients, connection, LANE_READS, REPLY_SHORT))
+            return false;
         suspension_submit(
             clients, connection, STEP_USERS_VERSION,
             (struct submission){.class = COMMAND_READ, .body = submit_probe_body(clients)});
