@@ -34,6 +34,13 @@ void gateway_link_schedule(struct connection *link);
 /* Queues a frame with its payload, whatever the backlog, and schedules the link. */
 void gateway_link_put(struct connection *link, const struct gateway_frame *frame);
 
+static inline void gateway_link_detach(struct connection *link, u32 number,
+                                       enum gateway_detach detach)
+{
+    gateway_link_put(
+        link, &(struct gateway_frame){.kind = GATEWAY_DETACH, .number = number, .detach = detach});
+}
+
 /* ---- a lane's input ---- */
 
 /* As sockets_receive. It grants the gateway as much input as it has taken. */

@@ -20,8 +20,6 @@ void gateway_greet(struct clients *clients, struct connection *connection,
                    const struct kv_argument *arguments, u32 count);
 /* As port_serve_event, which may be for no event. */
 void gateway_link_serve(struct clients *clients, struct connection *link, u32 events);
-/* Closes the link and its lanes. */
-void gateway_link_close(struct clients *clients, struct connection *link, enum end_reason why);
 /* Serves the lanes that have input left, and the starved ones. */
 void gateway_serve_queues(struct clients *clients);
 /* Sends each link that has something to send. It follows all chores that close a connection. */
@@ -42,6 +40,11 @@ void gateway_lane_serve_next(struct clients *clients, struct gateway_link *link,
                              enum gateway_queue_kind kind);
 /* Closes the lane so that it continues elsewhere. */
 void gateway_lane_move(struct clients *clients, struct connection *lane);
+
+/* ---- gateway_close.c ---- */
+
+/* Closes the link and its lanes. */
+void gateway_link_close(struct clients *clients, struct connection *link, enum end_reason why);
 /* The lane has been closed: sends its DETACH, and frees its number. */
 void gateway_lane_forget(struct clients *clients, struct connection *lane);
 

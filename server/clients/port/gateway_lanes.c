@@ -10,7 +10,6 @@
 
 constexpr u32 TABLE_CAPACITY_MIN = 64;
 constexpr u32 REFUSAL_SIZE_MAX = 256;
-constexpr u64 SILENCE_NS = 500 * NS_PER_MS; /* in which a gateway sends several PINGs */
 
 static struct gateway_stream *stream_of(const struct connection *lane)
 {
@@ -100,17 +99,11 @@ static const char *admit(struct clients *clients, const struct connection *link,
                                                                       : bounds_refuse_host(clients);
 }
 
-static void send_detach(struct connection *link, u32 number, enum gateway_detach detach)
-{
-    gateway_link_put(
-        link, &(struct gateway_frame){.kind = GATEWAY_DETACH, .number = number, .detach = detach});
-}
-
 /* A client that has moved would take the error for the reply to a command, which may have run. */
 static void refuse(struct connection *link, const struct gateway_frame *attach, const char *error)
 {
     if (attach->attach.preamble_size > 0) {
-        send_detach(link, attach->number, DETACH_LOST);
+        gateway_link_detach(link, attach->number, DETACH_LOST);
         return;
     }
     u8 record[GATEWAY_RECORD_HEAD_SIZE + REFUSAL_SIZE_MAX];
@@ -122,7 +115,7 @@ static void refuse(struct connection *link, const struct gateway_frame *attach, 
                                              .number = attach->number,
                                              .payload = record,
                                              .payload_size = GATEWAY_RECORD_HEAD_SIZE + size});
-    send_detach(link, attach->number, DETACH_CLOSE);
+    gateway_link_detach(link, attach->number, DETACH_CLOSE);
 }
 
 static void grow_table(struct gateway_link *link, u32 number)
@@ -141,7 +134,7 @@ static void attach(struct clients *clients, struct connection *link,
 {
     if (gateway_turns_away(clients)) {
         bool is_fresh = frame->attach.resent_end == frame->attach.start;
-        send_detach(link, frame->number, is_fresh ? DETACH_AFRESH : DETACH_MOVE);
+        gateway_link_detach(link, frame->number, is_fresh ? DETACH_AFRESH : DETACH_MOVE);
         return;
     }
     struct host *host = nullptr;
@@ -228,22 +221,4 @@ void gateway_lane_move(struct clients *clients, struct connection *lane)
         port_serve(clients, lane);
     connection_end(lane, END_MOVED);
     port_close(clients, lane, END_MOVED);
-}
-
-/* A client looks stalled while its gateway is frozen or cut off. */
-static enum end_reason blame(const struct clients *clients, const struct connection *lane)
-{
-    enum end_reason why = lane->replies.ending;
-    bool is_silent = clients->now_ns >= stream_of(lane)->link->input.heard_ns + SILENCE_NS;
-    return is_silent && why == END_STALLED ? END_MOVED : why;
-}
-
-void gateway_lane_forget(struct clients *clients, struct connection *lane)
-{
-    struct gateway_stream *stream = stream_of(lane);
-    gateway_stream_drop_input(stream);
-    stream->link->gateway_link->lanes[stream->number] = nullptr;
-    clients->gateway_lane_count--;
-    send_detach(stream->link, stream->number,
-                gateway_lane_detach(lane->replies.gateway, blame(clients, lane)));
 }

@@ -12,35 +12,6 @@ constexpr size_t READ_SIZE = 384 * 1024; /* with an incomplete frame, and a TLS 
 
 /* ---- the end ---- */
 
-static void close_lanes(struct clients *clients, struct gateway_link *state)
-{
-    for (u32 number = 1; number < state->capacity; number++) {
-        struct connection *lane = state->lanes[number];
-        if (lane == nullptr)
-            continue;
-        replies_note_reset(&lane->replies);
-        port_close(clients, lane, END_RESET);
-    }
-    for (u32 kind = 0; kind < GATEWAY_QUEUE_COUNT; kind++)
-        while (state->queues[kind].count > 0)
-            gateway_lane_serve_next(clients, state, (enum gateway_queue_kind)kind);
-    memory_free(state->lanes);
-    state->lanes = nullptr;
-    state->capacity = 0;
-}
-
-void gateway_link_close(struct clients *clients, struct connection *link, enum end_reason why)
-{
-    connection_end(link, why);
-    close_lanes(clients, link->gateway_link);
-    replies_close(&link->replies);
-    hosts_leave(&clients->port->hosts, link->host);
-    connection_unlist(&clients->port->gateways.links, link);
-    clients->gateway_link_count--;
-    link->next = clients->port->buried;
-    clients->port->buried = link;
-}
-
 static void close_for_violation(struct clients *clients, struct connection *link, const char *what)
 {
     char address[SOCKET_NAME_SIZE];
