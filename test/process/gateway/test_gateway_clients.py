@@ -201,3 +201,15 @@ class Large(Clients):
         for count in range(1, 20):
             self.assertEqual(self.other("INCR other"), count)
         self.assertEqual([len(stalled.read()) for _ in range(200)] + [stalled.read()], [100000] * 200 + [1])
+
+
+class Deferred(WithGateway):
+    def test_a_watch_behind_reads_that_wait_for_their_client(self):
+        self.start("client-output-bytes 1MiB")
+        calm_down(self.members)
+        wire, other, size = self.wire(), self.wire(), 2_000_000
+        other("SET", "k", "x" * size)
+        wire.send(*["GET k"] * 4, "WATCH w", "INCR n")
+        self.assertEqual([other("INCR other") for _ in range(20)], list(range(1, 21)))
+        self.assertEqual([len(wire.read()) for _ in range(4)] + [wire.read(), wire.read()], [size] * 4 + ["+OK", 1])
+        self.assertEqual(self.gateway.dropped(), {})

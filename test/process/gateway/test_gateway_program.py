@@ -124,6 +124,19 @@ class Stop(WithGateway):
         self.assertEqual(replies[::2], list(range(1, int(direct.get("n")) + 1)))
         self.assertEqual((direct.rpush("jobs", "a"), direct.llen("jobs")), (1, 1))
 
+    def test_a_blocked_pipeline_that_has_written_gets_errors(self):
+        self.start()
+        calm_down(self.members)
+        wire = self.wire()
+        wire.send("INCR n", "BLPOP jobs 0", "INCR n")
+        self.assertEqual(wire.read(), 1)
+        self.wait_for_blocked(1)
+        self.gateway.signal(signal.SIGTERM)
+        self.assertEqual([reply.split()[0] for reply in iter(wire.read, "")], ["-UNBLOCKED"] * 2)
+        wire.close()
+        self.assertEqual(self.gateway.end(signal.SIGTERM), 0)
+        self.assertEqual([int(server.client().get("n")) for server in self.members.servers], [1, 1, 1])
+
     @pytest.mark.nightly
     def test_it_stops_without_a_server(self):
         self.start()
