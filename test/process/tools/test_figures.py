@@ -14,7 +14,7 @@ import pytest
 from cluster import BUILD, CALM, TOP, Case, run
 
 from mailraft.bench import blocks, clusters, disks, faults, figures, host, publish, recovery, snapshots
-from mailraft.bench import library, scripts
+from mailraft.bench import gateway, library, scripts
 from mailraft.bench import chart, everyday, per_machine, regression, replicated, round_trips, spread, turns, verdicts
 from mailraft.bench import applications
 from mailraft.stress import checks
@@ -73,6 +73,11 @@ class Results(Case):
             "library": {"version": "0.1.2", "loads": {load.name: {
                 system: [{"rate": rate, "cpu": 1 / rate} for rate in RATES[like]]
                 for system, like in ((library.OURS, "bound"), (library.THEIRS, "Redis"))} for load in library.TARGETS}},
+            "gateway": {"idle_mib": 7.5, "pauses": {"kill": [{gateway.OURS: 12, gateway.DIRECT: 10}]}, "loads": {
+                name: {way: [{"rate": rate, **dict.fromkeys(("p50", "own_cpu", "leader_cpu"), 1 / rate)}
+                             for rate in RATES[like]]
+                       for way, like in ((gateway.OURS, "Redis"), (gateway.DIRECT, "bound"), (gateway.HAPROXY, "etcd"))}
+                for name in ("GET, 64", gateway.SHORT)}},
             "replicated": rows(replicated.LOADS, "mailraft", replicated.THEIRS, "Redis", "etcd"),
             "zones": rows([*replicated.LOADS, replicated.FOLLOWER_GET], "mailraft", replicated.THEIRS),
             "sustained": {"keys": 1000, "rows": rows([replicated.SUSTAINED], "mailraft", replicated.THEIRS)},
@@ -128,6 +133,12 @@ class Blocks(Results):
         text = blocks.render(self.results())["library"]
         self.assertIn("| Load (3 rounds) | libmailraft ops/s | libraft 0.1.2 ops/s |", text)
         self.assertIn("| 64 threads | 800 (400–4,000) | 200 (100–1,000) | 4.00 (4.00–4.00) | 0.25 (0.25–0.25) |", text)
+
+    def test_the_gateway_is_compared_within_each_round(self):
+        text = blocks.render(self.results())["gateway"]
+        self.assertIn("| GET, 64 | 200 (100–1,000) | 0.25 (0.25–0.25) | 0.05 (0.01–0.10) | 0.05 (0.01–0.10) | "
+                      "4.00 (4.00–4.00) |", text)
+        self.assertIn("raftgate takes 7.50 MiB", text)
 
     def test_the_cost_per_machine_is_the_busiest_servers(self):
         self.assertIn("| SET, 63 | 0.50 (0.50–0.50) | 1.25 (1.05–2.00) |", blocks.render(self.results())["per-machine"])
