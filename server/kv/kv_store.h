@@ -307,16 +307,16 @@ struct kv {
     struct kv_lane_replies *lane_replies; /* the view's, also during a replay; may be NULL */
     struct buffer unheard;                /* scratch: a lane's reply that no client awaits */
     bool is_unheard;                      /* the current reply goes there */
-    struct kv_origin origin;          /* of the current command */
-    struct kv_view *view;             /* borrowed; may be NULL */
-    struct kv_sessions sessions;      /* of clients */
-    struct kv_users *users;           /* who may do what; NULL: nobody has said anything yet */
-    struct kv_users_board *board;     /* where that is shown; borrowed; NULL: nowhere */
-    struct kv_items garbage;          /* in no table */
-    struct kv_tables *garbage_tables; /* linked by next */
-    u64 table_keys_expected;          /* how many keys a new table should have room for */
-    struct kv_argument *arguments;    /* scratch: of the command that is being executed */
-    struct kv_argument user;          /* who gave it (kv_command_user) */
+    struct kv_origin origin;              /* of the current command */
+    struct kv_view *view;                 /* borrowed; may be NULL */
+    struct kv_sessions sessions;          /* of clients */
+    struct kv_users *users;               /* who may do what; NULL: nobody has said anything yet */
+    struct kv_users_board *board;         /* where that is shown; borrowed; NULL: nowhere */
+    struct kv_items garbage;              /* in no table */
+    struct kv_tables *garbage_tables;     /* linked by next */
+    u64 table_keys_expected;              /* how many keys a new table should have room for */
+    struct kv_argument *arguments;        /* scratch: of the command that is being executed */
+    struct kv_argument user;              /* who gave it (kv_command_user) */
     u32 arguments_capacity;
     struct buffer gathered; /* scratch: the keys of a SCAN's answer */
     struct kv_item **found; /* scratch: what the keys of an MGET have */

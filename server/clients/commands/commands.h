@@ -232,9 +232,9 @@ static inline bool appears_standalone(const struct clients *clients,
 static inline const char *mode_name(const struct clients *clients,
                                     const struct connection *connection)
 {
-    return connection->is_sentinel                          ? "sentinel"
+    return connection->is_sentinel                   ? "sentinel"
            : appears_standalone(clients, connection) ? "standalone"
-                                                            : "cluster";
+                                                     : "cluster";
 }
 /* The section of INFO that only the Sentinel port has. */
 void sentinel_write_info(struct clients *clients, struct buffer *to);

@@ -367,7 +367,7 @@ bool dispatch_resume(struct clients *clients, struct connection *connection)
             .connection = connection,
             .argument = slot.argument,
             .status = has_status ? (const void *)slot.bytes : &no_status,
-            .result = {slot.bytes, slot.size, slot.outcome},
+            .result = {.value = slot.bytes, .size = slot.size, .outcome = slot.outcome},
             /* The protocol changes only while no command of the connection is in flight. */
             .reply = {&clients->reply, connection->replies.protocol}};
         buffer_clear(&clients->reply);

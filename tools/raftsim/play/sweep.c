@@ -155,8 +155,8 @@ void sweep_replay_line(const struct chaos_options *chaos, char *line, size_t siz
                         play_design_word(chaos->design), chaos->servers,
                         chaos->duration_ns / NS_PER_S, chaos->load_per_second, chaos->seed);
     if (chaos->port != CHAOS_PORT_BY_SEED && used < (int)size)
-        used += snprintf(line + used, size - (size_t)used, " --port %s",
-                         chaos_port_words[chaos->port]);
+        used +=
+            snprintf(line + used, size - (size_t)used, " --port %s", chaos_port_words[chaos->port]);
     const char *before = " --without ";
     for (u32 i = 0; i < chaos->left_out_count && used < (int)size; i++) {
         if (!chaos->left_out[i])
