@@ -132,7 +132,8 @@ int main(int count, char **words)
         return EX_USAGE;
     }
     struct embedded *run = &measurement.run;
-    void *command = malloc(run->size);
+    static void *command; /* the threads use it until the process exits */
+    command = malloc(run->size);
     if (command == nullptr)
         return EX_OSERR;
     run->command = memset(command, FILLER, run->size);
