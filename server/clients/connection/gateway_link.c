@@ -11,8 +11,14 @@
 constexpr u32 GRANT_MIN = GATEWAY_WINDOW / 4;
 /* Of the frames that a server sends, without their payload. */
 constexpr u32 FRAME_SIZE_MAX = 64;
+constexpr u64 BACKLOG_MEMORY_PART = 8;
 
 /* ---- the link ---- */
+
+u64 gateway_link_backlog_max(const struct replies *link)
+{
+    return u64_min(GATEWAY_BACKLOG_MAX / 2, link->account->memory_max / BACKLOG_MEMORY_PART);
+}
 
 void gateway_link_schedule(struct connection *link)
 {
@@ -125,9 +131,12 @@ bool gateway_stream_send_locked(struct replies *lane)
     if (lane->output.size == 0 || (stream->is_held && lane->phase < PHASE_FINISHING))
         return true;
     struct replies *link = &stream->link->replies;
-    u64 backlog_max = stream->has_turn ? GATEWAY_BACKLOG_TURNS : GATEWAY_BACKLOG_SHARED;
-    if (backlog_max == GATEWAY_BACKLOG_TURNS)
+    u64 shared_max = gateway_link_backlog_max(link) / 2;
+    u64 backlog_max = shared_max;
+    if (stream->has_turn) {
         stream->has_turn = false;
+        backlog_max = gateway_link_backlog_max(link);
+    }
     mutex_lock(&link->lock);
     while (lane->output.size > 0 && stream->credit > 0 && link->output.size < backlog_max) {
         u32 size = (u32)u64_min(u64_min(lane->output.size, stream->credit), GATEWAY_PAYLOAD_MAX);
@@ -136,7 +145,7 @@ bool gateway_stream_send_locked(struct replies *lane)
                                                         .number = stream->number,
                                                         .payload_size = size});
         move_output_locked(lane, link, size);
-        backlog_max = GATEWAY_BACKLOG_SHARED;
+        backlog_max = shared_max;
     }
     replies_unlock(link);
     return lane->output.size == 0;

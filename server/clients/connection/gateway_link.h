@@ -21,13 +21,14 @@
 
 struct replies;
 
-/* Unsent bytes of a link from which lanes wait for a turn, from which there are no turns, and from
- * which it is not read, because frames such as STATUS would pile up. */
-constexpr u64 GATEWAY_BACKLOG_SHARED = 256 * 1024;
-constexpr u64 GATEWAY_BACKLOG_TURNS = 512 * 1024;
+/* Unsent bytes of a link from which it is not read, because frames such as STATUS would pile up. */
 constexpr u64 GATEWAY_BACKLOG_MAX = 1024 * 1024;
 
 /* ---- the link ---- */
+
+/* Unsent bytes of the link from which there are no turns. From half as many, lanes wait for a turn.
+ * No eviction of a lane frees them, so they are a small part of the memory limit. Thread: any. */
+u64 gateway_link_backlog_max(const struct replies *link);
 
 /* Makes the port send the link at the end of this round. */
 void gateway_link_schedule(struct connection *link);

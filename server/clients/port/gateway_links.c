@@ -166,6 +166,8 @@ static void take_input(struct clients *clients, struct connection *link, bool re
         buffer_append(&input->bytes, scratch + done, size - done);
     else
         buffer_deinit(&input->bytes);
+    if (!connection_is_closed(link)) /* before this round's evictions */
+        connection_note_input(link);
 }
 
 void gateway_link_serve(struct clients *clients, struct connection *link, u32 events)
@@ -189,7 +191,7 @@ void gateway_link_serve(struct clients *clients, struct connection *link, u32 ev
 static bool has_turns(struct connection *link)
 {
     return link->gateway_link->queues[GATEWAY_STARVED].count > 0 &&
-           connection_unread(link) < GATEWAY_BACKLOG_TURNS;
+           connection_unread(link) < gateway_link_backlog_max(&link->replies);
 }
 
 /* A lane that is queued again waits for the next round. */

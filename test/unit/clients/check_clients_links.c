@@ -544,6 +544,60 @@ START_TEST(flow__lanes_share_a_slow_link)
 }
 END_TEST
 
+/* Otherwise its backlog would get lanes evicted that hold much less. */
+START_TEST(flow__a_slow_link_holds_a_small_part_of_the_memory_limit)
+{
+    constexpr u32 COUNT = 1000; /* more replies than the sockets hold */
+    struct clients_options options = rig_usual_options();
+    options.memory_bytes_max = MIB;
+    options.output_bytes_max = 16 * KIB;
+    struct rig *rig = create(options);
+    struct link *link = link_open(rig);
+    char *request = bulk_after("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n", 20'000);
+    attach(link, 1);
+    lane_ask(link, 1, request, "+OK\r\n");
+    link->lanes[1].withholds_credit = true;
+    grant(link, 1, COUNT * 21'000);
+    for (u32 i = 0; i < COUNT; i++)
+        lane_say(link, 1, "GET k\r\n");
+    for (u32 full_ms = 0; full_ms < 50; usleep(1000)) {
+        u64 memory = clients_memory(rig->clients);
+        ck_assert_uint_lt(memory, MIB / 2);
+        full_ms = memory > MIB / 8 ? full_ms + 1 : 0;
+    }
+    for (u32 i = 0; i < COUNT; i++)
+        lane_expect(link, 1, strchr(request, 'k') + 3);
+    memory_free(request);
+    link_close(link);
+    rig_destroy(rig);
+}
+END_TEST
+
+/* A port that charged it later would reply to the PING, and sleep above its limit. */
+START_TEST(flow__an_incomplete_frame_counts_in_the_round_that_reads_it)
+{
+    static const u8 input[20'000];
+    struct clients_options options = rig_usual_options();
+    options.memory_bytes_max = sizeof(input);
+    struct rig *rig = create(options);
+    struct link *link = link_open(rig);
+    struct buffer bytes = {};
+    gateway_frame_encode(&(struct gateway_frame){.kind = GATEWAY_PING, .ping = 1}, &bytes);
+    gateway_frame_encode(
+        &(struct gateway_frame){
+            .kind = GATEWAY_INPUT, .number = 1, .payload = input, .payload_size = sizeof(input)},
+        &bytes);
+    say_bytes(link->fd, bytes.data, bytes.size - 1);
+    while (recv(link->fd, bytes.data, 1, MSG_PEEK) > 0)
+        take_frame(link);
+    ck_assert_uint_eq(link->status.echo, 0);
+    ck_assert_uint_eq(figures_of(rig).evicted_clients, 1);
+    buffer_deinit(&bytes);
+    link_close(link);
+    rig_destroy(rig);
+}
+END_TEST
+
 START_TEST(flow__a_link_that_does_not_read_is_not_read)
 {
     struct rig *rig = create(rig_usual_options());
