@@ -61,14 +61,14 @@ static enum gateway_handling catch_up(struct clients *clients, struct connection
     struct gateway_lane *lane = connection->replies.gateway;
     struct suspension *suspension = connection->suspension;
     if (suspension_follows(connection, STEP_PREREQUISITE) && suspension->result.size > 0) {
-        if (lane->is_fenced)
+        if (lane->resume == RESUME_FENCED)
             return suspension->result.data[0] != '-' ? HANDLING_NONE : end(connection, END_MOVED);
         if (!take_executed_offset(lane, &suspension->result))
             return end(connection, END_MOVED);
-        lane->is_fenced = true;
+        lane->resume = RESUME_FENCED;
         buffer_clear(&suspension->result);
     }
-    enum command_class class = lane->is_fenced ? COMMAND_READ : COMMAND_WRITE;
+    enum command_class class = lane->resume == RESUME_FENCED ? COMMAND_READ : COMMAND_WRITE;
     if (checks_has_turn(clients, connection, lane_of(class), REPLY_SHORT))
         suspension_submit(clients, connection, STEP_PREREQUISITE,
                           (struct submission){.class = class});
@@ -99,7 +99,6 @@ static enum gateway_handling resume(struct clients *clients, struct connection *
         connection->user != nullptr ? catch_up(clients, connection) : HANDLING_NONE;
     if (handling != HANDLING_NONE)
         return handling;
-    connection->modes.replays = false;
     lane->step = GATEWAY_BETWEEN;
     if (!gateway_resume_feeds(clients, connection))
         return end(connection, END_GAP);
@@ -243,7 +242,7 @@ enum gateway_handling gateway_handle(struct clients *clients, struct connection 
     if (connection->replies.phase == PHASE_REFUSING)
         return connection->replies.ending == END_UNBLOCKED ? HANDLING_NONE
                                                            : end(connection, END_MOVED);
-    if (lane->is_resuming)
+    if (gateway_lane_is_resuming(lane))
         return handle_preamble(clients, connection, arguments, count);
     return lane->current <= lane->executed ? recall(clients, connection, &arguments[0])
                                            : HANDLING_NONE;

@@ -40,15 +40,10 @@ static void confirm(struct call *call, enum topic_kind kind, const char *what,
     push_send(&call->clients->feeds.push, call->connection);
 }
 
-static bool is_resuming(const struct connection *connection)
-{
-    return connection_is_lane(connection) && connection->replies.gateway->is_resuming;
-}
-
 /* Delivers the logged messages that precede the command. Returns whether it may continue. */
 static bool catch_up(struct call *call)
 {
-    if (is_resuming(call->connection)) /* a barrier ends the preamble */
+    if (connection_is_resuming(call->connection)) /* a barrier ends the preamble */
         return true;
     if (!prerequisite_barrier(call))
         return false;
@@ -89,7 +84,7 @@ static void subscribe(struct call *call, enum topic_kind kind, const char *what)
     }
     if (connection_is_lane(connection))
         lane_cookies_note_subscriptions(&call->clients->feeds, connection);
-    if (!is_resuming(connection)) /* before the client can act on the reply */
+    if (!connection_is_resuming(connection)) /* before the client can act on the reply */
         census_send_changes(&call->clients->feeds.census);
 }
 

@@ -137,7 +137,7 @@ void connection_mark(struct connection *connection, u64 offset, bool keeps)
     struct gateway_lane *lane = connection->replies.gateway;
     bool is_pinned = lane->pins != 0 || connection->is_monitor || connection->watch != NULL ||
                      connection->ear != NULL;
-    ASSERT(offset >= lane->marked && !lane->is_resuming);
+    ASSERT(offset >= lane->marked && !gateway_lane_is_resuming(lane));
     lane->marked = offset;
     if (!keeps)
         lane->checkpoint = offset;
@@ -152,7 +152,7 @@ void connection_mark(struct connection *connection, u64 offset, bool keeps)
 void connection_repeat_mark(struct connection *connection)
 {
     const struct gateway_lane *lane = connection->replies.gateway;
-    if (!lane->is_resuming)
+    if (!gateway_lane_is_resuming(lane))
         connection_mark(connection, lane->marked, lane->marked > lane->checkpoint);
 }
 

@@ -9,6 +9,7 @@
 #define MAILRAFT_CLIENTS_CONNECTION_H
 
 #include "common/sha256.h"
+#include "server/clients/connection/gateway_lane.h"
 #include "server/clients/connection/replies.h"
 #include "server/clients/connection/subscriber.h"
 #include "server/clients/resp/resp_parser.h"
@@ -139,7 +140,6 @@ struct connection_modes {
     bool quiet : 1;      /* CLIENT REPLY OFF */
     bool quiet_next : 1; /* CLIENT REPLY SKIP: for the next command, */
     bool quiet_this : 1; /* and for the current one */
-    bool replays : 1;    /* a gateway has sent the current command only to restore state */
     bool no_evict;
     bool no_touch;
 };
@@ -219,6 +219,12 @@ static inline bool connection_is_lane(const struct connection *connection)
     return connection->replies.gateway != NULL;
 }
 
+/* A lane that is restoring its state gets no message. The ring tells later what it has missed. */
+static inline bool connection_is_resuming(const struct connection *connection)
+{
+    return connection_is_lane(connection) && gateway_lane_is_resuming(connection->replies.gateway);
+}
+
 /* The link of a lane. Thread: any. */
 struct connection *connection_link(const struct connection *lane);
 
@@ -239,7 +245,9 @@ bool connection_cork(const struct connection *connection, bool corked);
 
 static inline bool connection_is_muted(const struct connection *connection)
 {
-    return connection->modes.quiet || connection->modes.quiet_this || connection->modes.replays;
+    return connection->modes.quiet || connection->modes.quiet_this ||
+           (connection_is_lane(connection) &&
+            connection->replies.gateway->step == GATEWAY_REPLAYING);
 }
 
 /* The one way in which a connection ends (phase.h). END_NONE is a no-op. The port must serve the

@@ -11,8 +11,9 @@ struct gateway_lane *gateway_lane_create(const struct gateway_attach *attach)
     lane->parsed = attach->start - attach->preamble_size;
     lane->checkpoint = attach->start;
     lane->marked = attach->progress.delivered;
-    lane->is_fenced = attach->resent_end == attach->progress.delivered;
-    lane->is_resuming = attach->preamble_size > 0;
+    if (attach->preamble_size > 0)
+        lane->resume =
+            attach->resent_end == attach->progress.delivered ? RESUME_FENCED : RESUME_UNFENCED;
     return lane;
 }
 
@@ -48,7 +49,7 @@ void gateway_lane_begin_record(struct gateway_lane *lane, enum gateway_record_ki
 void gateway_lane_set_cookie(struct gateway_lane *lane, enum gateway_cookie kind, const void *name,
                              size_t name_size, const void *commands, size_t size)
 {
-    if (lane->is_resuming)
+    if (gateway_lane_is_resuming(lane))
         return;
     u8 head[sizeof(u32) + 1];
     store_u32(head, (u32)(1 + name_size));
@@ -61,7 +62,7 @@ void gateway_lane_set_cookie(struct gateway_lane *lane, enum gateway_cookie kind
 
 void gateway_lane_set_farewell(struct gateway_lane *lane, const void *bytes, size_t size)
 {
-    if (lane->is_resuming)
+    if (gateway_lane_is_resuming(lane))
         return;
     gateway_lane_begin_record(lane, GATEWAY_FAREWELL, size);
     buffer_append(&lane->records, bytes, size);
@@ -72,7 +73,7 @@ void gateway_lane_reset(struct gateway_lane *lane)
     static const u8 no_name[sizeof(u32)];
     lane->cookies = (struct gateway_cookies){0};
     lane->pins = 0;
-    if (lane->is_resuming)
+    if (gateway_lane_is_resuming(lane))
         return;
     gateway_lane_begin_record(lane, GATEWAY_COOKIE, sizeof(no_name));
     buffer_append(&lane->records, no_name, sizeof(no_name));

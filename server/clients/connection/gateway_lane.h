@@ -35,6 +35,12 @@ enum gateway_step : u8 {
     GATEWAY_UNMARKED   /* the latest command has yet to end, or its result changes the state */
 };
 
+enum gateway_resume : u8 {
+    RESUME_DONE,     /* the preamble has ended, or there was none */
+    RESUME_UNFENCED, /* an earlier attachment may still execute resent input */
+    RESUME_FENCED    /* none can, and the barrier is next */
+};
+
 /* What the gateway's cookies say, so that only changes are sent. */
 struct gateway_cookies {
     u32 settings; /* a summary, without the names */
@@ -67,12 +73,11 @@ struct gateway_lane {
     u32 position;       /* of the next entry */
     u32 unslotted;      /* submitted commands that have no slot yet */
     enum gateway_step step;
-    u8 pins;          /* a set of enum gateway_pin */
-    bool is_resuming; /* the preamble has not ended */
-    bool is_fenced;   /* no earlier attachment can execute anything more */
-    bool is_unsure;   /* the lane was forgotten, so those writes only may have been executed */
-    bool is_kept;     /* every server keeps the current command's reply, or can repeat it */
-    bool has_error;   /* the port has given the current command an error of its own */
+    enum gateway_resume resume;
+    u8 pins;        /* a set of enum gateway_pin */
+    bool is_unsure; /* the lane was forgotten, so those writes only may have been executed */
+    bool is_kept;   /* every server keeps the current command's reply, or can repeat it */
+    bool has_error; /* the port has given the current command an error of its own */
     _Atomic bool awaits_delivery; /* WAIT_OUTPUT lasts until the gateway confirms it */
     struct gateway_cookies cookies;
     struct buffer records;      /* cookies that go with the next mark */
@@ -91,6 +96,11 @@ struct gateway_lane {
 struct gateway_lane *gateway_lane_create(const struct gateway_attach *attach);
 /* NULL is a no-op. Thread: any. */
 void gateway_lane_destroy(struct gateway_lane *lane);
+
+static inline bool gateway_lane_is_resuming(const struct gateway_lane *lane)
+{
+    return lane->resume != RESUME_DONE;
+}
 
 /* The bytes that only the port's thread holds for it. */
 u64 gateway_lane_memory(const struct gateway_lane *lane);

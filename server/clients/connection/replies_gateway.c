@@ -100,7 +100,7 @@ struct command_outcome replies_lane_outcome_locked(struct replies *replies,
     bool is_forgotten = is_error(reply, "-" KV_LANE_FORGOTTEN "\r\n");
     if (!is_forgotten && !is_error(reply, "-" KV_LANE_STALE "\r\n"))
         return reply->outcome;
-    if (is_forgotten && !replies->gateway->is_resuming)
+    if (is_forgotten && !gateway_lane_is_resuming(replies->gateway))
         replies->gateway->is_fresh = true;
     return outcome_of_failure(COMMAND_LEADER_LOST);
 }

@@ -35,8 +35,8 @@ void gateway_drain_hold(const struct clients *clients, struct connection *lane)
 static bool is_arriving(const struct clients *clients, const struct connection *lane)
 {
     const struct gateway_lane *state = lane->replies.gateway;
-    return clients->now_ns < lane->created_ns + PIPELINE_PAUSE_NS || state->is_resuming ||
-           state->parsed < state->attach.resent_end;
+    return clients->now_ns < lane->created_ns + PIPELINE_PAUSE_NS ||
+           gateway_lane_is_resuming(state) || state->parsed < state->attach.resent_end;
 }
 
 static void steer(struct clients *clients, const struct service *service, struct connection *lane)

@@ -27,7 +27,7 @@ void lane_cookies_note_topic(struct connection *connection, enum topic_kind kind
     struct gateway_lane *lane = connection->replies.gateway;
     if (may_be_keyspace(kind, name))
         lane->feed.keyspace_topics += is_subscribed ? 1 : -1U;
-    if (lane->is_resuming)
+    if (gateway_lane_is_resuming(lane))
         return;
     struct buffer command = {};
     if (is_subscribed) {

@@ -254,7 +254,7 @@ static void note_user(const struct connection *connection)
 bool lane_subscribers_prepare(struct lane_subscribers *lanes, struct connection *connection)
 {
     struct gateway_feed *feed = feed_of(connection);
-    if (connection->replies.gateway->is_resuming) {
+    if (connection_is_resuming(connection)) {
         note_user(connection); /* a preamble may log in more than once */
         return true;
     }
@@ -296,7 +296,7 @@ void lane_subscribers_update(struct lane_subscribers *lanes, struct connection *
 {
     struct gateway_feed *feed = feed_of(connection);
     bool listens = connection_listens(connection);
-    if (listens && !feed->is_listed && !connection->replies.gateway->is_resuming)
+    if (listens && !feed->is_listed && !connection_is_resuming(connection))
         list(lanes, connection);
     else if (!listens && feed->is_listed)
         unlist(lanes, connection);

@@ -20,12 +20,6 @@ struct gap {
     enum topic_kind kind;
 };
 
-/* Such a lane gets nothing yet. The ring will tell what it has missed. */
-static bool is_resuming(const struct connection *connection)
-{
-    return connection_is_lane(connection) && connection->replies.gateway->is_resuming;
-}
-
 static void mark_subscriber(void *context, struct subscriber *subscriber,
                             const struct kv_argument *pattern)
 {
@@ -34,7 +28,7 @@ static void mark_subscriber(void *context, struct subscriber *subscriber,
     struct connection *connection = CONTAINER_OF(subscriber, struct connection, listens);
     if (connection->created_ns > gap->lost_ns)
         return;
-    if (is_resuming(connection))
+    if (connection_is_resuming(connection))
         return;
     connection_end(connection, connection_is_lane(connection) ? END_MOVED : END_GAP);
     push_schedule(gap->pubsub->push, connection);
@@ -120,7 +114,7 @@ static void deliver_to(void *context, struct subscriber *subscriber,
         lane_subscribers_match(delivery->lanes, connection, pattern);
         return;
     }
-    if (delivery->is_replayed || is_resuming(connection))
+    if (delivery->is_replayed || connection_is_resuming(connection))
         return;
     const u8 *name = pattern != NULL ? pattern->data : NULL;
     if (!delivery->encoded || delivery->encoded_for != name)

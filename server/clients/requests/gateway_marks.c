@@ -232,8 +232,8 @@ void gateway_begin_command(struct connection *connection, size_t end)
     ASSERT(lane->step == GATEWAY_BETWEEN);
     lane->current = lane->parsed + end;
     lane->is_kept = lane->has_error = false;
-    connection->modes.replays = lane->current <= lane->attach.progress.delivered;
-    lane->step = connection->modes.replays ? GATEWAY_REPLAYING : GATEWAY_RUNNING;
+    lane->step =
+        lane->current <= lane->attach.progress.delivered ? GATEWAY_REPLAYING : GATEWAY_RUNNING;
 }
 
 /* A denial may be due to a table of users that this server could not bring up to date. */
@@ -251,7 +251,7 @@ static void end_replayed_command(const struct clients *clients, struct connectio
 {
     struct gateway_lane *lane = connection->replies.gateway;
     bool was_kept = lane->current > lane->attach.start;
-    if (was_kept ? !is_open(connection) : lane->is_resuming && lane->has_error)
+    if (was_kept ? !is_open(connection) : gateway_lane_is_resuming(lane) && lane->has_error)
         connection_end(connection, why_replay_failed(clients, connection));
     if (connection->transaction != nullptr && lane->cookies.has_abort)
         connection->transaction->spoilt = true;
@@ -262,11 +262,10 @@ void gateway_end_command(const struct clients *clients, struct connection *conne
 {
     struct gateway_lane *lane = connection->replies.gateway;
     bool is_replay = lane->current <= lane->attach.progress.delivered;
-    connection->modes.replays = false;
     lane->step = GATEWAY_BETWEEN;
     if (!is_done || connection_has_ended(connection))
         return;
-    if (lane->is_resuming && lane->current >= lane->attach.start) {
+    if (gateway_lane_is_resuming(lane) && lane->current >= lane->attach.start) {
         connection_end(connection, END_NO_RESUME); /* an empty command in place of LANE.RESUME */
         return;
     }
@@ -296,6 +295,6 @@ void gateway_end_preamble(struct connection *connection)
     lane->cookies.has_new_names = false;
     lane->cookies.watch_bytes = (u32)connection->replies.watched.keys.size;
     lane->cookies.has_failed_watch = connection->replies.watched.has_failed;
-    lane->is_resuming = false;
+    lane->resume = RESUME_DONE;
     connection->input.takes_turns = true;
 }

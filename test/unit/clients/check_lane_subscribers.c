@@ -196,7 +196,7 @@ START_TEST(resume__sends_each_missed_message_once)
     apply("a", "y");
     apply("b", "other");
     ck_assert(lane_subscribers_resume(&pubsub.lanes, lane));
-    lane->replies.gateway->is_resuming = false;
+    lane->replies.gateway->resume = RESUME_DONE;
     apply("a", "z");
     deliver();
     expect(lane, "2:message,a,x 3:message,a,y 4: 5:message,a,z");
