@@ -72,6 +72,8 @@ void publications_serve(struct publications *publications, void (*wake)(void *co
     publications->wake = wake;
     publications->context = context;
     publications->has_subscribers = has_subscribers;
+    if (wake != NULL && publications->observe != NULL && publications->unseen.from != SERVER_NONE)
+        publications->observe(context, &publications->unseen);
     mutex_unlock(&publications->lock);
     if (wake == NULL) {
         destroy_all(publications_take(publications));
@@ -138,6 +140,10 @@ void publications_put(struct publications *publications, struct publication *pub
     mutex_lock(&publications->lock);
     if (publications->wake != NULL && publications->observe != NULL)
         publications->observe(publications->context, publication);
+    else if (publication->from != SERVER_NONE &&
+             (publication->kind == PUBLICATION_BATCH || publication->kind == PUBLICATION_GAP))
+        publications->unseen = (struct publication){
+            .kind = PUBLICATION_GAP, .lost_ns = clock_monotonic_ns(), .from = publication->from};
     if (publication->kind != PUBLICATION_GAP &&
         !await_space_locked(publications, queue_of(publications, publication))) {
         publications->dropped++;

@@ -79,6 +79,7 @@ struct publications {
     /* While the port keeps this false, a batch that asks for no receipt is dropped. May be NULL. */
     const _Atomic bool *has_subscribers;
     void (*observe)(void *context, const struct publication *publication); /* may be NULL */
+    struct publication unseen; /* a gap for what peers have sent before there was a `wake` */
 };
 
 void publications_init(struct publications *publications, u64 bytes_max);
@@ -90,7 +91,7 @@ void publications_serve(struct publications *publications, void (*wake)(void *co
                         void *context, const _Atomic bool *has_subscribers);
 
 /* While there is a `wake`, this is called with its context for all that is put, even if it is then
- * dropped. It may take only a lock that is a leaf. */
+ * dropped. What came earlier is reported as one gap. It may take only a lock that is a leaf. */
 void publications_observe(struct publications *publications,
                           void (*observe)(void *context, const struct publication *publication));
 

@@ -195,7 +195,6 @@ struct peers {
     struct report *report;
     _Atomic bool stopping;
     _Atomic enum tls_mode tls_mode;
-    u64 created_ns;
     _Atomic u64 pulse_ns; /* as in the options, until transport_ops.pulse changes them */
     _Atomic u64 pulse_ns_max;
     _Atomic u64 busy_since_ns; /* the server thread deals with mail; 0: it waits for some */

@@ -408,7 +408,6 @@ static struct peers *peers_alloc(const struct peers_options *options, struct mai
                                  struct report *report)
 {
     struct peers *peers = memory_alloc_zero(1, sizeof(*peers));
-    peers->created_ns = clock_monotonic_ns();
     peers->transport.ops = &TRANSPORT_OPS;
     peers->options = *options;
     atomic_init(&peers->tls_mode, options->tls != NULL ? options->tls_mode : TLS_OFF);

@@ -9,9 +9,6 @@
 /* Publishers wait beyond this. Raft's messages share the queue, so it must stay short. */
 enum { CONGESTED_BYTES = 512 * 1024, CONGESTED_QUEUE_PART = 8 };
 
-/* For this long after the start, a peer may not have connected yet. */
-constexpr u64 CONNECTING_NS = 5 * NS_PER_S;
-
 static_assert(mailraft_Publication_size + PAYLOAD_MARK_MAX <= FRAME_HEADER_MAX,
               "the head of a publication fits into a frame_head");
 
@@ -170,7 +167,6 @@ void peer_take_publication(struct peer *peer, struct publication *publication)
     bool is_after_gap = false;
     publication->from = peer->id;
     mutex_lock(&peer->lock);
-    bool is_first = peer->stream.incoming_id == 0;
     bool delivers = publications != NULL && peer->member &&
                     follow_stream(&peer->stream, publication, &is_after_gap);
     mutex_unlock(&peer->lock);
@@ -178,8 +174,7 @@ void peer_take_publication(struct peer *peer, struct publication *publication)
         u64 now_ns = clock_monotonic_ns();
         struct publication *gap =
             publication_create_gap(now_ns - u64_min(now_ns, publication->age_ns));
-        bool precedes_start = is_first && gap->lost_ns < peer->peers->created_ns + CONNECTING_NS;
-        gap->from = precedes_start ? SERVER_NONE : peer->id;
+        gap->from = peer->id;
         publications_put(publications, gap);
     }
     if (delivers)

@@ -25,8 +25,10 @@ struct gateway_feed {
     u64 count;             /* it has been served through this message, at least */
     u64 reported;          /* the count of the last position that it was sent */
     u64 hidden;            /* messages through this one are older than its user's rights */
+    u64 since_ns;          /* it must get the direct messages that were published after this time */
     struct buffer matches; /* the patterns that the current message matches; no data: a channel */
     bool is_listed;
+    bool has_direct; /* it has been sent a direct message, here or by an earlier server */
 
     /* push/lane_cookies.c and push/tracking.c */
     u32 keyspace_topics; /* subscriptions that can match keyspace notifications */

@@ -1,6 +1,7 @@
 /* lane_subscribers.c - see lane_subscribers.h. */
 #include "server/clients/push/lane_subscribers.h"
 
+#include "common/clock.h"
 #include "common/sockets.h"
 #include "server/clients/connection/gateway_lane.h"
 #include "server/kv/acl/kv_users.h"
@@ -18,10 +19,10 @@ static struct gateway_feed *feed_of(const struct connection *connection)
     return &connection->replies.gateway->feed;
 }
 
-/* The protocol reserves 0 for "none". */
-static u64 position_of(u64 count)
+static u64 position_of(const struct lane_subscribers *lanes, const struct gateway_feed *feed)
 {
-    return count + 1;
+    return (feed->reported + 1) << POSITION_FLAG_BITS | (feed->has_direct ? POSITION_DIRECT : 0U) |
+           (lanes->lacks_link ? POSITION_UNSURE : 0U);
 }
 
 static u64 count_of(const struct lane_subscribers *lanes, const struct connection *connection)
@@ -62,7 +63,7 @@ static void send_record(struct lane_subscribers *lanes, struct connection *conne
                &(struct push_message){.head = head->data,
                                       .head_size = head->size,
                                       .tail = tail,
-                                      .position = position_of(count)});
+                                      .position = position_of(lanes, feed_of(connection))});
 }
 
 static void send_position(struct lane_subscribers *lanes, struct connection *connection, u64 count)
@@ -143,6 +144,29 @@ void lane_subscribers_send(struct lane_subscribers *lanes, const struct kv_messa
     lanes->through = u64_max(lanes->through, number);
 }
 
+/* ---- direct messages ---- */
+
+void lane_subscribers_note_direct(struct lane_subscribers *lanes, struct connection *connection)
+{
+    struct gateway_feed *feed = feed_of(connection);
+    if (feed->has_direct || !feed->is_listed)
+        return;
+    feed->has_direct = true;
+    push_queue(lanes->push, connection,
+               &(struct push_message){.position = position_of(lanes, feed)});
+}
+
+/* The next attachment finds logged messages in a ring. It could overlook direct ones, because
+ * logged messages have advanced the position while the loss was unknown. */
+void lane_subscribers_note_gap(struct lane_subscribers *lanes, struct connection *connection,
+                               u64 lost_ns)
+{
+    const struct gateway_feed *feed = feed_of(connection);
+    if (feed->is_listed && feed->since_ns <= lost_ns)
+        end_lane(lanes, connection,
+                 message_ring_direct_lost_ns(&lanes->ring) > feed->since_ns ? END_GAP : END_MOVED);
+}
+
 /* ---- catching up from the ring ---- */
 
 struct replay {
@@ -155,7 +179,7 @@ struct replay {
 struct inquiry {
     struct replay *replay;
     enum ring_question question;
-    u64 count;
+    u64 after;
     enum topic_kind kind;
     bool may;
 };
@@ -165,14 +189,14 @@ static void ask_about_topic(void *context, const struct kv_argument *name)
     struct inquiry *inquiry = context;
     struct replay *replay = inquiry->replay;
     inquiry->may = inquiry->may ||
-                   message_ring_may_have(&replay->lanes->ring, inquiry->question, inquiry->count,
+                   message_ring_may_have(&replay->lanes->ring, inquiry->question, inquiry->after,
                                          inquiry->kind, name, &replay->steps_left);
 }
 
 /* Whether there may be such a message for any of the lane's subscriptions. */
-static bool may_lack(struct replay *replay, enum ring_question question, u64 count)
+static bool may_lack(struct replay *replay, enum ring_question question, u64 after)
 {
-    struct inquiry inquiry = {.replay = replay, .question = question, .count = count};
+    struct inquiry inquiry = {.replay = replay, .question = question, .after = after};
     for (; inquiry.kind < TOPIC_KINDS; inquiry.kind++)
         subscriber_each(&replay->connection->listens, inquiry.kind, ask_about_topic, &inquiry);
     return inquiry.may;
@@ -261,6 +285,7 @@ bool lane_subscribers_prepare(struct lane_subscribers *lanes, struct connection 
     struct replay replay = {lanes, connection, 0, REPLAY_STEPS_MAX};
     if (!feed->is_listed) {
         feed->count = message_ring_count(&lanes->ring);
+        feed->since_ns = clock_monotonic_ns();
     } else if (!catch_up(&replay, count_of(lanes, connection))) {
         end_lane(lanes, connection, END_MOVED);
         return false;
@@ -312,10 +337,14 @@ bool lane_subscribers_resume(struct lane_subscribers *lanes, struct connection *
         return true;
     note_user(connection);
     struct replay replay = {lanes, connection, feed->hidden, REPLAY_STEPS_MAX};
-    if (position == 0 || may_lack(&replay, RING_DIRECT, position - 1))
+    if (position >> POSITION_FLAG_BITS == 0)
         return false;
-    feed->reported = position - 1;
-    if (!catch_up(&replay, position - 1))
+    feed->reported = (position >> POSITION_FLAG_BITS) - 1;
+    feed->has_direct = (position & POSITION_DIRECT) != 0;
+    u64 position_ns = message_ring_uncommitted_ns(&lanes->ring, feed->reported);
+    feed->since_ns = (position & POSITION_UNSURE) != 0 ? 0 : position_ns;
+    if ((feed->has_direct && position_ns == 0) || may_lack(&replay, RING_DIRECT, feed->since_ns) ||
+        !catch_up(&replay, feed->reported))
         return false;
     if (feed->reported < feed->count)
         send_position(lanes, connection, feed->count);

@@ -9,6 +9,14 @@
  *     So the position and the subscriptions that the gateway holds always belong together.
  *   - A lane that would skip a message ends with END_MOVED. The next attachment asks the ring.
  *
+ * Direct messages cannot be resumed, so a lane that may have missed one is disconnected. The next
+ * server suspects those that it has seen or lost since about the time of the lane's position. It
+ * relies on two flags in the position where that is not enough:
+ *
+ *   - POSITION_UNSURE: a link to a member was down, so older direct messages may be missing too.
+ *   - POSITION_DIRECT: the lane gets direct messages. A server that has started since the position
+ *     cannot vouch for it then, because their senders may have restarted too.
+ *
  * A message costs a lane nothing unless it matches. Idle lanes learn their position periodically.
  *
  * Thread: the port's. */
@@ -18,6 +26,10 @@
 #include "server/clients/push/message_ring.h"
 #include "server/clients/push/push.h"
 #include "server/clients/push/subscribers.h"
+
+/* A position is the count plus one, followed by these bits. The protocol reserves 0 for "none". */
+enum position_flag : u8 { POSITION_UNSURE = 1, POSITION_DIRECT = 2 };
+constexpr u32 POSITION_FLAG_BITS = 2;
 
 struct lane_subscribers {
     struct message_ring ring;
@@ -29,6 +41,7 @@ struct lane_subscribers {
     u64 reported;             /* each has been sent a position for at least this count */
     u64 report_ns;            /* when idle lanes may next be sent theirs */
     struct buffer matched;    /* the connections that the current message matches */
+    bool lacks_link;          /* to a member, whose direct messages may be lost unnoticed */
 };
 
 void lane_subscribers_init(struct lane_subscribers *lanes, struct push *push,
@@ -47,6 +60,14 @@ void lane_subscribers_match(struct lane_subscribers *lanes, struct connection *c
  * text. */
 void lane_subscribers_send(struct lane_subscribers *lanes, const struct kv_message *message,
                            struct shared_bytes *tail);
+
+/* ---- direct messages ---- */
+
+/* Call it before the lane is sent a message without a number. */
+void lane_subscribers_note_direct(struct lane_subscribers *lanes, struct connection *connection);
+/* Ends the lane if it may lack a message that this server has lost until `lost_ns`. */
+void lane_subscribers_note_gap(struct lane_subscribers *lanes, struct connection *connection,
+                               u64 lost_ns);
 
 /* ---- one lane ---- */
 

@@ -106,7 +106,8 @@ void message_ring_note_direct(struct message_ring *ring, const struct kv_argumen
 void message_ring_note_direct_loss(struct message_ring *ring, u64 lost_ns)
 {
     mutex_lock(&ring->lock);
-    ring->direct_lost_ns = u64_max(ring->direct_lost_ns, lost_ns);
+    /* A loss that precedes this host's boot has the time 0. */
+    ring->direct_lost_ns = u64_max(ring->direct_lost_ns, u64_max(lost_ns, 1));
     mutex_unlock(&ring->lock);
 }
 
@@ -195,16 +196,34 @@ static u64 uncommitted_ns_locked(const struct message_ring *ring, u64 number)
     return number == ring->floor ? ring->floor_uncommitted_ns : 0;
 }
 
-bool message_ring_ends_in_doubt(struct message_ring *ring)
+u64 message_ring_uncommitted_ns(struct message_ring *ring, u64 number)
 {
     mutex_lock(&ring->lock);
-    bool is_in_doubt = u64_max(ring->direct.newest, ring->direct_lost_ns) >
-                       uncommitted_ns_locked(ring, ring->count);
+    u64 uncommitted_ns = uncommitted_ns_locked(ring, number);
     mutex_unlock(&ring->lock);
-    return is_in_doubt;
+    return uncommitted_ns;
 }
 
-bool message_ring_may_have(struct message_ring *ring, enum ring_question question, u64 count,
+u64 message_ring_direct_lost_ns(struct message_ring *ring)
+{
+    mutex_lock(&ring->lock);
+    u64 lost_ns = ring->direct_lost_ns;
+    mutex_unlock(&ring->lock);
+    return lost_ns;
+}
+
+enum ring_doubt message_ring_doubt(struct message_ring *ring)
+{
+    mutex_lock(&ring->lock);
+    u64 after_ns = uncommitted_ns_locked(ring, ring->count);
+    enum ring_doubt doubt = ring->direct_lost_ns > after_ns  ? DOUBT_ALL
+                            : ring->direct.newest > after_ns ? DOUBT_CHANNELS
+                                                             : DOUBT_NONE;
+    mutex_unlock(&ring->lock);
+    return doubt;
+}
+
+bool message_ring_may_have(struct message_ring *ring, enum ring_question question, u64 after,
                            enum topic_kind kind, const struct kv_argument *name, u64 *steps_left)
 {
     const struct kv_channels *const tables[] = {
@@ -213,7 +232,6 @@ bool message_ring_may_have(struct message_ring *ring, enum ring_question questio
     u64 steps = u64_min(*steps_left, LOCKED_STEPS_MAX);
     *steps_left -= steps;
     mutex_lock(&ring->lock);
-    u64 after = question == RING_DIRECT ? uncommitted_ns_locked(ring, count) : count;
     bool may =
         (question == RING_DIRECT && ring->direct_lost_ns > after) ||
         (kind == TOPIC_PATTERN ? kv_channels_may_match(table, name, after, &steps)

@@ -65,22 +65,33 @@ void message_ring_note_direct_loss(struct message_ring *ring, u64 lost_ns);
 
 u64 message_ring_count(struct message_ring *ring);
 
-/* Whether a subscriber at the newest count may still have missed a direct message. */
-bool message_ring_ends_in_doubt(struct message_ring *ring);
+/* A time at which the message with this number was not committed yet; 0: unknown. */
+u64 message_ring_uncommitted_ns(struct message_ring *ring, u64 number);
+/* Until when this server has lost direct messages; 0: never. */
+u64 message_ring_direct_lost_ns(struct message_ring *ring);
+
+/* What a subscriber at the newest count may still have missed. */
+enum ring_doubt : u8 {
+    DOUBT_NONE,
+    DOUBT_CHANNELS, /* direct messages on some channels */
+    DOUBT_ALL       /* direct messages that this server has lost, on any channel */
+};
+
+enum ring_doubt message_ring_doubt(struct message_ring *ring);
 
 /* Copies up to `max` messages that follow `*after`, each with a reference, and returns their
  * number. If some are gone, it raises `*after` to the floor first. */
 u32 message_ring_read(struct message_ring *ring, u64 *after, struct ring_message *to, u32 max);
 
 enum ring_question : u8 {
-    RING_LOGGED, /* a logged message after the count */
+    RING_LOGGED, /* a logged message after a count */
     RING_GONE,   /* the same, which the ring does not hold */
-    RING_DIRECT  /* a direct message that a subscriber at the count may have missed */
+    RING_DIRECT  /* a direct message after a time */
 };
 
 /* Whether there may be such a message for this channel or pattern. A pattern that needs too
  * many steps may match. */
-bool message_ring_may_have(struct message_ring *ring, enum ring_question question, u64 count,
+bool message_ring_may_have(struct message_ring *ring, enum ring_question question, u64 after,
                            enum topic_kind kind, const struct kv_argument *name, u64 *steps_left);
 
 #endif

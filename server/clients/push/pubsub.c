@@ -26,12 +26,12 @@ static void mark_subscriber(void *context, struct subscriber *subscriber,
     (void)pattern;
     const struct gap *gap = context;
     struct connection *connection = CONTAINER_OF(subscriber, struct connection, listens);
-    if (connection->created_ns > gap->lost_ns)
-        return;
-    if (connection_is_resuming(connection))
-        return;
-    connection_end(connection, connection_is_lane(connection) ? END_MOVED : END_GAP);
-    push_schedule(gap->pubsub->push, connection);
+    if (connection_is_lane(connection)) {
+        lane_subscribers_note_gap(&gap->pubsub->lanes, connection, gap->lost_ns);
+    } else if (connection->created_ns <= gap->lost_ns) {
+        connection_end(connection, END_GAP);
+        push_schedule(gap->pubsub->push, connection);
+    }
 }
 
 bool topic_may_begin(enum topic_kind kind, const struct kv_argument *name,
@@ -116,6 +116,8 @@ static void deliver_to(void *context, struct subscriber *subscriber,
     }
     if (delivery->is_replayed || connection_is_resuming(connection))
         return;
+    if (connection_is_lane(connection))
+        lane_subscribers_note_direct(delivery->lanes, connection);
     const u8 *name = pattern != NULL ? pattern->data : NULL;
     if (!delivery->encoded || delivery->encoded_for != name)
         encode(delivery, pattern);

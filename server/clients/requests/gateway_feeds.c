@@ -7,6 +7,8 @@
 #include "server/clients/requests/publishing.h"
 
 constexpr u64 TICK_NS = 2 * NS_PER_S;
+/* After a loss, as at a start, no subscriber can move here until a message is logged. */
+constexpr u64 TICK_AFTER_LOSS_NS = 250 * NS_PER_MS;
 
 /* ---- publishing ---- */
 
@@ -97,11 +99,15 @@ void gateway_feeds_work(struct clients *clients)
     u64 *tick_ns = &clients->publishing.tick_ns;
     if (clients->now_ns < *tick_ns)
         return;
-    bool is_wanted = lanes->count > 0 && !service_is_stopped(&clients->service) &&
-                     message_ring_ends_in_doubt(&lanes->ring);
+    enum ring_doubt doubt =
+        clients->gateway_link_count > 0 && !service_is_stopped(&clients->service)
+            ? message_ring_doubt(&lanes->ring)
+            : DOUBT_NONE;
+    bool is_wanted = doubt == DOUBT_ALL || (doubt == DOUBT_CHANNELS && lanes->count > 0);
     if (is_wanted && *tick_ns != 0 && !service_is_stalled(&clients->service))
         submit_tick(clients);
-    *tick_ns = is_wanted ? clients->now_ns + TICK_NS : 0;
+    *tick_ns =
+        is_wanted ? clients->now_ns + (doubt == DOUBT_ALL ? TICK_AFTER_LOSS_NS : TICK_NS) : 0;
 }
 
 /* ---- resuming ---- */
@@ -109,6 +115,7 @@ void gateway_feeds_work(struct clients *clients)
 bool gateway_resume_feeds(struct clients *clients, struct connection *connection)
 {
     struct feeds *feeds = &clients->feeds;
+    publishing_follow_peers(clients);
     /* Notifications may have been enabled after the lane's last mark, which then has no pin. */
     return !lane_cookies_hears_keyspace(feeds, connection) &&
            lane_subscribers_resume(&feeds->pubsub.lanes, connection);

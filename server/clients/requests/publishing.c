@@ -46,7 +46,14 @@ static void follow_peers(struct clients *clients)
             connected[count++] = id;
     }
     receipts_follow(&clients->feeds.pubsub.receipts, connected, count);
+    clients->feeds.pubsub.lanes.lacks_link = has_receipts && count < members->count;
     clients->publishing.peers_ns = clients->now_ns;
+}
+
+void publishing_follow_peers(struct clients *clients)
+{
+    if (clients->publishing.peers_ns != clients->now_ns)
+        follow_peers(clients);
 }
 
 /* Returns the servers to wait for. This one is among them if it holds the message back. */
@@ -140,8 +147,7 @@ static void note_settled(struct feeds *feeds)
 static struct published send_message(struct clients *clients, const struct pubsub_message *message)
 {
     struct pubsub *pubsub = &clients->feeds.pubsub;
-    if (clients->publishing.peers_ns != clients->now_ns)
-        follow_peers(clients);
+    publishing_follow_peers(clients);
     pubsub->sends_batches |= clients->configuration.feature >= FEATURE_VOLUME;
     const struct census_match match =
         census_match(&clients->feeds.census, &message->channel, message->sharded);
@@ -319,6 +325,8 @@ static void receive(struct clients *clients, bool takes_all)
     if (!pubsub->sends_batches)
         dispatch_take_members(clients);
     pubsub->sends_batches |= clients->configuration.feature >= FEATURE_VOLUME;
+    if (pubsub->lanes.count > 0)
+        publishing_follow_peers(clients);
     const struct pubsub_progress progress = {
         .notified_index = feeds_notified_through(&clients->feeds),
         .timeout_ns =

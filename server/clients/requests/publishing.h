@@ -22,6 +22,9 @@ bool publishing_begin(struct call *call, const struct pubsub_message *message);
 /* Publishes the connection's messages whose turn has come. Returns whether there were any. */
 bool publishing_release(struct clients *clients, struct connection *connection);
 
+/* Notes which members this server has a link to, unless it has done so in this round. */
+void publishing_follow_peers(struct clients *clients);
+
 /* Publishes without waiting for anything. Returns the number of receivers. */
 u32 publishing_send_now(struct clients *clients, const struct pubsub_message *message);
 

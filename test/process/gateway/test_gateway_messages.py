@@ -1,4 +1,5 @@
 """Subscribers and tracking clients behind a gateway: every logged message once and in order, or a disconnection."""
+import contextlib
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
@@ -15,6 +16,7 @@ pytestmark = pytest.mark.extended
 SHORT_LOG = ("segment-bytes 1MiB\nsnapshot-log-bytes 1MiB\nlog-memory-bytes 1MiB\nclient-input-bytes 256KiB\n"
              "max-value-bytes 64KiB\nmessage-bytes 64KiB\ntrailing-entries 5\n")
 SCRIPT = "return redis.call('publish', ARGV[1], ARGV[2])"
+POSITION_FLAG_BITS = 2
 PONG, FLUSH = ["pong", ""], ["invalidate", "_"]
 
 
@@ -33,9 +35,16 @@ def after_move(lane, server):
     return messages
 
 
+def receive_next_position(lane):
+    """Receives until a logged message has advanced the lane's count."""
+    count = lane.known.message_position >> POSITION_FLAG_BITS
+    while lane.known.message_position >> POSITION_FLAG_BITS == count:
+        lane.receive()
+
+
 class Lanes(Case):
     def start(self, settings=""):
-        self.members = self.cluster(settings=CALM + "redis-mode standalone\n" + settings).start()
+        self.members = self.cluster(settings=CALM + "redis-mode standalone\n" + settings).start("--allow-faults")
         return self.members.wait_for_leader(), *self.members.followers()
 
     def test_a_restarted_server_has_the_messages_that_it_replayed_before_it_listened(self):
@@ -88,10 +97,34 @@ class Lanes(Case):
         Wire(self, two)("PUBLISH a direct")
         self.assert_lost(missing, two)
         self.assertEqual(after_move(other, two), [])
-        position = patient.known.message_position
-        while patient.known.message_position == position:
-            patient.receive()
+        receive_next_position(patient)
         self.assertEqual(after_move(patient, one), [])
+
+    def test_a_server_that_was_down_does_not_hide_a_direct_message(self):
+        leader, restarted, _ = self.start()
+        missing, witness = (subscriber(self, leader, "SUBSCRIBE a") for _ in range(2))
+        restarted.end(signal.SIGKILL)
+        self.assertEqual(Wire(self, leader)("PUBLISH a direct"), 2)
+        receive_next_position(witness)
+        restarted.start()
+        self.members.wait_until_joined()
+        self.assert_lost(missing, restarted)
+
+        def takes_a_subscriber():
+            with contextlib.suppress(Lost):
+                return after_move(subscriber(self, leader, "SUBSCRIBE a"), restarted) == []
+        wait_until("the restarted server has logged a position", takes_a_subscriber)
+
+    def test_a_later_position_does_not_hide_a_lost_direct_message(self):
+        leader, sender, receiver = self.start()
+        missing, _ = (subscriber(self, server, "SUBSCRIBE a") for server in (receiver, leader))
+        admin = Wire(self, sender)
+        self.assertEqual(admin("CONFIG", "SET", "fault", f"{receiver.number} cut"), "+OK")
+        admin("PUBLISH a direct")
+        receive_next_position(missing)
+        self.assertEqual(admin("CONFIG", "SET", "fault", ""), "+OK")
+        with self.assertRaises(Lost):
+            wait_until("the subscriber is disconnected", lambda: missing("PING") != [PONG])
 
     def test_a_snapshot_ends_only_the_subscribers_that_lack_a_message(self):
         leader, late, _ = self.start(SHORT_LOG)

@@ -29,6 +29,11 @@ static void wake(void *)
 {
 }
 
+static void observe(void *, const struct publication *publication)
+{
+    pubsub_observe(&pubsub, publication);
+}
+
 static void begin(u64 ring_bytes)
 {
     account = (struct account){.output_max = 1024 * 1024, .memory_max = 1024 * 1024 * 1024};
@@ -41,6 +46,7 @@ static void begin(u64 ring_bytes)
     user = (struct kv_user){};
     now_ns = NS_PER_S;
     publications_init(&incoming, 1024 * 1024);
+    publications_observe(&incoming, observe);
     publications_serve(&incoming, wake, nullptr, nullptr);
     subscribers_init(&pubsub.subscribers);
     lane_subscribers_init(&pubsub.lanes, &push, &pubsub.subscribers);
@@ -87,6 +93,11 @@ static void subscribe(struct connection *lane, const char *text)
     lane_subscribers_update(&pubsub.lanes, lane);
 }
 
+static u64 position_at(u64 count)
+{
+    return (count + 1) << POSITION_FLAG_BITS;
+}
+
 static struct connection *attach(bool has_moved, u64 position)
 {
     struct connection *lane = connection_create(-1, 1, 1, &account);
@@ -107,7 +118,9 @@ static void detach(struct connection *lane)
     connection_release(lane, 1);
 }
 
-/* The records, such as "3:message,a,x 4:" for a message at count 3, and then a position. */
+/* The records, such as "3:message,a,x 4:" for a message at count 3, and then a position.
+ * "?" and "!" after the count are POSITION_UNSURE and POSITION_DIRECT. "-" replaces the count of a
+ * direct message. */
 static void expect(struct connection *lane, const char *expected)
 {
     struct buffer bytes = {};
@@ -117,12 +130,20 @@ static void expect(struct connection *lane, const char *expected)
         buffer_append(&bytes, piece, size);
     }
     for (size_t at = 0; at < bytes.size;) {
-        ck_assert_uint_eq(bytes.data[at], GATEWAY_MESSAGE);
         size_t record_end = at + GATEWAY_RECORD_HEAD_SIZE + load_u32(bytes.data + at + 1);
-        buffer_append_format(&text, "%s%u:", at > 0 ? " " : "",
-                             (u32)load_u64(bytes.data + at + GATEWAY_RECORD_HEAD_SIZE) - 1);
+        buffer_append_format(&text, "%s", at > 0 ? " " : "");
+        if (bytes.data[at] == GATEWAY_MESSAGE) {
+            u64 position = load_u64(bytes.data + at + GATEWAY_RECORD_HEAD_SIZE);
+            buffer_append_format(&text, "%u%s%s:", (u32)(position >> POSITION_FLAG_BITS) - 1,
+                                 (position & POSITION_UNSURE) != 0 ? "?" : "",
+                                 (position & POSITION_DIRECT) != 0 ? "!" : "");
+            at += sizeof(u64);
+        } else {
+            ck_assert_uint_eq(bytes.data[at], GATEWAY_PUSH);
+            buffer_append(&text, "-:", 2);
+        }
         const char *separator = "";
-        for (at += GATEWAY_RECORD_HEAD_SIZE + sizeof(u64); at < record_end;) {
+        for (at += GATEWAY_RECORD_HEAD_SIZE; at < record_end;) {
             const char *line = (const char *)bytes.data + at;
             int size = (int)((const char *)memchr(line, '\r', record_end - at) - line);
             if (line[0] != '*' && line[0] != '$') {
@@ -138,15 +159,28 @@ static void expect(struct connection *lane, const char *expected)
     buffer_deinit(&text);
 }
 
-/* A lane at this count moves here. `expected` is nullptr if it must be refused. */
-static void expect_move(u64 count, const char *topic, const char *expected)
+/* A lane with this position moves here. `expected` is nullptr if it must be refused. */
+static void expect_move_from(u64 position, const char *topic, const char *expected)
 {
-    struct connection *lane = attach(true, count + 1);
+    struct connection *lane = attach(true, position);
     subscribe(lane, topic);
     ck_assert_int_eq(lane_subscribers_resume(&pubsub.lanes, lane), expected != nullptr);
     if (expected != nullptr)
         expect(lane, expected);
     detach(lane);
+}
+
+static void expect_move(u64 count, const char *topic, const char *expected)
+{
+    expect_move_from(position_at(count), topic, expected);
+}
+
+/* A peer's stream shows that its messages until this time were lost. */
+static void lose_direct(u64 lost_ns)
+{
+    struct publication *gap = publication_create_gap(lost_ns);
+    gap->from = 2;
+    publications_put(&incoming, gap);
 }
 
 START_TEST(subscribe__takes_effect_at_the_position_that_it_sends)
@@ -189,7 +223,7 @@ START_TEST(resume__sends_each_missed_message_once)
     begin(MESSAGE_RING_BYTES);
     apply("a", "seen");
     apply("a", "x");
-    struct connection *lane = attach(true, 1 + 1);
+    struct connection *lane = attach(true, position_at(1));
     subscribe(lane, "a");
     deliver();
     expect(lane, "");
@@ -255,7 +289,7 @@ START_TEST(resume__hides_what_precedes_the_users_rights)
     apply("b", "x");
     expect_move(0, "a", nullptr);
     expect_move(0, "b", "2:message,b,x");
-    struct connection *lane = attach(true, 1);
+    struct connection *lane = attach(true, position_at(0));
     subscribe(lane, "a");
     user.messages_before = 0; /* an older user logs in, and inherits the subscription */
     ck_assert(!lane_subscribers_resume(&pubsub.lanes, lane));
@@ -281,6 +315,86 @@ START_TEST(resume__refuses_after_a_direct_message_that_may_be_missed)
     pubsub_observe(&pubsub,
                    &(struct publication){.kind = PUBLICATION_GAP, .lost_ns = now_ns, .from = 2});
     expect_move(2, "b", nullptr);
+    end();
+}
+END_TEST
+
+START_TEST(resume__suspects_older_direct_messages_if_the_old_server_lacked_a_link)
+{
+    const struct kv_argument channel = word("a");
+    begin(MESSAGE_RING_BYTES);
+    struct connection *lane = attach(false, 0);
+    subscribe(lane, "a");
+    message_ring_note_direct(&pubsub.lanes.ring, &channel, false, now_ns++);
+    pubsub.lanes.lacks_link = true;
+    apply("a", "x");
+    deliver();
+    expect(lane, "0: 1?:message,a,x");
+    detach(lane);
+    expect_move(1, "a", "");
+    expect_move_from(position_at(1) | POSITION_UNSURE, "a", nullptr);
+    expect_move_from(position_at(1) | POSITION_UNSURE, "b", "");
+    end();
+}
+END_TEST
+
+START_TEST(resume__a_restarted_server_does_not_vouch_for_a_lane_with_direct_messages)
+{
+    const struct kv_argument channel = word("a");
+    begin(MESSAGE_RING_BYTES);
+    const struct kv_message replayed = commit("other", "x");
+    pubsub_queue(&pubsub, &replayed, true, 0);
+    struct connection *lane = attach(false, 0);
+    subscribe(lane, "a");
+    for (u32 i = 0; i < 2; i++)
+        ck_assert_uint_eq(pubsub_deliver(&pubsub, &channel, &channel, false), 1);
+    expect(lane, "1: 1!: -:message,a,a -:message,a,a");
+    detach(lane);
+    apply("other", "x");
+    expect_move(1, "a", "2:");
+    expect_move_from(position_at(1) | POSITION_DIRECT, "a", nullptr);
+    apply("other", "x");
+    expect_move_from(position_at(2) | POSITION_DIRECT, "a", "3!:");
+    end();
+}
+END_TEST
+
+START_TEST(resume__counts_what_peers_sent_before_the_port_existed)
+{
+    begin(MESSAGE_RING_BYTES);
+    publications_serve(&incoming, nullptr, nullptr, nullptr);
+    lose_direct(0);
+    expect_move(0, "a", "");
+    publications_serve(&incoming, wake, nullptr, nullptr);
+    expect_move(0, "a", nullptr);
+    end();
+}
+END_TEST
+
+/* The loss precedes this attachment, and a logged message has advanced the position since. */
+START_TEST(gap__disconnects_the_lanes_that_may_lack_a_direct_message)
+{
+    begin(MESSAGE_RING_BYTES);
+    now_ns = 10;
+    apply("other", "x");
+    now_ns = 30;
+    apply("other", "x");
+    struct connection *lanes[] = {attach(true, position_at(1)), attach(true, position_at(2))};
+    for (u32 i = 0; i < ARRAY_LENGTH(lanes); i++) {
+        subscribe(lanes[i], "a");
+        ck_assert(lane_subscribers_resume(&pubsub.lanes, lanes[i]));
+        lanes[i]->replies.gateway->resume = RESUME_DONE;
+    }
+    expect(lanes[0], "2:");
+    lose_direct(20);
+    deliver();
+    ck_assert_int_eq(lanes[0]->replies.ending, END_GAP);
+    ck_assert_int_eq(lanes[1]->replies.ending, END_NONE);
+    publications_put(&incoming, publication_create_gap(40)); /* a snapshot */
+    deliver();
+    ck_assert_int_eq(lanes[1]->replies.ending, END_MOVED);
+    detach(lanes[0]);
+    detach(lanes[1]);
     end();
 }
 END_TEST

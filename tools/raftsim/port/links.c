@@ -32,9 +32,12 @@ static void hand_over(struct sim_port *to, struct port_link *link, const struct 
 {
     struct world *world = &to->ports->cluster->world;
     struct process *before = process_enter(world, to->server->process);
-    if (link->lost_ns != 0)
-        publications_put(&to->publications, publication_create_gap(skewed_clock_local_ns(
-                                                &to->server->clock, link->lost_ns)));
+    if (link->lost_ns != 0) {
+        struct publication *gap =
+            publication_create_gap(skewed_clock_local_ns(&to->server->clock, link->lost_ns));
+        gap->from = parcel->head.from;
+        publications_put(&to->publications, gap);
+    }
     link->lost_ns = 0;
     struct block *block = block_create_copy(parcel->bytes, parcel->head.bytes.size);
     struct publication *publication = publication_create(
