@@ -4,7 +4,7 @@ import resource
 from cluster import SLOW, limited
 from small_disks import MIB
 
-STACKS = 128 * MIB  # docs/sizing.md states this size and the next
+STACKS = 128 * MIB  # docs/specification.md states this size and the next
 CAP = STACKS + 72 * MIB
 
 

@@ -23,7 +23,7 @@ static void enlarge_disks(struct cluster *cluster, u64 bytes)
     }
 }
 
-/* The quota that "Disk" in docs/sizing.md asks for. A deleted key leaves a record
+/* The quota that "Disk quota" in docs/specification.md asks for. A deleted key leaves a record
  * of 16 bytes. */
 static u64 documented_share_bytes(u64 commands)
 {
