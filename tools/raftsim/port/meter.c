@@ -3,7 +3,8 @@
  * The simulator's heap counts what the port's thread allocates, and what the server thread
  * allocates while it is in the port's sink. A submitted command is the server's, so it leaves that
  * count, and is counted by its size until it is answered. For that it passes through a slot and a
- * sink of the simulator. */
+ * sink of the simulator. A block that the store has lent counts while the port refers to it. */
+#include "common/loans.h"
 #include "tools/raftsim/port/workload.h"
 
 enum {
@@ -84,6 +85,31 @@ static void answer(struct command_sink *sink, struct command *command, const u8 
     (void)set_metered(before);
 }
 
+static void note_block(void *block, struct reply_part part)
+{
+    ASSERT(part.block == nullptr || *(struct block **)block == nullptr); /* no actor sends MGET */
+    if (part.block != nullptr)
+        *(struct block **)block = part.block;
+}
+
+/* No other thread runs during the call, so a new reference to the block is the port's. */
+static void answer_large(struct command_sink *sink, struct command *command, struct buffer *text,
+                         bool may_take, const struct loans *loans)
+{
+    struct sim_port *port = CONTAINER_OF(sink, struct sim_port, sink);
+    struct block *block = nullptr;
+    loans_visit(loans, text->data, text->size, note_block, (void *)&block);
+    u32 references = block != nullptr ? block->references : 0;
+    bool before = set_metered(true);
+    sink = give_back(command);
+    sink->ops->answer_large(sink, command, text, may_take, loans);
+    (void)set_metered(before);
+    if (block != nullptr && block->references > references &&
+        !memory_meter_holder(block, block->size))
+        PORT_FAIL(port, "port: the account is what is held",
+                  "server %u keeps a lent block that no reply refers to", port->server->id);
+}
+
 static void answer_all(struct command_sink *sink, struct command_list *commands, const u8 *answers)
 {
     bool before = set_metered(true);
@@ -135,8 +161,7 @@ static bool is_abandoned(struct command_sink *sink, const struct command *comman
     return sink->ops->is_abandoned(sink, command);
 }
 
-/* The server must find the same optional functions as in the port's sink. The exception is
- * answer_large: a lent block is the store's allocation, so the meter would miss what is charged. */
+/* The server must find the same optional functions as in the port's sink. */
 static void wrap_sink(struct sim_port *port, struct command_sink *inner)
 {
     const struct command_sink_ops *ops = inner->ops;
@@ -145,6 +170,7 @@ static void wrap_sink(struct sim_port *port, struct command_sink *inner)
     port->sink_ops =
         (struct command_sink_ops){.answer = answer,
                                   .answer_all = answer_all,
+                                  .answer_large = ops->answer_large ? answer_large : NULL,
                                   .fail = ops->fail ? fail : NULL,
                                   .redirect = ops->redirect ? redirect : NULL,
                                   .tell_status = ops->tell_status ? tell_status : NULL,

@@ -170,6 +170,7 @@ static bool is_result(const struct request *request, struct resp_cursor *reply)
     case REQUEST_APPEND:
         return is_feed_id(&value, request->length - 1);
     case REQUEST_PUBLISH:
+    case REQUEST_EDIT:
     case REQUEST_DROP_STREAM:
         return value.type == ':';
     default:
@@ -350,6 +351,7 @@ static bool take_success(struct request *request, struct resp_cursor reply)
     case REQUEST_SWAP:
     case REQUEST_SET_THEN_FAIL:
     case REQUEST_TOUCH:
+    case REQUEST_EDIT:
     case REQUEST_PUSH:
     case REQUEST_APPEND:
     case REQUEST_RESET_STREAM:

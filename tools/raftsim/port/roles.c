@@ -240,9 +240,43 @@ static void hog(struct actor *actor)
     actor->leaves_ns += 2 * NS_PER_S;
 }
 
+/* A reply that has not been sent yet refers to the stored value, which must outlast any change. */
+static void edit_page(struct actor *actor)
+{
+    u32 size = actor->workload->page_bytes;
+    if (actor->turn == 0) { /* the reader goes first */
+        (void)send_get(actor, 0);
+        return;
+    }
+    actor->leaves_ns = 0;
+    struct request *multi = send_multi(actor);
+    u64 kind = actor->has_all_features ? draw(actor, 0, 3) : 3;
+    if (kind == 0)
+        (void)request_send(actor, REQUEST_EDIT, 0, "APPEND r%u @", REGISTER_PAGE);
+    else if (kind == 1)
+        (void)request_send(actor, REQUEST_EDIT, 0, "DEL r%u @", REGISTER_PAGE);
+    else if (kind == 2)
+        (void)request_send(actor, REQUEST_EDIT, 0, "SETRANGE r%u %u @", REGISTER_PAGE,
+                           size - TOKEN_SIZE);
+    (void)send_set(actor, REGISTER_PAGE, size);
+    (void)send_exec(multi);
+}
+
+static void leave_pages_unread(struct actor *actor)
+{
+    pause_reading(actor, draw(actor, 100, 600));
+    for (u64 count = draw(actor, 2, 4); count > 0; count--)
+        (void)send_get(actor, REGISTER_PAGE);
+    (void)actor_start(actor->workload, ROLE_EDITOR, SERVER_NONE);
+}
+
 static void download(struct actor *actor)
 {
-    if (draw(actor, 0, 2) == 0) {
+    struct workload *workload = actor->workload;
+    if (workload->ports->cluster->config.has_large_values && draw(actor, 0, 3) == 0 &&
+        spend(&workload->read_budget, 5 * (u64)workload->page_bytes)) {
+        leave_pages_unread(actor);
+    } else if (draw(actor, 0, 2) == 0) {
         pause_reading(actor, draw(actor, 10, 400));
         fetch_large(actor, draw(actor, 2, 6));
     } else {
@@ -460,6 +494,7 @@ const struct actor_role roles[ROLE_COUNT] = {
     [ROLE_BROKEN] = {"broken client", misbehave, 2, 300, true},
     [ROLE_SLEEPER] = {"idle client", sleep_long, 2, 900, true},
     [ROLE_LISTENER] = {"listener", listen_to_large, 0, 60, false},
+    [ROLE_EDITOR] = {"editor", edit_page, 0, 60, false},
     [ROLE_LOGIN] = {"user", users_act, 0, 400, true},
     [ROLE_POOLED] = {"pooled connection", users_change_login, 0, 300, true},
     [ROLE_LOCAL_READER] = {"local reader", read_locally, 0, 60, true},

@@ -36,6 +36,7 @@ enum role_id {
     ROLE_BROKEN,
     ROLE_SLEEPER,
     ROLE_LISTENER,
+    ROLE_EDITOR,
     ROLE_LOGIN,
     ROLE_POOLED,
     ROLE_LOCAL_READER,

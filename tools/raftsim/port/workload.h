@@ -40,6 +40,7 @@ enum request_kind {
     REQUEST_SWAP,          /* sets a register, and replies with the previous value */
     REQUEST_SET_THEN_FAIL, /* a script whose error imitates the server's */
     REQUEST_TOUCH,         /* sets a key that no actor reads */
+    REQUEST_EDIT,          /* changes a register, which its transaction then sets */
     REQUEST_PUSH,
     REQUEST_POP,
     REQUEST_APPEND,       /* to the feed, a stream without groups */

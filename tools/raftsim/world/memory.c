@@ -12,11 +12,16 @@
 
 enum { SMALL_BYTES = 1024 * 1024 };
 
+constexpr u64 SIZE_MASK = ((u64)1 << 39) - 1;
+constexpr u32 HELD_MASK = (1U << 24) - 1;
+constexpr size_t HOLDER_BYTES_MAX = 48;
+
 /* In front of each piece of memory. Keeps malloc's alignment, also with 32-bit pointers. */
 struct header {
     struct memory_link link; /* next NULL: the world's own, in no ring */
     struct process *process;
-    u64 size : 63; /* with the header */
+    u64 size : 39;       /* with the header */
+    u64 held_bytes : 24; /* of another allocation, which are metered with this one */
     bool is_metered : 1;
 } __attribute__((aligned(16)));
 
@@ -35,7 +40,9 @@ static void *charge(struct header *header, size_t size)
     struct world *world = world_current();
     struct process *process = world != NULL ? world->process : NULL;
     header->process = process;
-    header->size = (sizeof(*header) + size) & INT64_MAX;
+    ASSERT(sizeof(*header) + size <= SIZE_MASK);
+    header->size = (sizeof(*header) + size) & SIZE_MASK;
+    header->held_bytes = 0;
     header->is_metered = process != NULL && world->running != NULL &&
                          world->running->process == process && world->running->is_metered;
     if (process == NULL) {
@@ -60,8 +67,26 @@ void memory_unmeter(void *pointer)
     struct header *header = pointer != NULL ? (struct header *)pointer - 1 : NULL;
     if (header == NULL || !header->is_metered)
         return;
-    header->process->metered_bytes -= header->size - sizeof(*header);
+    header->process->metered_bytes -= header->size - sizeof(*header) + header->held_bytes;
     header->is_metered = false;
+}
+
+bool memory_meter_holder(const void *held, size_t bytes)
+{
+    struct process *process = world_current()->process;
+    ASSERT(bytes <= HELD_MASK);
+    for (struct memory_link *at = process->memory.next; at != &process->memory; at = at->next) {
+        struct header *header = CONTAINER_OF(at, struct header, link);
+        size_t size = header->size - sizeof(*header);
+        if (!header->is_metered || header->held_bytes != 0 || size > HOLDER_BYTES_MAX ||
+            memmem(header + 1, size, (const void *)&held, sizeof(held)) == nullptr)
+            continue;
+        header->held_bytes = bytes & HELD_MASK;
+        process->metered_bytes += bytes;
+        process->metered_peak = u64_max(process->metered_peak, process->metered_bytes);
+        return true;
+    }
+    return false;
 }
 
 static void discharge(struct header *header)

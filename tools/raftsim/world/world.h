@@ -108,6 +108,9 @@ bool process_lacks(enum resource resource);
 
 /* Takes a result of memory_alloc out of its process's metered_bytes. NULL is a no-op. */
 void memory_unmeter(void *pointer);
+/* Meters `bytes` more until the running process frees its newest small, metered allocation that
+ * contains the pointer `held`. Returns false if there is none. */
+bool memory_meter_holder(const void *held, size_t bytes);
 
 /* What follows is done in this world and in the name of `process` (memory, clock); NULL: of the
  * world itself. Returns which process was current, to be given back; the world stays the thread's.
