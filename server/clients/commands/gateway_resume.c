@@ -99,6 +99,9 @@ static enum gateway_handling resume(struct clients *clients, struct connection *
         connection->user != nullptr ? catch_up(clients, connection) : HANDLING_NONE;
     if (handling != HANDLING_NONE)
         return handling;
+    /* The missed messages of all lanes that resume in one round would have no limit. */
+    if (connection_listens(connection) && account_is_exceeded(&clients->account))
+        return end(connection, END_MOVED);
     lane->step = GATEWAY_BETWEEN;
     if (!gateway_resume_feeds(clients, connection))
         return end(connection, END_GAP);

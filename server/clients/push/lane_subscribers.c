@@ -216,6 +216,18 @@ static void match_pattern(void *context, const struct kv_argument *pattern)
         add_match(search->replay->connection, pattern);
 }
 
+/* All lanes of a gateway move at once, and lack the same messages. */
+static struct shared_bytes *share_tail(struct push *push, const struct kv_message *message)
+{
+    if ((u64)message->channel.size + message->text.size < PUSH_SHARED_MIN)
+        return nullptr;
+    struct reply reply = {&push->message, 3};
+    buffer_clear(reply.to);
+    reply_bulk(&reply, message->channel.data, message->channel.size);
+    reply_bulk(&reply, message->text.data, message->text.size);
+    return push_share(push, reply.to->data, reply.to->size);
+}
+
 /* Returns false if the lane lacks the message, and cannot have it. */
 static bool replay_message(struct replay *replay, const struct ring_message *kept, u64 number)
 {
@@ -237,7 +249,8 @@ static bool replay_message(struct replay *replay, const struct ring_message *kep
     bool is_served = replay->steps_left > 0 &&
                      (matches->size == 0 || (kept->is_whole && number > replay->hidden));
     if (is_served && matches->size > 0)
-        send_matches(replay->lanes, connection, &message, nullptr);
+        send_matches(replay->lanes, connection, &message,
+                     share_tail(replay->lanes->push, &message));
     buffer_clear(matches);
     return is_served && !end_is_abrupt(connection->replies.ending);
 }

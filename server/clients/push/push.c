@@ -47,8 +47,7 @@ static bool holds(const struct shared_bytes *shared, const u8 *data, size_t size
     return shared != NULL && shared->size == size && memcmp(shared->data, data, size) == 0;
 }
 
-/* Watchers and trackers encode their messages one by one, and often get the same. */
-static struct shared_bytes *share(struct push *push, const u8 *data, size_t size)
+struct shared_bytes *push_share(struct push *push, const u8 *data, size_t size)
 {
     struct shared_bytes **kept = &push->recent;
     if (size >= PUSH_LARGE_MIN) {
@@ -68,7 +67,7 @@ void push_bytes(struct push *push, struct connection *connection)
 {
     struct push_message message = {.head = push->message.data, .head_size = push->message.size};
     if (message.head_size >= PUSH_SHARED_MIN) { /* the first byte depends on the protocol */
-        message.tail = share(push, message.head + 1, message.head_size - 1);
+        message.tail = push_share(push, message.head + 1, message.head_size - 1);
         message.head_size = 1;
     }
     push_queue(push, connection, &message);

@@ -54,6 +54,10 @@ void push_schedule(struct push *push, struct connection *connection);
 /* Removes the first scheduled connection, which must exist. Its reference passes to the caller. */
 struct connection *push_take(struct push *push);
 
+/* For messages that are encoded for each receiver, and are often the same. Returns a recent copy of
+ * these bytes or a new one, which is borrowed until the next call or push_trim. */
+struct shared_bytes *push_share(struct push *push, const u8 *data, size_t size);
+
 /* Frees the scratch memory and the shared messages that no connection uses. */
 void push_trim(struct push *push);
 void push_deinit(struct push *push);

@@ -242,6 +242,27 @@ START_TEST(resume__sends_each_missed_message_once)
 }
 END_TEST
 
+START_TEST(resume__lanes_share_a_large_message)
+{
+    static char text[200'000];
+    struct connection *lanes[8];
+    memset(text, 'x', sizeof(text) - 1);
+    begin(MESSAGE_RING_BYTES);
+    apply("a", text);
+    for (size_t i = 0; i < ARRAY_LENGTH(lanes); i++) {
+        lanes[i] = attach(true, position_at(0));
+        subscribe(lanes[i], "a");
+        ck_assert(lane_subscribers_resume(&pubsub.lanes, lanes[i]));
+    }
+    ck_assert_uint_lt(account_memory(&account), 2 * sizeof(text));
+    for (size_t i = 0; i < ARRAY_LENGTH(lanes); i++) {
+        expect(lanes[i], "1:message,a,xxxxxxxxx");
+        detach(lanes[i]);
+    }
+    end();
+}
+END_TEST
+
 START_TEST(resume__below_the_floor_only_if_nothing_is_lacking)
 {
     static char large[600];
