@@ -152,6 +152,7 @@ void conditions_sample(struct workload *workload)
             port->unwell_ns = cluster->world.now_ns;
         if (port->server->clock.rate_ppm < CLOCK_RATE_TRUE)
             port->slowed_ns = cluster->world.now_ns;
+        port_links_reveal_losses(port);
         sample_applied(port);
         settle(port);
         port->has_been_disturbed |= port->is_draining && !sim_server_is_healthy(port->server);

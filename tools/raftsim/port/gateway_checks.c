@@ -3,6 +3,7 @@
  * The witness judges its replies like any others. In addition, even during faults, it gets no
  * passing error, misses no logged message, and stays connected. Each exception needs one of the
  * excuses in tally.h, which rest on the log, the wires and the faults that were injected. */
+#include "tools/lib/gateway/gateway.h"
 #include "tools/raftsim/port/gateway_host.h"
 #include "tools/raftsim/port/roles.h"
 
@@ -65,13 +66,6 @@ static void sample(struct sim_gateway *gateway)
                 ? cluster->world.now_ns
                 : u64_max(gateway->full_ns, cluster->checks.healthy.history[id].shortage_ns);
     }
-    if (gateway->base != cluster->checks.base)
-        gateway->is_restoring = true;
-    else if (sim_port_healthy_since_ns(gateway->port) != TIME_NEVER)
-        gateway->is_restoring = false;
-    gateway->base = cluster->checks.base;
-    if (gateway->is_restoring)
-        gateway->restoring_ns = cluster->world.now_ns;
 }
 
 static void sample_index(struct sim_gateway *gateway)
@@ -89,11 +83,28 @@ void gateway_checks_sample(struct sim_gateway *gateway)
 {
     sample(gateway);
     sample_index(gateway);
+    for (struct actor *each = gateway->workload->active; each != nullptr; each = each->next_active)
+        if (actor_has_gateway(each) && !each->client.is_closed)
+            gateway_directs_sample(each);
     /* While a small table is replaced between two STATUS frames, a new lane must try again. */
     if (sim_gateway_cluster(gateway)->checks.oracle.lanes.horizon > gateway->workload->known_index)
         gateway->port->crowded_ns = sim_gateway_now_ns(gateway);
     if (gateway->memory_bytes < 64 * MIB && bytes_in_transit(gateway) > gateway->memory_bytes / 4)
         gateway->crowded_ns = sim_gateway_now_ns(gateway);
+}
+
+void gateway_checks_round(struct sim_gateway *gateway)
+{
+    struct gateway_counters counters;
+    gateway_count(gateway->core, &counters);
+    if (counters.dropped[DROP_RESTORE] == gateway->restore_drops)
+        return;
+    gateway->restore_drops = counters.dropped[DROP_RESTORE];
+    gateway->port->restored_ns = sim_gateway_now_ns(gateway);
+    if (++gateway->restores >= gateway->cluster_count)
+        PORT_FAIL(gateway->port, "gateway: clients stay connected",
+                  "the gateway has closed its clients for %u restores, but met only %u clusters",
+                  gateway->restores, gateway->cluster_count);
 }
 
 /* Whether the actor's server has got the state of that time from a disk or a snapshot. */
@@ -135,7 +146,7 @@ static bool may_be_forgotten(const struct request *request)
     return cluster->checks.oracle.lanes.horizon > request->known_index;
 }
 
-static bool may_lack_space(const struct request *request)
+bool gateway_checks_may_lack_space(const struct request *request)
 {
     u64 full_ns = gateway_of(request->actor)->full_ns;
     return full_ns != 0 && full_ns + STATUS_AGE_NS > request->created_ns;
@@ -163,7 +174,7 @@ bool gateway_checks_error(struct request *request, const struct resp_value *erro
     }
     if (resp_begins(error, "TIMEOUT") && has_moved && may_be_forgotten(request))
         count(actor, GATEWAY_EXCUSE_LANE_BOUND);
-    else if (!is_about_space(error) || !may_lack_space(request))
+    else if (!is_about_space(error) || !gateway_checks_may_lack_space(request))
         actor_fail(actor, request, "gateway: no passing error", "the reply is -%.*s",
                    (int)u64_min(error->size, 100), (const char *)error->text);
     return false;
@@ -199,14 +210,17 @@ void gateway_checks_message(struct actor *actor, const struct request *message, 
     if (actor_has_gateway(message->actor) && (is_repeated || message->index == 0)) {
         sample(gateway_of(actor));
         bool has_moved = message->actor->moved_ns >= message->created_ns;
-        if (may_lack_space(message) && (has_moved || !is_repeated))
+        if (gateway_checks_may_lack_space(message) && (has_moved || !is_repeated))
             count(actor, GATEWAY_EXCUSE_DIRECT_MESSAGE);
         else
             actor_fail(actor, message, "gateway: messages arrive once, without a gap",
                        "a message of the gateway's client %s",
                        is_repeated ? "arrived twice" : "bypassed the log");
     }
-    const struct request *due = actor_has_gateway(actor) ? next_due(actor) : nullptr;
+    if (!actor_has_gateway(actor))
+        return;
+    gateway_directs_check(actor, message->created_ns);
+    const struct request *due = next_due(actor);
     if (due != nullptr && due->index < message->index)
         actor_fail(actor, due, "gateway: messages arrive once, without a gap",
                    "a subscriber lacks the message of entry %" PRIu64 ", and got that of %" PRIu64,
@@ -222,33 +236,6 @@ void gateway_checks_messages_due(struct actor *actor, u64 due_ns)
 }
 
 /* ---- disconnections ---- */
-
-/* A subscriber's first position is that of the last logged message, however old that is. */
-static u64 first_position_ns(const struct actor *actor)
-{
-    const struct workload *workload = actor->workload;
-    for (u32 i = workload->message_count; i > 0; i--) {
-        const struct request *message = workload->messages[i - 1];
-        if (message->kind == REQUEST_PUBLISH && message->applied_ns < actor->opened_ns)
-            return message->created_ns;
-    }
-    return 0;
-}
-
-/* A server that has lost a direct message does not know its channel. */
-static bool may_have_missed_direct(const struct actor *actor)
-{
-    const struct workload *workload = actor->workload;
-    u64 since_ns = first_position_ns(actor);
-    for (u32 id = workload->request_count; id > 0; id--) {
-        const struct request *each = workload->requests[id];
-        if (each->kind == REQUEST_PUBLISH && each->exec == nullptr && each->index == 0 &&
-            (!actor_has_gateway(each->actor) || may_lack_space(each)) &&
-            (each->settled_ns == 0 || each->settled_ns + STATUS_AGE_NS >= since_ns))
-            return true;
-    }
-    return false;
-}
 
 /* A ring keeps no message of more than half its size. */
 static bool may_lack_messages(struct actor *actor)
@@ -273,8 +260,8 @@ static enum gateway_excuse excuse_for_subscriber(struct actor *actor)
     if (pushes_backlog(actor) > actor->workload->ports->values.clients.output_bytes_max ||
         may_lack_messages(actor))
         return GATEWAY_EXCUSE_MESSAGE_BOUND;
-    return may_move && may_have_missed_direct(actor) ? GATEWAY_EXCUSE_DIRECT_MESSAGE
-                                                     : GATEWAY_EXCUSE_NONE;
+    return gateway_directs_may_end(actor, may_move) ? GATEWAY_EXCUSE_DIRECT_MESSAGE
+                                                    : GATEWAY_EXCUSE_NONE;
 }
 
 static enum gateway_excuse excuse_for_close(struct actor *actor)
@@ -285,7 +272,7 @@ static enum gateway_excuse excuse_for_close(struct actor *actor)
     u64 now_ns = actor_now_ns(actor);
     if (port->killed_ns != 0 && actor->client.socket.closer == CLOSED_BY_EXIT)
         return GATEWAY_EXCUSE_CRASH;
-    if (gateway->restoring_ns >= actor->opened_ns)
+    if (port->restored_ns >= actor->opened_ns)
         return GATEWAY_EXCUSE_RESTORE;
     if (actor->user != nullptr && actor->user->revoking_ns != 0)
         return GATEWAY_EXCUSE_PASSWORD;

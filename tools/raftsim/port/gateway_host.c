@@ -73,6 +73,7 @@ static void note_exit(void *object, [[maybe_unused]] u64 unused)
 static void serve(struct sim_gateway *gateway)
 {
     do {
+        gateway_checks_round(gateway);
         if (gateway->must_suspect)
             gateway_suspect(gateway->core);
         if (gateway->must_stop)
@@ -81,6 +82,7 @@ static void serve(struct sim_gateway *gateway)
         if (rng_chance(&gateway->rng, 1, AUDITED_ONE_IN))
             gateway_audit(gateway->core);
     } while (gateway_run(gateway->core, -1));
+    gateway_checks_round(gateway);
 }
 
 static void run(void *argument)
@@ -122,7 +124,8 @@ static void begin_life(void *object, [[maybe_unused]] u64 unused)
     ports->newest = ports->current[SERVER_NONE] = gateway->port = port;
     sim_gateway_disturb(gateway, u64_max(ports_now_ns(ports), gateway->delayed_until_ns));
     gateway->must_suspect = gateway->must_stop = false;
-    gateway->frozen_until_ns = 0;
+    gateway->frozen_until_ns = gateway->restore_drops = 0;
+    gateway->cluster_count = gateway->restores = 0;
     gateway->host.process =
         process_create(&ports->cluster->world, SERVER_NONE, &gateway->host.clock);
     (void)coroutine_start(gateway->host.process, run, gateway);

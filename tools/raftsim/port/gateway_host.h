@@ -5,8 +5,8 @@
  * connect to it. Each of its links passes through a *wire*, which can hold or drop the bytes.
  *
  * gateway_host.c starts and ends it, gateway_wires.c has the wires, gateway_faults.c the schedule
- * of its faults, gateway_roles.c further actors, and gateway_checks.c what its clients may expect.
- */
+ * of its faults, gateway_roles.c further actors, and gateway_checks.c and gateway_directs.c what
+ * its clients may expect. */
 #ifndef MAILRAFT_SIM_PORT_GATEWAY_HOST_H
 #define MAILRAFT_SIM_PORT_GATEWAY_HOST_H
 
@@ -53,7 +53,11 @@ struct sim_gateway {
     struct gateway *core; /* nullptr: not created yet, or gone */
     bool must_suspect;    /* these two are requests to its thread */
     bool must_stop;
-    bool is_retired; /* it does not start again */
+    bool is_retired;  /* it does not start again */
+    u64 clusters[64]; /* the UUIDs that servers have reported to it */
+    u32 cluster_count;
+    u32 restores;      /* that it has disconnected clients for */
+    u64 restore_drops; /* its count of those clients */
 
     struct wire *wires;   /* newest first */
     u64 severed_until_ns; /* new wires are held until then */
@@ -61,9 +65,6 @@ struct sim_gateway {
     u64 delayed_until_ns; /* when the last fault ends that may delay a command */
 
     /* gateway_checks.c */
-    u64 base;          /* checks.base when last sampled, which a restore raises */
-    bool is_restoring; /* there has been no healthy period since a restore */
-    u64 restoring_ns;  /* when that was last so */
     u64 crowded_ns;    /* when its clients last had input and output of half its memory limit */
     u64 full_ns;       /* when a disk was last full, or limited in size; 0: never */
     u64 sampled_index; /* the next workload.known_index */
@@ -126,6 +127,10 @@ void gateway_roles_mute(struct actor *actor);
 
 /* Periodically, after conditions_sample. */
 void gateway_checks_sample(struct sim_gateway *gateway);
+/* After each round of the gateway's thread. */
+void gateway_checks_round(struct sim_gateway *gateway);
+/* Whether a disk may have been full while the request ran. */
+bool gateway_checks_may_lack_space(const struct request *request);
 /* For an error that one Redis would not reply. Returns whether the command is known to have run. */
 bool gateway_checks_error(struct request *request, const struct resp_value *error);
 /* The client has closed. Its unanswered requests are still pending. */
@@ -136,5 +141,14 @@ void gateway_checks_write(const struct request *request);
 void gateway_checks_message(struct actor *actor, const struct request *message, bool is_repeated);
 /* Periodically, once all faults have long ended: it has every logged message that is due. */
 void gateway_checks_messages_due(struct actor *actor, u64 due_ns);
+
+/* ---- gateway_directs.c; each actor is a client of the gateway ---- */
+
+/* Periodically. */
+void gateway_directs_sample(struct actor *actor);
+/* The subscriber has been served with messages that were published at this time. */
+void gateway_directs_check(struct actor *actor, u64 served_ns);
+/* Whether the subscriber may be disconnected because of direct messages. */
+bool gateway_directs_may_end(struct actor *actor, bool may_have_moved);
 
 #endif

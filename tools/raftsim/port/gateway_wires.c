@@ -24,7 +24,20 @@ static void note_attach(struct wire *wire, const struct gateway_attach *attach)
         actor->moved_ns = wire->attached_ns;
         wire->gateway->tally.moves++;
     }
-    actor->lane_port = wire->far.port != nullptr ? wire->far.port : actor->lane_port;
+    if (wire->far.port == nullptr)
+        return;
+    actor->lane_port = wire->far.port;
+    actor->lane_servers |= cluster_set_of(wire->far.port->server->id);
+}
+
+static void note_cluster(struct sim_gateway *gateway, u64 cluster)
+{
+    for (u32 i = 0; i < gateway->cluster_count; i++) {
+        if (gateway->clusters[i] == cluster)
+            return;
+    }
+    ASSERT(gateway->cluster_count < ARRAY_LENGTH(gateway->clusters));
+    gateway->clusters[gateway->cluster_count++] = cluster;
 }
 
 static void describe(const struct gateway_frame *frame, struct buffer *to)
@@ -83,6 +96,9 @@ static void observe(struct wire *wire, struct wire_way *way, const u8 *bytes, si
             break;
         if (frame.kind == GATEWAY_ATTACH)
             note_attach(wire, &frame.attach);
+        if (frame.kind == GATEWAY_STATUS && frame.status.cluster != 0 &&
+            wire->near.port == wire->gateway->port)
+            note_cluster(wire->gateway, frame.status.cluster);
         tell_frame(wire, &frame);
     }
     buffer_drop_front(&way->frames, at);

@@ -166,6 +166,7 @@ static void attach(struct sim_server *server, struct machine *machine, struct se
     port->server = server;
     port->older = ports->newest;
     port->is_up = true;
+    port->started_ns = ports_now_ns(ports);
     ports->newest = ports->current[server->id] = port;
     port->settings = memory_alloc(sizeof(*port->settings));
     load_settings(&server->cluster->config, port->settings);
@@ -178,8 +179,7 @@ static void attach(struct sim_server *server, struct machine *machine, struct se
     kv_show_quota(machine, &port->quota);
     port->store.lane_replies =
         kv_lane_replies_create(lanes->is_used ? lanes->reply_bytes : KV_LANE_REPLIES_BYTES);
-    if (lanes->is_used) /* only the gateway's subscribers need it */
-        port->replayed_messages = message_ring_create_for_replay(&port->store);
+    port->replayed_messages = message_ring_create_for_replay(&port->store);
     kv_show(machine, &port->store);
     publications_init(&port->publications, UINT32_MAX); /* the events that fill it cannot wait */
     port->inner = *world;

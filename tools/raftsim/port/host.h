@@ -35,6 +35,8 @@ struct port_link {
     u64 bytes;
     u64 lost_ns;         /* when a message was last lost and no gap has followed; 0: none */
     u64 paused_until_ns; /* the receiver has asked for a pause */
+    u64 delivered_ns;    /* when the last message that has arrived was sent */
+    const struct sim_port *receiver; /* the life that has last got anything */
 };
 
 /* One life of one server's port. The pointers to the server's memory dangle once `is_up` is off. */
@@ -43,11 +45,13 @@ struct sim_port {
     struct sim_server *server;
     struct sim_port *older; /* in ports.newest */
     bool is_up;
+    u64 started_ns;
 
     /* A life of the gateway (gateway_host.h) has only these, sockets and a poller. */
     bool is_gateway;
     u64 calm_from_ns; /* when it will have recovered from its own faults; TIME_NEVER: it ends */
     u64 killed_ns;    /* 0: it was not */
+    u64 restored_ns;  /* when it last disconnected its clients for a restore; 0: never */
 
     struct settings *settings;
     struct server_world inner; /* the callbacks that the simulator had set */
@@ -102,7 +106,10 @@ struct sim_port {
     u64 short_ns;          /* when the account was last above half of its limit */
     u64 limit_ns;          /* and near the limit */
 
+    /* links.c */
     struct port_link links[CLUSTER_SERVERS_MAX + 1]; /* by receiver */
+    u64 unlinked_ns; /* when it was last told that it has no link to a peer */
+    u64 lost_ns;     /* the time of the newest loss for which it has been given a gap */
 
     /* conditions.c: times of the world */
     u64 isolated_ns;    /* since when it has no link; 0: it has */
@@ -234,6 +241,10 @@ void sim_poller_probe_soon(struct sim_port *port);
 u32 port_links_publish(void *context, const struct publication *publication);
 bool port_links_are_congested(void *context);
 bool port_links_are_connected(void *context, server_id peer);
+/* Periodically: sends the gaps that are due on links which are up again. */
+void port_links_reveal_losses(struct sim_port *port);
+/* Whether `to` has been given each message that `from` has sent until then, or a gap for it. */
+bool port_links_have_informed(const struct sim_port *from, const struct sim_port *to, u64 sent_ns);
 void port_links_deinit(struct sim_port *port);
 
 #endif

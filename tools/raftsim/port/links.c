@@ -1,44 +1,100 @@
 /* links.c - carries published messages between simulated ports, as server/peers does over TCP.
  *
  * They take the latency of the servers' link and stay in order. A message is lost if that link is
- * down, and the next one that arrives is preceded by a gap. */
-#include "tools/raftsim/port/host.h"
+ * down. Once it is up again, the receiver gets a gap. A receiver that has restarted gets one for
+ * all that its earlier lives were sent. */
+#include "tools/raftsim/port/workload.h"
 
 enum { CONGESTED_BYTES = 64 * 1024 /* in flight to one server */ };
 
 struct parcel {
     struct parcel *next;
     struct publication head;
+    u64 sent_ns;
     u64 due_ns;
     u8 bytes[];
 };
 
+static bool is_connected(const struct sim_port *port, server_id from, server_id to)
+{
+    const struct cluster *cluster = port->ports->cluster;
+    if (from == SERVER_NONE || to == SERVER_NONE || u64_max(from, to) > cluster->count)
+        return false;
+    const struct link *link = cluster_link(cluster, from, to);
+    return link->connected && !link->cut;
+}
+
+/* In both directions, as in raftd. */
 bool port_links_are_connected(void *context, server_id peer)
 {
-    const struct sim_port *port = context;
-    const struct cluster *cluster = port->ports->cluster;
-    if (peer == SERVER_NONE || peer > cluster->count)
-        return false;
-    const struct link *link = cluster_link(cluster, port->server->id, peer);
-    return link->connected && !link->cut;
+    struct sim_port *port = context;
+    if (is_connected(port, peer, port->server->id) && is_connected(port, port->server->id, peer))
+        return true;
+    port->unlinked_ns = ports_now_ns(port->ports);
+    return false;
+}
+
+static bool is_open(const struct sim_port *port)
+{
+    return port != NULL && port->is_up && port->clients != NULL && !port->is_stopping;
 }
 
 static bool has_messages(const struct publication *publication)
 {
-    return !publication->counts && publication->kind != PUBLICATION_RECEIPT;
+    return !publication->counts &&
+           (publication->kind == PUBLICATION_SINGLE || publication->kind == PUBLICATION_BATCH);
 }
 
-static void hand_over(struct sim_port *to, struct port_link *link, const struct parcel *parcel)
+/* Adds to the sets of each request whose message is in these bytes. */
+static void note_fate(const struct ports *ports, const u8 *bytes, size_t size, cluster_set lost_at,
+                      cluster_set unsent_to)
 {
-    struct world *world = &to->ports->cluster->world;
-    struct process *before = process_enter(world, to->server->process);
-    if (link->lost_ns != 0) {
-        struct publication *gap =
-            publication_create_gap(skewed_clock_local_ns(&to->server->clock, link->lost_ns));
-        gap->from = parcel->head.from;
-        publications_put(&to->publications, gap);
+    if (ports->workload == NULL || ports->workload->gateway == NULL)
+        return;
+    for (size_t at = 0; at < size; at++) {
+        const u8 *token = memchr(bytes + at, '~', size - at);
+        if (token == NULL)
+            return;
+        at = (size_t)(token - bytes);
+        struct request *request =
+            request_find(ports->workload, token, u64_min(size - at, TOKEN_SIZE));
+        if (request == NULL)
+            continue;
+        request->arrived_ns = ports_now_ns(ports);
+        request->lost_at |= lost_at;
+        request->unsent_to |= unsent_to;
     }
+}
+
+/* No message that the receiver lacks is newer; 0: it lacks none, or has been given the gap. */
+static u64 unreported_ns(const struct port_link *link, const struct sim_port *to)
+{
+    return u64_max(link->lost_ns, link->receiver != to ? link->delivered_ns : 0);
+}
+
+/* Also for a time before the clock last changed its rate. */
+static u64 local_ns(const struct skewed_clock *clock, u64 true_ns)
+{
+    return true_ns >= clock->true_ns
+               ? skewed_clock_local_ns(clock, true_ns)
+               : clock->local_ns - u64_min(clock->local_ns, clock->true_ns - true_ns);
+}
+
+static void report_loss(struct sim_port *to, struct port_link *link, server_id from)
+{
+    u64 lost_ns = unreported_ns(link, to);
     link->lost_ns = 0;
+    link->receiver = to;
+    if (lost_ns == 0)
+        return;
+    struct publication *gap = publication_create_gap(local_ns(&to->server->clock, lost_ns));
+    gap->from = from;
+    to->lost_ns = u64_max(to->lost_ns, lost_ns);
+    publications_put(&to->publications, gap);
+}
+
+static struct publication *unpack(const struct parcel *parcel)
+{
     struct block *block = block_create_copy(parcel->bytes, parcel->head.bytes.size);
     struct publication *publication = publication_create(
         (struct span){block, block->data, block->size}, parcel->head.channel_size);
@@ -48,7 +104,18 @@ static void hand_over(struct sim_port *to, struct port_link *link, const struct 
     publication->receipt = parcel->head.receipt;
     publication->index = parcel->head.index;
     publication->from = parcel->head.from;
-    publications_put(&to->publications, publication);
+    return publication;
+}
+
+static void hand_over(struct sim_port *to, struct port_link *link, const struct parcel *parcel)
+{
+    struct world *world = &to->ports->cluster->world;
+    struct process *before = process_enter(world, to->server->process);
+    report_loss(to, link, parcel->head.from);
+    if (has_messages(&parcel->head))
+        link->delivered_ns = parcel->sent_ns;
+    if (parcel->head.kind != PUBLICATION_GAP)
+        publications_put(&to->publications, unpack(parcel));
     (void)process_enter(world, before);
     sim_poller_probe_soon(to);
 }
@@ -63,7 +130,9 @@ static void arrive(void *object, u64 receiver)
     link->first = parcel->next;
     link->bytes -= parcel->head.bytes.size;
     enum publication_kind kind = parcel->head.kind;
-    if (to == NULL || !to->is_up || to->clients == NULL || to->is_stopping)
+    note_fate(from->ports, parcel->bytes, parcel->head.bytes.size,
+              is_open(to) ? 0 : cluster_set_of((server_id)receiver), 0);
+    if (!is_open(to))
         link->lost_ns = has_messages(&parcel->head) ? now_ns : link->lost_ns;
     else if (kind == PUBLICATION_PAUSE || kind == PUBLICATION_RESUME)
         to->links[from->server->id].paused_until_ns =
@@ -82,6 +151,7 @@ static void send_to(struct sim_port *port, server_id id, const struct publicatio
     parcel->next = NULL;
     parcel->head = *publication;
     parcel->head.from = port->server->id;
+    parcel->sent_ns = cluster->world.now_ns;
     parcel->due_ns =
         cluster->world.now_ns +
         range_draw(&port->ports->rng, &cluster_link(cluster, port->server->id, id)->latency);
@@ -95,6 +165,12 @@ static void send_to(struct sim_port *port, server_id id, const struct publicatio
     world_at(&cluster->world, parcel->due_ns, arrive, port, id);
 }
 
+static void lose(struct sim_port *port, server_id id, const struct publication *publication)
+{
+    port->links[id].lost_ns = ports_now_ns(port->ports);
+    note_fate(port->ports, publication->bytes.data, publication->bytes.size, cluster_set_of(id), 0);
+}
+
 u32 port_links_publish(void *context, const struct publication *publication)
 {
     struct sim_port *port = context;
@@ -102,17 +178,36 @@ u32 port_links_publish(void *context, const struct publication *publication)
     if (publication->kind == PUBLICATION_BATCH)
         memory_unmeter(publication->bytes.block);
     cluster_set peers = port->ports->cluster->members.all & ~cluster_set_of(port->server->id);
+    note_fate(port->ports, publication->bytes.data, publication->bytes.size, 0,
+              ~(peers | cluster_set_of(port->server->id)));
     for (; peers != 0; peers &= peers - 1) {
         server_id id = cluster_set_first(peers);
         struct publication addressed;
         if (!publication_address(publication, id, &addressed))
             continue;
-        if (port_links_are_connected(port, id))
+        if (is_connected(port, port->server->id, id))
             send_to(port, id, &addressed);
         else if (has_messages(publication))
-            port->links[id].lost_ns = ports_now_ns(port->ports);
+            lose(port, id, publication);
     }
     return 0;
+}
+
+void port_links_reveal_losses(struct sim_port *port)
+{
+    for (cluster_set rest = port->ports->cluster->members.all; rest != 0; rest &= rest - 1) {
+        server_id id = cluster_set_first(rest);
+        const struct sim_port *to = port->ports->current[id];
+        if (port->links[id].first == NULL && unreported_ns(&port->links[id], to) != 0 &&
+            is_open(to) && is_connected(port, port->server->id, id))
+            send_to(port, id, &(struct publication){.kind = PUBLICATION_GAP});
+    }
+}
+
+bool port_links_have_informed(const struct sim_port *from, const struct sim_port *to, u64 sent_ns)
+{
+    const struct port_link *link = &from->links[to->server->id];
+    return unreported_ns(link, to) == 0 && (link->first == NULL || link->first->sent_ns > sent_ns);
 }
 
 bool port_links_are_congested(void *context)

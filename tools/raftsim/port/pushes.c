@@ -232,8 +232,10 @@ void pushes_check_due(struct actor *actor)
     if (now_ns < actor->lagged_ns + actor_patience_ns(actor) ||
         !(actor_is_covered(actor) || has_resumed))
         return;
-    if (actor_has_gateway(actor))
+    if (actor_has_gateway(actor)) {
         gateway_checks_messages_due(actor, now_ns - actor_patience_ns(actor));
+        gateway_directs_check(actor, now_ns - actor_patience_ns(actor) / 2);
+    }
     if (actor->is_subscribed && actor_is_covered(actor))
         check_messages(actor, now_ns - actor_patience_ns(actor));
     if (actor->tracks)

@@ -307,7 +307,7 @@ static bool take_subscription(struct request *request, struct resp_cursor reply)
     struct resp_value kind = resp_next(&reply);
     actor->is_subscribed = request->kind == REQUEST_SUBSCRIBE;
     actor->subscribed_ns = actor_now_ns(actor);
-    actor->checked_id = actor->workload->request_count;
+    actor->checked_id = actor->directs_seen = actor->workload->request_count;
     actor->messages_seen = actor->workload->message_count;
     if (!actor->is_subscribed)
         actor->topics = 0;
@@ -402,7 +402,10 @@ void replies_take(struct resp_client *client, struct resp_cursor reply)
         actor->is_ending = true;
         return;
     }
-    if (request == NULL || request->ban == BAN_AFTER_END) {
+    /* All commands that arrive with a refused transaction get -LOADING, even QUIT. */
+    bool is_interrupted = actor->is_interrupted && resp_begins(&head, "LOADING");
+    actor->is_interrupted = head.type == '-' && resp_begins(&head, "LOADING");
+    if (request == NULL || (request->ban == BAN_AFTER_END && !is_interrupted)) {
         actor_fail(actor, request, one_reply, "no command awaits the reply %c%.*s", head.type,
                    shown(&head), (const char *)head.text);
         return;

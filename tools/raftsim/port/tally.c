@@ -23,6 +23,7 @@ static void print_gateway(const struct port_tally *tally, FILE *to)
         [GATEWAY_EXCUSE_MESSAGE_BOUND] = "message not kept",
         [GATEWAY_EXCUSE_LANE_BOUND] = "lane forgotten",
         [GATEWAY_EXCUSE_DIRECT_MESSAGE] = "direct message",
+        [GATEWAY_EXCUSE_UNKNOWN_LOSS] = "unknown loss",
         [GATEWAY_EXCUSE_PASSWORD] = "revoked user",
         [GATEWAY_EXCUSE_MEMORY] = "memory limit",
         [GATEWAY_EXCUSE_RESTORE] = "restore",

@@ -29,7 +29,8 @@ enum gateway_excuse : u8 {
     GATEWAY_EXCUSE_REPLY_BOUND,    /* its new server skipped the entry, or has a full cache */
     GATEWAY_EXCUSE_MESSAGE_BOUND,  /* the same for a message, or it is beyond client-output-bytes */
     GATEWAY_EXCUSE_LANE_BOUND,     /* the table of lanes has been replaced since its command */
-    GATEWAY_EXCUSE_DIRECT_MESSAGE, /* a message on its channel bypassed the log */
+    GATEWAY_EXCUSE_DIRECT_MESSAGE, /* a message on its channel bypassed the log, or one was lost */
+    GATEWAY_EXCUSE_UNKNOWN_LOSS,   /* it lacks a direct message, which no running server knows */
     GATEWAY_EXCUSE_PASSWORD,       /* its user was revoked */
     GATEWAY_EXCUSE_MEMORY,         /* it is large, and the gateway or a server was near its limit */
     GATEWAY_EXCUSE_RESTORE,

@@ -109,6 +109,11 @@ struct request {
     bool is_overtaken; /* by a message that its connection published later */
     enum request_ban ban;
 
+    /* Of a direct message, in a run with the gateway. */
+    u64 arrived_ns;        /* when it last reached a server */
+    cluster_set lost_at;   /* the servers on whose link it was lost */
+    cluster_set unsent_to; /* the servers that were no members */
+
     bool has_begun; /* POP: the port has submitted a step */
     bool is_lost;   /* POP: its element has been counted as lost */
 
@@ -148,6 +153,7 @@ struct actor {
     bool may_be_killed;
     bool is_served; /* it has had a reply from the store */
     bool has_had_error;
+    bool is_interrupted;   /* its latest reply was -LOADING */
     bool has_all_features; /* its server had applied the newest feature level when it connected */
     bool began_healthy;    /* no server had a fault when it connected */
     u64 drained_ns;        /* when a drain ended its stream, owing it all replies; 0: none has */
@@ -192,11 +198,16 @@ struct actor {
     } cache[REGISTERS];
 
     /* Only clients of the gateway. */
-    const struct sim_port *lane_port; /* where its lane was last attached; NULL: nowhere yet */
+    cluster_set lane_servers;         /* where its lane was ever attached */
+    const struct sim_port *lane_port; /* and where last; NULL: nowhere yet */
     u64 moved_ns;                     /* when that was, if it was not the first time */
     u64 written_index;                /* of its latest write that has succeeded */
     u32 messages_seen;                /* none before this one of workload.messages is due */
-    struct request *watch;            /* of its open transaction; NULL: it has none */
+    u32 directs_seen; /* no request through this ID is a direct message that is due */
+    u64 informed_ns;  /* since when its server knows of the next one, or of its loss; 0: it does not
+                       */
+    u64 position_ns;  /* its gateway has a position that is no older; 0: unknown */
+    struct request *watch; /* of its open transaction; NULL: it has none */
     struct request *multi;
 };
 
