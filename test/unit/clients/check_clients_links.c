@@ -6,6 +6,7 @@
 #include "common/gateway_protocol.h"
 #include "server/clients/connection/gateway_link.h"
 #include "server/clients/figures.h"
+#include "server/clients/port/gateway.h"
 #include "server/include/mailraft.h"
 #include "server/status/health.h"
 #include "test/unit/support/clients_unit.h"
@@ -154,7 +155,8 @@ static void expect_link_end(struct link *link)
     link_close(link);
 }
 
-static void attach_from(struct link *link, u32 number, const char *address, u32 preamble_size)
+static void attach_resent(struct link *link, u32 number, const char *address, u32 preamble_size,
+                          u32 resent_size)
 {
     static u64 last_lane;
     struct gateway_frame frame = {.kind = GATEWAY_ATTACH,
@@ -163,13 +165,18 @@ static void attach_from(struct link *link, u32 number, const char *address, u32 
                                              .epoch = 1,
                                              .preamble_size = preamble_size,
                                              .start = GATEWAY_FIRST_OFFSET,
-                                             .resent_end = GATEWAY_FIRST_OFFSET,
+                                             .resent_end = GATEWAY_FIRST_OFFSET + resent_size,
                                              .progress.delivered = GATEWAY_FIRST_OFFSET}};
     (void)snprintf(frame.attach.address, GATEWAY_ADDRESS_SIZE, "%s", address);
     forget(&link->lanes[number]);
     link->lanes[number] = (struct attachment){
         .window = GATEWAY_WINDOW, .credit = GATEWAY_WINDOW, .delivered = GATEWAY_FIRST_OFFSET};
     put(link, frame);
+}
+
+static void attach_from(struct link *link, u32 number, const char *address, u32 preamble_size)
+{
+    attach_resent(link, number, address, preamble_size, 0);
 }
 
 static void attach(struct link *link, u32 number)
@@ -795,7 +802,127 @@ START_TEST(drain__a_busy_client_gets_a_reply_to_each_write_that_ran)
 }
 END_TEST
 
+/* ---- moves ---- */
+
+static void move_here(struct link *link, u32 number, const char *preamble, const char *resent)
+{
+    attach_resent(link, number, "127.0.0.1:1", (u32)strlen(preamble), (u32)strlen(resent));
+    lane_say(link, number, preamble);
+    lane_say(link, number, resent);
+}
+
+/* The rig must be held. Requires that the port has submitted exactly these commands, as in
+ * rig.story, that it waits for the last one, and that lane 1 has no reply. Then executes that one.
+ */
+static void step(struct rig *rig, struct link *link, const char *story)
+{
+    sync_link(link);
+    sync_link(link);
+    ck_assert_uint_eq(link->lanes[1].bytes.size, 0);
+    mutex_lock(&rig->lock);
+    ck_assert_str_eq(rig->story, story);
+    ck_assert_uint_eq(rig->waiting.count, 1);
+    struct command *command = command_list_take(&rig->waiting);
+    mutex_unlock(&rig->lock);
+    struct command_sink *sink = command->sink;
+    if (!rig_answer_check(rig, command))
+        rig_execute(rig, command, false);
+    rig_give(rig);
+    sink->ops->flush(sink);
+}
+
+static struct rig *create_held(void)
+{
+    struct rig *rig = create(rig_usual_options());
+    rig->shows_checks = true;
+    rig_set(rig, &rig->held, true);
+    return rig;
+}
+
+/* The reply to the opening entry can come from the leader, before this server has applied it. */
+START_TEST(move__confirms_the_login_then_opens_the_lane_then_waits_at_a_barrier)
+{
+    struct rig *rig = create_held();
+    struct link *link = link_open(rig);
+    move_here(link, 1, GATEWAY_RESUME, "PING\r\n");
+    step(rig, link, "R");
+    step(rig, link, "RW");
+    step(rig, link, "RWR");
+    lane_expect(link, 1, "+PONG\r\n");
+    link_close(link);
+    rig_destroy(rig);
+}
+END_TEST
+
+START_TEST(move__without_unanswered_input_logs_nothing_and_waits_at_a_barrier)
+{
+    struct rig *rig = create_held();
+    struct link *link = link_open(rig);
+    move_here(link, 1, GATEWAY_RESUME, "");
+    lane_say(link, 1, "PING\r\n");
+    step(rig, link, "R");
+    step(rig, link, "RR");
+    lane_expect(link, 1, "+PONG\r\n");
+    link_close(link);
+    rig_destroy(rig);
+}
+END_TEST
+
+START_TEST(move__a_subscriber_is_sent_back_while_the_memory_limit_is_exceeded)
+{
+    struct rig *rig = create(rig_usual_options());
+    struct account *account = &rig->clients->account;
+    struct link *link = link_open(rig);
+    account_add(account, account->memory_max); /* which no eviction frees */
+    move_here(link, 1, "SUBSCRIBE c\r\n" GATEWAY_RESUME, "");
+    expect_detach(link, 1, DETACH_MOVE);
+    move_here(link, 2, GATEWAY_RESUME, "PING\r\n");
+    lane_expect(link, 2, "+PONG\r\n");
+    account_add(account, -account->memory_max);
+    link_close(link);
+    rig_destroy(rig);
+}
+END_TEST
+
+START_TEST(move__a_preamble_cannot_write)
+{
+    struct rig *rig = create(rig_usual_options());
+    struct link *link = link_open(rig);
+    move_here(link, 1, "INCR n\r\n" GATEWAY_RESUME, "PING\r\n");
+    while (link->lanes[1].bytes.size == 0 && !link->lanes[1].is_detached)
+        take_frame(link);
+    ck_assert_uint_eq(rig_posted(rig), 0);
+    expect_detach(link, 1, DETACH_LOST);
+    link_close(link);
+    rig_destroy(rig);
+}
+END_TEST
+
 /* ---- a lane as a client ---- */
+
+START_TEST(lane__needs_its_own_login_and_logs_nothing_without_it)
+{
+    struct clients_options options = rig_usual_options();
+    options.logins.password = access_password_of("secret", false);
+    struct rig *rig = rig_create_from(options);
+    set_level(rig, FEATURE_NEWEST);
+    rig_wait_posted(rig, 1); /* the port stores the password */
+    struct link *link = link_open(rig);
+    sync_link(link);
+    attach(link, 1);
+    lane_ask(link, 1, "AUTH secret\r\nINCR n\r\n", "+OK\r\n:1\r\n");
+    u32 posted = rig_posted(rig);
+    attach(link, 2);
+    lane_ask(link, 2, "INCR n\r\n", "-NOAUTH");
+    move_here(link, 3, GATEWAY_RESUME, "INCR n\r\n");
+    lane_expect(link, 3, "-NOAUTH");
+    move_here(link, 4, "AUTH wrong\r\n" GATEWAY_RESUME, "INCR n\r\n");
+    expect_detach(link, 4, DETACH_LOST);
+    ck_assert_uint_eq(rig_posted(rig), posted);
+    link_close(link);
+    rig_destroy(rig);
+}
+END_TEST
 
 static void check_limit(struct clients_options options, const char *error)
 {
@@ -851,6 +978,10 @@ START_TEST(lane__its_reported_address_can_only_lower_trust)
     }
     ck_assert(lane_finds(link, 1, "CLIENT INFO\r\n", " addr=127.0.0.1:"));
     ck_assert(lane_finds(link, 3, "CLIENT INFO\r\n", " addr=[::1]:5 laddr=127.0.0.1:"));
+    sync_link(link);
+    rig->clients->port->gateways.links->gateway_link->is_local = false; /* tests have one host */
+    attach_from(link, LANES, "127.0.0.1:5", 0);
+    lane_ask(link, LANES, "PING\r\n", "-DENIED");
     link_close(link);
     rig_destroy(rig);
 }

@@ -44,7 +44,22 @@ struct rig {
     bool refuses;
     bool redirects;
     bool ended;
+    _Atomic bool shows_checks; /* barriers and checks of logins are posted like other reads */
 };
+
+/* Replies to a barrier or to the check of a login. Returns false for any other command. */
+UNIT_HELPER bool rig_answer_check(struct rig *rig, struct command *command)
+{
+    if (command->class != COMMAND_READ || command->body.size > 1)
+        return false;
+    char reply[32];
+    u64 changes;
+    struct kv_users *users = kv_users_board_take(rig->users, &changes);
+    int size = snprintf(reply, sizeof(reply), ":%lld\r\n", (long long)kv_users_version(users));
+    kv_users_release(users);
+    command_answer(command, (const u8 *)reply, (size_t)size);
+    return true;
+}
 
 /* Confirms logins at once, so that tests hold and count only their own commands. */
 UNIT_HELPER void rig_confirm_logins(struct rig *rig, struct command_list *commands)
@@ -53,16 +68,8 @@ UNIT_HELPER void rig_confirm_logins(struct rig *rig, struct command_list *comman
     struct command *command;
     command_list_move(&all, commands);
     while ((command = command_list_take(&all)) != NULL) {
-        if (command->class != COMMAND_READ || command->body.size > 1) {
+        if (rig->shows_checks || !rig_answer_check(rig, command))
             command_list_put(commands, command);
-            continue;
-        }
-        char reply[32];
-        u64 changes;
-        struct kv_users *users = kv_users_board_take(rig->users, &changes);
-        int size = snprintf(reply, sizeof(reply), ":%lld\r\n", (long long)kv_users_version(users));
-        kv_users_release(users);
-        command_answer(command, (const u8 *)reply, (size_t)size);
     }
 }
 
