@@ -7,10 +7,15 @@
 #include "server/kv/lanes/kv_lane_entry.h"
 #include "server/kv/lanes/kv_lane_map.h"
 
+/* The reply to most writes is small. A pipeline's replies are dropped together and replaced
+ * one by one, which defeats malloc's own short lists, so some of their records are reused. */
+constexpr size_t SMALL_SIZE = 24;
+constexpr u32 SPARES_MAX = 1024;
+
 struct kept_reply {
     struct kv_age age;
     struct reply_queue *queue;
-    struct kept_reply *next; /* in the queue */
+    struct kept_reply *next; /* in the queue, or among the spares */
     u64 offset;
     size_t size;
     u32 user;
@@ -33,6 +38,8 @@ struct kv_lane_replies {
     struct kv_lane_map queues;
     struct kv_ages ages;
     u64 bytes;
+    struct kept_reply *spares; /* each with space for SMALL_SIZE */
+    u32 spare_count;
 };
 
 /* With the allocator's overhead, and as if each reply had a queue and two buckets of its own. */
@@ -47,6 +54,33 @@ static struct reply_queue *queue_of(const struct kv_lane_replies *replies, u64 l
     return key != nullptr ? CONTAINER_OF(key, struct reply_queue, key) : nullptr;
 }
 
+/* Needs no lock, unless the reply is small. */
+static struct kept_reply *copy_of(struct kv_lane_replies *replies,
+                                  const struct kv_lane_entry *entry, const u8 *reply, size_t size)
+{
+    struct kept_reply *copy = size <= SMALL_SIZE ? replies->spares : nullptr;
+    if (copy != nullptr) {
+        replies->spares = copy->next;
+        replies->spare_count--;
+    } else {
+        copy = memory_alloc(sizeof(*copy) + u64_max(size, SMALL_SIZE));
+    }
+    *copy = (struct kept_reply){.offset = entry->offset, .size = size, .user = entry->user};
+    memcpy(copy->data, reply, size);
+    return copy;
+}
+
+static void discard(struct kv_lane_replies *replies, struct kept_reply *reply)
+{
+    if (reply->size > SMALL_SIZE || replies->spare_count == SPARES_MAX) {
+        memory_free(reply);
+        return;
+    }
+    reply->next = replies->spares;
+    replies->spares = reply;
+    replies->spare_count++;
+}
+
 static void drop_through(struct kv_lane_replies *replies, struct reply_queue *queue, u64 offset)
 {
     while (queue->first != nullptr && queue->first->offset <= offset) {
@@ -56,7 +90,7 @@ static void drop_through(struct kv_lane_replies *replies, struct reply_queue *qu
             queue->cursor = nullptr;
         kv_ages_remove(&replies->ages, &reply->age);
         replies->bytes -= cost_of(reply->size);
-        memory_free(reply);
+        discard(replies, reply);
     }
     if (queue->first == nullptr) {
         kv_lane_map_remove(&replies->queues, &queue->key);
@@ -104,6 +138,10 @@ void kv_lane_replies_destroy(struct kv_lane_replies *replies)
     if (replies == nullptr)
         return;
     shrink_to(replies, 0);
+    for (struct kept_reply *spare = replies->spares, *next; spare != nullptr; spare = next) {
+        next = spare->next;
+        memory_free(spare);
+    }
     kv_lane_map_deinit(&replies->queues);
     mutex_deinit(&replies->lock);
     memory_free(replies);
@@ -112,24 +150,22 @@ void kv_lane_replies_destroy(struct kv_lane_replies *replies)
 void kv_lane_replies_note(struct kv_lane_replies *replies, const struct kv_lane_entry *entry,
                           const u8 *reply, size_t size)
 {
-    struct kept_reply *copy = nullptr;
-    if (size > 0 && cost_of(size) <= replies->bytes_max) {
-        copy = memory_alloc(sizeof(*copy) + size);
-        *copy = (struct kept_reply){.offset = entry->offset, .size = size, .user = entry->user};
-        memcpy(copy->data, reply, size);
-    }
+    bool fits = size > 0 && cost_of(size) <= replies->bytes_max;
+    struct kept_reply *large =
+        fits && size > SMALL_SIZE ? copy_of(replies, entry, reply, size) : nullptr;
     mutex_lock(&replies->lock);
     struct reply_queue *queue = queue_of(replies, entry->lane);
     /* A server that rebuilds its state applies entries again. */
-    bool is_new = copy != nullptr && (queue == nullptr || queue->last->offset < entry->offset);
+    bool is_new = fits && (queue == nullptr || queue->last->offset < entry->offset);
     if (is_new)
-        queue = append(replies, queue, entry->lane, copy);
+        queue = append(replies, queue, entry->lane,
+                       large != nullptr ? large : copy_of(replies, entry, reply, size));
     if (queue != nullptr)
         drop_through(replies, queue, entry->delivered);
     shrink_to(replies, replies->bytes_max);
     mutex_unlock(&replies->lock);
     if (!is_new)
-        memory_free(copy);
+        memory_free(large);
 }
 
 static const struct kept_reply *search(struct reply_queue *queue, u64 offset)
