@@ -91,6 +91,7 @@
 #define LEVEL_13 LEVEL_12, \
     .counts_messages = true, \
     .draws_independently = true, \
+    .reserves_strings = true, \
     .has_lanes = true, \
     .has_eviction = true
 

@@ -93,6 +93,7 @@ struct kv_level {
     bool charges_renewals;        /* for each repeated change of a key's expiry */
     bool aborts_deep_nesting;     /* pcall cannot catch SCRIPT_DEPTH */
     bool hashes_whole_strings;    /* see lua/intern.c */
+    bool reserves_strings;        /* compiling a large script leaves space in Lua's string table */
     bool records_script_cluster;  /* see kv_quota.script_cluster */
 };
 

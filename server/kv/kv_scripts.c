@@ -100,6 +100,13 @@ static u32 next_to_evict(const struct kv_scripts *scripts)
     return at;
 }
 
+/* A thread's compiled scripts serve every store that the thread applies entries to. */
+static u64 new_id(void)
+{
+    static _Atomic u64 last;
+    return atomic_fetch_add_explicit(&last, 1, memory_order_relaxed) + 1;
+}
+
 u32 kv_scripts_add(struct kv_scripts *scripts, const char *sha, const struct kv_argument *source,
                    u64 index, bool loaded)
 {
@@ -117,8 +124,8 @@ u32 kv_scripts_add(struct kv_scripts *scripts, const char *sha, const struct kv_
         remove_at(scripts, victim);
     }
     struct kv_script *script = memory_alloc(sizeof(*script) + source->size);
-    *script =
-        (struct kv_script){.index = index, .loaded = loaded, .references = 1, .size = source->size};
+    *script = (struct kv_script){
+        .id = new_id(), .index = index, .loaded = loaded, .references = 1, .size = source->size};
     memcpy(script->sha, sha, SCRIPT_SHA_SIZE);
     memcpy(script->source, source->data, source->size);
     u32 at = position_of(scripts, sha);

@@ -20,6 +20,7 @@ enum {
 
 struct kv_script {
     char sha[SCRIPT_SHA_SIZE];
+    u64 id;         /* unique in this process, and never 0; see script_call.source_id */
     u64 index;      /* of the entry that added it, or last renewed it */
     bool loaded;    /* by SCRIPT LOAD */
     u32 references; /* from copies of the cache */

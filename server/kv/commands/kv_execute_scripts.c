@@ -261,6 +261,7 @@ void kv_execute_evalsha(struct execution *execution)
         return;
     }
     call.source = (struct kv_argument){script->source, script->size};
+    call.source_id = script->id;
     call.sha = script->sha;
     run(execution, call);
 }

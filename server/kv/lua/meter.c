@@ -61,7 +61,7 @@ static u32 node_count(const struct vm_table *table)
     return 1U << table->node_bits;
 }
 
-static u32 bucket_of(const struct vm_value *key, u32 buckets)
+static inline __attribute__((always_inline)) u32 bucket_of(const struct vm_value *key, u32 buckets)
 {
     u32 odd = (buckets - 1) | 1U;
     switch (key->type) {
@@ -84,7 +84,8 @@ static bool is_in_array(const struct vm_table *table, const struct vm_value *key
            key->as.number == (int)key->as.number;
 }
 
-static void charge_lookup(const struct vm_table *table, const struct vm_value *key)
+static inline __attribute__((always_inline)) void charge_lookup(const struct vm_table *table,
+                                                                const struct vm_value *key)
 {
     u64 steps = 1;
     if (!is_in_array(table, key)) {
@@ -243,7 +244,7 @@ static int print(char *to, size_t capacity, const char *format, va_list argument
         double number = va_arg(copy, double);
         sandbox_charge_printing(number);
         if (capacity > VALUE_NUMBER_SIZE && strcmp(format, "%.14g") == 0)
-            size = print_integer(to, number);
+            size = print_integer(to, number, PRINT_INTEGER_DIGITS);
     }
     va_end(copy);
 #pragma GCC diagnostic push
@@ -358,7 +359,7 @@ const char *meter_json_input(lua_State *lua, int index, size_t *size)
 int meter_fpconv_g_fmt(char *to, double number, int precision)
 {
     sandbox_charge_printing(number);
-    int size = precision >= PRINT_INTEGER_DIGITS ? print_integer(to, number) : 0;
+    int size = print_integer(to, number, precision);
     return size != 0 ? size : fpconv_g_fmt(to, number, precision);
 }
 

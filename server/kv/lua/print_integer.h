@@ -7,13 +7,16 @@
 
 #include "common/value.h"
 
-enum { PRINT_INTEGER_DIGITS = 14 };
+enum { PRINT_INTEGER_DIGITS = 14, PRINT_INTEGER_DIGITS_MAX = 17 };
 
-/* Writes the same bytes as "%g" with a precision of PRINT_INTEGER_DIGITS or more, and returns the
- * length. Returns 0 for a fraction, negative zero, or a number with more digits. */
-static inline int print_integer(char *to, double number)
+/* Writes the same bytes as "%g" with this precision, and returns the length. Returns 0 for a
+ * fraction, negative zero, or a number that may have more digits. */
+static inline int print_integer(char *to, double number, int precision)
 {
-    if (!(fabs(number) < 1e14) || number != (double)(i64)number || (number == 0 && signbit(number)))
+    double end = precision >= PRINT_INTEGER_DIGITS_MAX ? 1e17
+                 : precision >= PRINT_INTEGER_DIGITS   ? 1e14
+                                                       : 0;
+    if (!(fabs(number) < end) || number != (double)(i64)number || (number == 0 && signbit(number)))
         return 0;
     u8 digits[VALUE_NUMBER_SIZE];
     u32 size = value_format_number((i64)number, digits);

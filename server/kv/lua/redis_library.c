@@ -66,7 +66,7 @@ static bool execute(lua_State *lua)
         if (lua_type(lua, i) == LUA_TNUMBER) { /* Lua's own conversion keeps only 14 digits */
             char text[32];
             sandbox_charge_printing(lua_tonumber(lua, i));
-            if (print_integer(text, lua_tonumber(lua, i)) == 0)
+            if (print_integer(text, lua_tonumber(lua, i), PRINT_INTEGER_DIGITS_MAX) == 0)
                 (void)snprintf(text, sizeof(text), "%.17g", lua_tonumber(lua, i));
             lua_pushstring(lua, text);
             lua_replace(lua, i);

@@ -7,19 +7,14 @@
 #include "server/kv/lua/libraries.h"
 #include "server/kv/lua/meter.h"
 #include "server/kv/lua/script_cache.h"
+#include "server/kv/lua/vm.h"
 
-enum { HANDLER_INDEX = 1 };
-
-static void *allocate(void *context, void *block, size_t old_size, size_t size)
-{
-    (void)context;
-    return size == 0 ? NULL : sandbox_resize(block, old_size, size);
-}
+enum { HANDLER_INDEX = 1, SPARE_STRINGS = 128 };
 
 /* Lua's first block holds the thread and the global state. */
 static void *allocate_state(void *context, void *block, size_t old_size, size_t size)
 {
-    block = allocate(context, block, old_size, size);
+    block = sandbox_allocate(context, block, old_size, size);
     if (block == sandbox.memory->heap)
         heap_image_note_mutable(block, size);
     return block;
@@ -56,16 +51,22 @@ static int describe_error(lua_State *lua)
     return 1;
 }
 
+static void use_budget(struct script_budget *budget)
+{
+    sandbox.budget = budget;
+    sandbox.heap_limit = sandbox_heap_limit(budget, sandbox.level);
+}
+
 /* Each level has its own libraries, and so its own heap layout. */
 static void create_state(u32 level)
 {
     struct script_budget unlimited = {.steps = UINT64_MAX, .heap_bytes = SANDBOX_LIBRARY_BYTES};
-    sandbox.budget = &unlimited;
     sandbox.level = level;
+    use_budget(&unlimited);
     script_cache_clear();
     heap_image_begin_libraries();
-    lua_State *lua = lua_newstate(allocate_state, NULL);
-    lua_setallocf(lua, allocate, NULL);
+    lua_State *lua = lua_newstate(allocate_state, &sandbox);
+    lua_setallocf(lua, sandbox_allocate, &sandbox);
     (void)lua_gc(lua, LUA_GCSTOP, 0);
     (void)lua_atpanic(lua, panic);
     library_open_standard(lua);
@@ -99,6 +100,17 @@ static u64 count_jumps(const struct kv_argument *source)
     return count;
 }
 
+/* Lua doubles its string table when it has more strings than buckets. If a large script leaves the
+ * table nearly full, every run pays for that, and the next one for restoring the whole image. */
+static void reserve_strings(lua_State *lua)
+{
+    const struct vm_strings *strings = &thread_of(lua)->global->strings;
+    if (kv_level_at(sandbox.level)->reserves_strings &&
+        strings->size > sandbox.memory->library_buckets &&
+        strings->count + SPARE_STRINGS > (u32)strings->size)
+        luaS_resize(lua, 2 * strings->size);
+}
+
 static bool compile(const struct kv_argument *source, struct buffer *reply)
 {
     sandbox_charge(500 + (u64)source->size);
@@ -110,6 +122,7 @@ static bool compile(const struct kv_argument *source, struct buffer *reply)
         const char *text = (const char *)source->data;
         if (luaL_loadbuffer(sandbox.lua, text, source->size, "@user_script") == 0) {
             count_instructions_of_chunk(sandbox.lua);
+            reserve_strings(sandbox.lua);
             return true;
         }
         error = lua_tostring(sandbox.lua, -1);
@@ -204,7 +217,7 @@ bool script_run(const struct script_call *call, struct buffer *reply)
     if (sandbox.lua == NULL || sandbox.level != call->level)
         create_state(call->level);
     sandbox.call = call;
-    sandbox.budget = call->budget;
+    use_budget(call->budget);
     sandbox.compiled = false;
     run_within_limits(reply);
     sandbox_trim();

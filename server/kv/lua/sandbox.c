@@ -12,7 +12,7 @@ static_assert(sizeof(void *) == 8, "scripts count memory in the sizes of a 64-bi
 
 #define HEAP_ALIGNMENT ((uintptr_t)1 << 32U)
 
-enum { HEAP_CHUNK = 1024 * 1024, HEAP_KEPT = 4 * HEAP_CHUNK };
+enum { HEAP_CHUNK = 1024 * 1024, HEAP_KEPT = 4 * HEAP_CHUNK, SMALL_BLOCK = 80 };
 
 thread_local struct sandbox sandbox;
 
@@ -129,15 +129,19 @@ void sandbox_charge_printing(double number)
     sandbox_charge(24 + (u64)abs(exponent) / 5);
 }
 
+static u64 steps_of_growth(size_t bytes)
+{
+    return 2 + bytes / 16;
+}
+
 static inline __attribute__((always_inline)) void *resize(void *block, size_t old_size, size_t size)
 {
     u8 *heap = sandbox.memory->heap;
     bool is_last = block != NULL && (u8 *)block + sandbox_aligned(old_size) == heap + sandbox.used;
     size_t offset = is_last ? sandbox.used - sandbox_aligned(old_size) : sandbox.used;
-    u64 limit = sandbox_heap_limit(sandbox.budget, sandbox.level);
-    if (size > limit || offset + sandbox_aligned(size) > limit)
+    if (size > sandbox.heap_limit || offset + sandbox_aligned(size) > sandbox.heap_limit)
         sandbox_abort(SCRIPT_MEMORY);
-    sandbox_charge(2 + (offset + sandbox_aligned(size) - sandbox.used) / 16);
+    sandbox_charge(steps_of_growth(offset + sandbox_aligned(size) - sandbox.used));
     sandbox.used = offset + sandbox_aligned(size);
     if (sandbox.used > sandbox.writable)
         sandbox_extend(sandbox.used);
@@ -152,6 +156,22 @@ void *sandbox_resize(void *block, size_t old_size, size_t size)
     if (block == NULL)
         return resize(NULL, 0, size);
     return size <= old_size ? block : resize(block, old_size, size);
+}
+
+/* Most of Lua's blocks are small. Zeroing a fixed size needs no call, and the excess is unused. */
+void *sandbox_allocate(void *context, void *block, size_t old_size, size_t size)
+{
+    struct sandbox *own = context;
+    if (size == 0)
+        return NULL;
+    if (block != NULL || size > SMALL_BLOCK ||
+        own->used + SMALL_BLOCK > u64_min(own->heap_limit, own->writable))
+        return sandbox_resize(block, old_size, size);
+    if (!script_spend(own->budget, steps_of_growth(sandbox_aligned(size))))
+        sandbox_abort(SCRIPT_STEPS);
+    block = own->memory->heap + own->used;
+    own->used += sandbox_aligned(size);
+    return memset(block, 0, SMALL_BLOCK);
 }
 
 void sandbox_append(struct sandbox_text *text, const void *data, size_t size)

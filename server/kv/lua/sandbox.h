@@ -76,6 +76,7 @@ struct sandbox {
     u64 restored_bytes; /* copied from images so far */
     size_t used;        /* bytes of the heap */
     size_t writable;    /* at least `used` while a script runs; the rest is only reserved */
+    size_t heap_limit;  /* of `used`, under this budget */
     struct script_budget *budget;
     const struct script_call *call;
     u32 level; /* the feature level of `lua`, the libraries and the images */
@@ -124,6 +125,8 @@ static inline size_t sandbox_aligned(size_t size)
 
 /* As realloc; new bytes are zero. Aborts the script instead of failing. */
 void *sandbox_resize(void *block, size_t old_size, size_t size);
+/* The same as a lua_Alloc, whose context is this thread's sandbox. */
+void *sandbox_allocate(void *context, void *block, size_t old_size, size_t size);
 
 static inline bool sandbox_is_read_only(const void *table)
 {

@@ -57,6 +57,7 @@ static inline bool script_spend(struct script_budget *budget, u64 steps)
 
 struct script_call {
     struct kv_argument source;
+    u64 source_id;                       /* calls with the same ID have equal sources; 0: none */
     const char *sha;                     /* of the source: SCRIPT_SHA_SIZE hexadecimal digits */
     const struct kv_argument *arguments; /* KEYS, then ARGV */
     u32 key_count;

@@ -31,11 +31,17 @@ static u8 *source_of(struct cached_script *script)
     return (u8 *)&script->image + script->image.size;
 }
 
-/* Sources are compared because two can have the same SHA-1. */
-static bool has_source(struct cached_script *script, const struct kv_argument *source)
+/* Sources are compared because two can have the same SHA-1, but only once for each ID: reading a
+ * large source twice would push the script's own data out of the CPU's cache. */
+static bool has_source(struct cached_script *script, const struct script_call *call)
 {
-    return kv_argument_equals(&(struct kv_argument){source_of(script), script->source_size},
-                              source);
+    if (call->source_id != 0 && call->source_id == script->source_id)
+        return true;
+    if (!kv_argument_equals(&(struct kv_argument){source_of(script), script->source_size},
+                            &call->source))
+        return false;
+    script->source_id = call->source_id;
+    return true;
 }
 
 /* ---- finding ---- */
@@ -49,14 +55,14 @@ static struct cached_script *rerun_of(const struct script_budget *budget, u32 gr
 struct cached_script *script_cache_find_rerun(const struct script_call *call)
 {
     struct cached_script *script = rerun_of(call->budget, group_of(call->sha));
-    return script != NULL && has_source(script, &call->source) ? script : NULL;
+    return script != NULL && has_source(script, call) ? script : NULL;
 }
 
 struct cached_script *script_cache_find(const struct script_call *call)
 {
     struct cached_script *script = *bucket_of(call->sha);
-    while (script != NULL && (memcmp(script->sha, call->sha, SCRIPT_SHA_SIZE) != 0 ||
-                              !has_source(script, &call->source)))
+    while (script != NULL &&
+           (memcmp(script->sha, call->sha, SCRIPT_SHA_SIZE) != 0 || !has_source(script, call)))
         script = script->next;
     return script;
 }

@@ -20,6 +20,7 @@ enum { SCRIPT_RERUN_BYTES = 768 * 1024 };
 struct cached_script {
     struct cached_script *next; /* in its bucket */
     u64 steps;                  /* that compiling took */
+    u64 source_id;              /* of the latest call that had this source */
     u32 size;                   /* in the arena */
     u32 source_size;
     bool was_used; /* since it was added, or the arena was last full */

@@ -108,13 +108,16 @@ const struct kv_command_info *kv_command_info(enum kv_command command)
 
 const struct kv_command_info *kv_command_find_nested(const struct kv_argument *name)
 {
+    const struct kv_command_info *row = kv_command_find(name->data, name->size);
+    if (row != NULL)
+        return row;
     if (kv_word_is(name, "time"))
         return kv_command_info(KV_RAFT_TIME);
     if (kv_word_is(name, "publish"))
         return kv_command_info(KV_RAFT_PUBLISH);
     if (kv_word_is(name, "spublish"))
         return kv_command_info(KV_RAFT_SPUBLISH);
-    return kv_command_find(name->data, name->size);
+    return NULL;
 }
 
 const struct kv_command_info *kv_traits_of_call(const char *name,

@@ -3,6 +3,7 @@
 
 #include "common/rng.h"
 #include "server/kv/lua/script_cache.h"
+#include "server/kv/lua/vm.h"
 #include "test/fuzz/script_driver.h"
 #include "test/unit/support/unit.h"
 
@@ -41,6 +42,7 @@ enum { PADDINGS = 4, FIXED = PADDINGS * ARRAY_LENGTH(bodies), DRIVEN = 32 };
 
 static bool poisons; /* overwrites the previous script before each run */
 static u32 level = FEATURE_VERSIONS;
+static u64 source_id;
 static struct buffer source, reply;
 
 static const struct buffer *echo(void *context, const struct kv_argument *words, u32 count)
@@ -67,6 +69,7 @@ static bool run_source(char group, struct script_budget *budget, bool compile_on
     char sha[SCRIPT_SHA_SIZE];
     memset(sha, group, sizeof(sha));
     const struct script_call call = {.source = {source.data, (u32)source.size},
+                                     .source_id = source_id,
                                      .sha = sha,
                                      .arguments = words,
                                      .key_count = 1,
@@ -226,7 +229,7 @@ static void write_mixed_script(u32 number)
         write_script(number - LARGE);
 }
 
-START_TEST(script_run__a_cached_script_runs_as_on_a_fresh_heap)
+static void compare_with_fresh_heaps(void)
 {
     u64 fresh[MIXED];
     for (u32 number = 0; number < MIXED; number++) {
@@ -244,6 +247,14 @@ START_TEST(script_run__a_cached_script_runs_as_on_a_fresh_heap)
         ck_assert_msg(trace_run() == fresh[number], "run %u, of script %u, differs", i, number);
     }
     poisons = false;
+}
+
+START_TEST(script_run__a_cached_script_runs_as_on_a_fresh_heap)
+{
+    level = FEATURE_NEWEST;
+    compare_with_fresh_heaps();
+    level = FEATURE_VERSIONS;
+    compare_with_fresh_heaps();
     end();
 }
 END_TEST
@@ -334,7 +345,57 @@ START_TEST(heap_image_restore__skips_the_libraries_resident_code_and_garbage)
 }
 END_TEST
 
+/* Some of these sizes leave the string table with less space than a run needs. */
+static u32 count_whole_restores(u32 at_level)
+{
+    u32 count = 0;
+    level = at_level;
+    for (u32 strings = 300; strings < 1100; strings += 20) {
+        buffer_clear(&source);
+        for (u32 i = 0; i < strings; i++)
+            buffer_append_format(&source, "do local a = 's%u' end ", i);
+        buffer_append_string(&source, "local t = {} for i = 1, 40 do t[i] = 'k' .. i end");
+        (void)trace_run();
+        int buckets = thread_of(sandbox.lua)->global->strings.size;
+        count += buckets != sandbox.memory->resident->buckets;
+    }
+    level = FEATURE_VERSIONS;
+    return count;
+}
+
+START_TEST(script_run__a_large_script_has_space_for_new_strings)
+{
+    ck_assert_uint_gt(count_whole_restores(FEATURE_DUE_KEYS), 0);
+    ck_assert_uint_eq(count_whole_restores(FEATURE_EVICTION), 0);
+    end();
+}
+END_TEST
+
 /* ---- the cache ---- */
+
+/* All of these have the same SHA-1. */
+START_TEST(load__tells_sources_apart_with_and_without_their_ids)
+{
+    static const struct {
+        u32 result;
+        u64 id;
+    } runs[] = {{1, 1}, {1, 1}, {2, 2}, {2, 2}, {1, 1}, {3, 0}, {3, 0},
+                {4, 0}, {1, 0}, {2, 0}, {1, 3}, {1, 3}, {2, 4}, {1, 1}};
+    struct script_budget budget = new_budget();
+    for (size_t i = 0; i < 2 * ARRAY_LENGTH(runs); i++) {
+        if (i < ARRAY_LENGTH(runs)) /* the rest share an entry, and so may be reruns */
+            budget = new_budget();
+        source_id = runs[i % ARRAY_LENGTH(runs)].id;
+        u32 result = runs[i % ARRAY_LENGTH(runs)].result;
+        buffer_clear(&source);
+        buffer_append_format(&source, "return %u", result);
+        ck_assert(run_source('0', &budget, false));
+        ck_assert_uint_eq(reply.data[1], '0' + result);
+    }
+    source_id = 0;
+    end();
+}
+END_TEST
 
 /* Of the current source. */
 static bool is_cached(char group)
