@@ -153,20 +153,39 @@ static void put_number(struct buffer *to, const char *name, u64 number)
     status_write_number(name, number, to);
 }
 
+/* Writes NAME, the suffix, and the quotient as "%.2f" would, at a tenth of its cost. */
+static void put_quotient(struct buffer *to, const char *name, const char *suffix, u64 dividend,
+                         u64 divisor, char unit)
+{
+    u64 rest = dividend % divisor * 100; /* no divisor here reaches 2^57 */
+    u64 hundredths = (dividend / divisor * 100) + (rest / divisor);
+    hundredths += (2 * (rest % divisor)) + (hundredths % 2) > divisor; /* half to even */
+    buffer_append_string(to, name);
+    buffer_append_string(to, suffix);
+    status_write_decimal(hundredths / 100, to);
+    const char end[] = {
+        '.', (char)('0' + (hundredths / 10 % 10)), (char)('0' + (hundredths % 10)), unit, '\r',
+        '\n'};
+    buffer_append(to, end, sizeof(end));
+}
+
 /* NAME, and NAME_human in Redis' notation. */
 static void put_bytes(struct buffer *to, const char *name, u64 bytes)
 {
     const char *unit = "BKMGTP";
-    double size = (double)bytes;
-    for (; size >= 1024 && unit[1] != '\0'; unit++)
-        size /= 1024;
+    u64 divisor = 1;
+    for (; bytes / 1024 >= divisor && unit[1] != '\0'; unit++)
+        divisor *= 1024;
     put_number(to, name, bytes);
-    buffer_append_format(to, "%s_human:%.*f%c\r\n", name, *unit == 'B' ? 0 : 2, size, *unit);
+    if (divisor == 1)
+        buffer_append_format(to, "%s_human:%uB\r\n", name, (unsigned)bytes);
+    else
+        put_quotient(to, name, "_human:", bytes, divisor, *unit);
 }
 
 static void put_percent(struct buffer *to, const char *name, u64 part, u64 whole)
 {
-    buffer_append_format(to, "%s:%.2f%%\r\n", name, 100 * (double)part / (double)u64_max(whole, 1));
+    put_quotient(to, name, ":", 100 * part, u64_max(whole, 1), '%');
 }
 
 static void put_figures(struct clients *clients, enum figures_part part, struct buffer *to)
@@ -224,11 +243,23 @@ static void write_clients(struct clients *clients, const struct server_status *s
     put_figures(clients, FIGURES_CLIENTS, to);
 }
 
+/* Some libraries send INFO on every new connection, and reading /proc is a sixth of its cost. Redis
+ * samples the resident size at the same interval. */
+static struct memory_residency recent_residency(struct clients *clients)
+{
+    constexpr u64 SAMPLE_NS = 100 * NS_PER_MS;
+    if (clients->residency_ns == 0 || clients->now_ns - clients->residency_ns >= SAMPLE_NS) {
+        clients->residency = memory_residency();
+        clients->residency_ns = clients->now_ns;
+    }
+    return clients->residency;
+}
+
 static void write_memory(struct clients *clients, const struct server_status *status,
                          struct buffer *to)
 {
     (void)status;
-    const struct memory_residency residency = memory_residency();
+    const struct memory_residency residency = recent_residency(clients);
     u64 resident = residency.bytes;
     const struct account *account = &clients->account;
     u64 input = account->input_memory - account->connections * sizeof(struct connection);

@@ -3,16 +3,23 @@
 
 #include <inttypes.h>
 
+constexpr size_t DIGITS_MAX = sizeof("18446744073709551615") - 1;
+
 /* INFO has hundreds of keys and numbers, and printf would be most of its cost. */
-static void write_decimal(u64 number, struct buffer *to)
+static u8 *format_decimal(u64 number, u8 *to)
 {
-    char digits[sizeof("18446744073709551615")];
-    char *first = digits + sizeof(digits);
-    do {
-        *--first = (char)('0' + number % 10);
-        number /= 10;
-    } while (number > 0);
-    buffer_append(to, first, (size_t)(digits + sizeof(digits) - first));
+    u8 *end = to + 1;
+    for (u64 rest = number; rest >= 10; rest /= 10)
+        end++;
+    for (u8 *at = end; at > to; number /= 10)
+        *--at = (u8)('0' + number % 10);
+    return end;
+}
+
+void status_write_decimal(u64 number, struct buffer *to)
+{
+    const u8 *end = format_decimal(number, buffer_reserve(to, DIGITS_MAX));
+    to->size = (size_t)(end - to->data);
 }
 
 static void write_key(const char *key, char separator, struct buffer *to)
@@ -23,9 +30,13 @@ static void write_key(const char *key, char separator, struct buffer *to)
 
 void status_write_number(const char *key, u64 number, struct buffer *to)
 {
-    write_key(key, ':', to);
-    write_decimal(number, to);
-    buffer_append_string(to, "\r\n");
+    size_t size = strlen(key);
+    u8 *at = mempcpy(buffer_reserve(to, size + DIGITS_MAX + 3), key, size);
+    *at++ = ':';
+    at = format_decimal(number, at);
+    *at++ = '\r';
+    *at++ = '\n';
+    to->size = (size_t)(at - to->data);
 }
 
 static void write_value(const struct status_head *of, const struct status_field *field,
@@ -41,7 +52,7 @@ static void write_value(const struct status_head *of, const struct status_field 
     else if (number == STATUS_UNKNOWN)
         buffer_append_string(to, "unknown");
     else
-        write_decimal(number, to);
+        status_write_decimal(number, to);
 }
 
 /* "raft_peer_2:mode=probe,match=7"; a row with one field needs no name for it. */
@@ -69,6 +80,12 @@ void status_write_table(const struct status_table *table, const struct status_he
         const struct status_field *field = &table->fields[i];
         if (!status_has(of, field))
             continue;
+        bool is_decimal = status_is_number(field->kind) && field->kind != STATUS_HEX;
+        u64 number = is_decimal ? status_number(of, field) : STATUS_UNKNOWN;
+        if (number != STATUS_UNKNOWN) {
+            status_write_number(field->key, number, to);
+            continue;
+        }
         write_key(field->key, ':', to);
         write_value(of, field, to);
         buffer_append_string(to, "\r\n");

@@ -15,5 +15,7 @@ void status_write_table(const struct status_table *table, const struct status_he
 
 /* One line, "key:number". */
 void status_write_number(const char *key, u64 number, struct buffer *to);
+/* The number alone. */
+void status_write_decimal(u64 number, struct buffer *to);
 
 #endif

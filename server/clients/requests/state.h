@@ -3,6 +3,7 @@
 #ifndef MAILRAFT_CLIENTS_STATE_H
 #define MAILRAFT_CLIENTS_STATE_H
 
+#include "common/memory_limit.h"
 #include "common/sockets.h"
 #include "common/sync.h"
 #include "server/clients/access/acl_log.h"
@@ -199,6 +200,8 @@ struct clients {
     struct port *port;
     struct poller poller;
     u64 started_ns;
+    struct memory_residency residency; /* for INFO */
+    u64 residency_ns;                  /* when it was measured; 0: never */
     u16 tcp_port;
     u16 sentinel_port; /* 0: none */
 

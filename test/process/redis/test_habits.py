@@ -119,6 +119,16 @@ class OneServer(Case):
         self.assertEqual((memory["used_memory"], memory["used_memory_dataset"]), (1000001 + 1 + 80,) * 2)
         self.assertEqual(memory["used_memory_peak_human"], f"{memory['used_memory_peak'] / 2 ** 20:.2f}M")
         self.assertEqual(memory["total_system_memory"], os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGESIZE"))
+        self.assertEqual(memory["used_memory_human"], "976.64K")
+        self.assertAlmostEqual(float(memory["used_memory_dataset_perc"].rstrip("%")),
+                               100 * memory["used_memory"] / memory["used_memory_rss"], delta=0.0051)
+
+    def test_the_sampled_resident_size_follows_the_data(self):
+        client = self.server.client()
+        before = client.info("memory")["used_memory_rss"]
+        for key in range(32):
+            client.set(key, bytes([key]) * 2 ** 20)
+        wait_until("it grows", lambda: client.info("memory")["used_memory_rss"] > before + 2 ** 24)
 
     def test_hints(self):
         code, text = run(RAFTD, "--save", "60", "1", "--appendonly=yes", "--requirepass", "--dir")
