@@ -2,7 +2,6 @@
 #include "tools/lib/history/collection.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "common/memory.h"
 #include "tools/lib/history/collection_tally.h"
@@ -171,15 +170,30 @@ static void report_figures(const struct tally *tally, struct collection_promise 
 
 /* ---- the keys ---- */
 
-static int compare_operations(const void *left, const void *right)
+static bool precedes(const struct operation *a, const struct operation *b)
 {
-    const struct operation *a = *(const struct operation *const *)left;
-    const struct operation *b = *(const struct operation *const *)right;
-    if (a->key != b->key)
-        return a->key->id < b->key->id ? -1 : 1;
-    if (a->t0 != b->t0)
-        return a->t0 < b->t0 ? -1 : 1;
-    return (a > b) - (a < b);
+    return a->key != b->key ? a->key->id < b->key->id : a->t0 < b->t0;
+}
+
+/* A stable merge sort that moves only the overlap of two halves. A file is nearly in the order of
+ * time, so for one key this is linear, unlike qsort. `scratch` has space for half of them. */
+static void sort_operations(const struct operation **operations, size_t count,
+                            const struct operation **scratch)
+{
+    if (count < 2)
+        return;
+    size_t right = count / 2, to = right;
+    sort_operations(operations, right, scratch);
+    sort_operations(operations + right, count - right, scratch);
+    while (to > 0 && precedes(operations[right], operations[to - 1]))
+        to--;
+    size_t overlap = right - to;
+    for (size_t i = 0; i < overlap; i++)
+        scratch[i] = operations[to + i];
+    for (size_t left = 0; left < overlap; to++)
+        operations[to] = right < count && precedes(operations[right], scratch[left])
+                             ? operations[right++]
+                             : scratch[left++];
 }
 
 static void check_keys(struct tally *tally)
@@ -190,7 +204,9 @@ static void check_keys(struct tally *tally)
         sorted[i] = &history->operations[i];
         tally->has_acknowledgements |= sorted[i]->kind == COLLECTION_ACKNOWLEDGE;
     }
-    qsort(sorted, history->count, sizeof(*sorted), compare_operations);
+    const struct operation **scratch = memory_alloc_zero(history->count / 2, sizeof(*scratch));
+    sort_operations(sorted, history->count, scratch);
+    memory_free(scratch);
     for (size_t first = 0, end = 0; first < history->count; first = end) {
         while (end < history->count && sorted[end]->key == sorted[first]->key)
             end++;

@@ -24,22 +24,31 @@ static int take(struct edn_parser *parser)
     return taken;
 }
 
-static bool is_one_of(int character, const char *set)
+/* Every set is a literal, so this compiles to a few comparisons. */
+static inline __attribute__((always_inline)) bool is_one_of(int character, const char *set)
 {
-    return character > 0 && strchr(set, character) != NULL;
+    bool is_found = false;
+#pragma GCC unroll 16
+    for (size_t i = strlen(set); i > 0; i--)
+        is_found = is_found || character == set[i - 1];
+    return is_found;
 }
 
 /* Most of a file is letters and digits, which need no search. */
+static bool is_usual(int character)
+{
+    return (character >= 'a' && character <= 'z') || (character >= '-' && character <= ':');
+}
+
 static bool is_delimiter(int character)
 {
-    bool is_usual =
-        (character >= 'a' && character <= 'z') || (character >= '-' && character <= ':');
-    return !is_usual && is_one_of(character, " \t\r\n\f,;\"()[]{}");
+    return !is_usual(character) && is_one_of(character, " \t\r\n\f,;\"()[]{}");
 }
 
 static void skip_space(struct edn_parser *parser)
 {
-    while (is_one_of(parser->next, parser->json ? " \t\r\n,:" : " \t\r\n\f,;"))
+    while (parser->json ? is_one_of(parser->next, " \t\r\n,:")
+                        : is_one_of(parser->next, " \t\r\n\f,;"))
         if (take(parser) == ';')
             while (parser->next != EOF && !is_one_of(parser->next, "\r\n"))
                 take(parser);
@@ -88,11 +97,27 @@ static bool add(struct edn_parser *parser, enum edn_kind kind, size_t start, str
 {
     struct edn_node node = {
         .kind = kind, .extent = 1, .offset = (u32)start, .size = (u32)(parser->text.size - start)};
-    buffer_append(&parser->nodes, &node, sizeof(node));
+    memcpy(buffer_reserve(&parser->nodes, sizeof(node)), &node, sizeof(node));
+    parser->nodes.size += sizeof(node);
     return fits(parser, error);
 }
 
 /* ---- scalars ---- */
+
+/* As keep and take, for as many usual characters as need no allocation. */
+static void keep_usual(struct edn_parser *parser)
+{
+    if (parser->consumed != NULL)
+        return;
+    FILE *file = parser->file;
+    u8 *to = parser->text.data + parser->text.size;
+    const u8 *end = parser->text.data + parser->text.capacity;
+    int next = parser->next;
+    for (; is_usual(next) && to < end; next = getc_unlocked(file))
+        *to++ = (u8)next;
+    parser->next = next;
+    parser->text.size = (size_t)(to - parser->text.data);
+}
 
 static bool parse_atom(struct edn_parser *parser, struct error *error)
 {
@@ -100,6 +125,7 @@ static bool parse_atom(struct edn_parser *parser, struct error *error)
     bool quoted = false; /* a character literal may be a delimiter */
     if (parser->json && !is_one_of(parser->next, "-0123456789tfn"))
         return fail(error, "expected a JSON value");
+    keep_usual(parser);
     while (parser->next != EOF && (quoted || !is_delimiter(parser->next))) {
         if (parser->next < ' ' && !quoted)
             return fail(error, "unexpected control character; the file must be UTF-8 text");
@@ -264,8 +290,14 @@ enum error_code edn_read(struct edn_parser *parser, const struct edn_node **valu
 static bool is_spelled(const struct edn_parser *parser, const struct edn_node *node,
                        enum edn_kind kind, const char *text)
 {
-    return node != NULL && node->kind == kind && node->size == strlen(text) &&
-           memcmp(parser->text.data + node->offset, text, node->size) == 0;
+    if (node == NULL || node->kind != kind)
+        return false;
+    /* Most words differ within two letters, which is less work than a call of strlen. */
+    const u8 *data = parser->text.data + node->offset;
+    u32 same = 0;
+    while (same < node->size && text[same] != '\0' && data[same] == (u8)text[same])
+        same++;
+    return same == node->size && text[same] == '\0';
 }
 
 bool edn_is(const struct edn_parser *parser, const struct edn_node *node, const char *atom)

@@ -37,6 +37,20 @@ static bool parse_date(const char *text, long double *seconds)
     return true;
 }
 
+/* The usual form, for which strtold is slow. */
+static bool parse_count(const u8 *digits, u32 size, long double *time)
+{
+    constexpr u32 DIGITS_MAX = 19; /* so that the number fits */
+    u64 count = 0;
+    for (u32 i = 0; i < size; i++) {
+        if (digits[i] < '0' || digits[i] > '9' || i == DIGITS_MAX)
+            return false;
+        count = count * 10 + (u64)(digits[i] - '0');
+    }
+    *time = (long double)count;
+    return true;
+}
+
 /* A long double holds every 64-bit count of nanoseconds exactly. */
 static bool parse_time(const struct edn_parser *parser, const struct edn_node *node,
                        long double *time)
@@ -44,6 +58,8 @@ static bool parse_time(const struct edn_parser *parser, const struct edn_node *n
     char text[64], *end;
     if (node == nullptr || node->size == 0 || node->size >= sizeof(text))
         return false;
+    if (parse_count(parser->text.data + node->offset, node->size, time))
+        return true;
     memcpy(text, parser->text.data + node->offset, node->size);
     text[node->size] = '\0';
     *time = strtold(text, &end);

@@ -45,15 +45,16 @@ static void skip_space(struct scanner *scanner)
         scanner->at++;
 }
 
-static bool take(struct scanner *scanner, char character)
+static inline bool take(struct scanner *scanner, char character)
 {
-    skip_space(scanner);
+    if (scanner->at == scanner->end || *scanner->at != character)
+        skip_space(scanner);
     bool is_there = scanner->at < scanner->end && *scanner->at == character;
     scanner->at += is_there;
     return is_there;
 }
 
-static bool take_string(struct scanner *scanner, struct token *token)
+static inline bool take_string(struct scanner *scanner, struct token *token)
 {
     const char *at = scanner->at;
     while (at < scanner->end && *at >= ' ' && *at <= '~' && *at != '"' && *at != '\\')
