@@ -10,9 +10,9 @@ mistakes: all ## plant the same mistakes in each design, and regenerate their ta
 	@PYTHONPATH=tools python3 -B -m mailraft.compare.mistakes $(B)
 
 .PHONY: restart-table
-restart-table: all ## measure what client libraries see in restarts and crashes, for the manual (16 minutes; root; tools/setup extended, tools/setup libraries)
+restart-table: all ## measure what client libraries see in restarts and crashes, for the manual (15 minutes; root; tools/setup extended, libraries and newer)
 	rm -rf build/restarts && mkdir build/restarts
-	RESTART_RESULTS=build/restarts RESTART_SECONDS=$${RESTART_SECONDS:-70} test/run-process -j1 --omit test_crash_learner $(B) test_restarts.Long; \
+	RESTART_RESULTS=build/restarts test/run-process -j1 $(B) test_restarts.Table; \
 	    status=$$?; tools/docs/restart_table.py --results build/restarts && exit $$status
 
 .PHONY: pages

@@ -1,8 +1,7 @@
 """What unmodified applications see while servers restart or crash.
 
 The nightly tests use default timers, and write their counts to $RESTART_RESULTS if it names a directory.
-`make restart-table` publishes those in docs/failures.md. RESTARTS changes the number of faults. A test starts no
-further fault after RESTART_SECONDS."""
+`make restart-table` publishes those of the class Table in docs/failures.md. RESTARTS changes the number of faults."""
 import itertools
 import json
 import os
@@ -13,16 +12,14 @@ from pathlib import Path
 
 import pytest
 
-from access_paths import Gateway, Haproxy, Learner, Name, Sentinel
+from access_paths import Gateway, Haproxy, Learner, Name, OneRedis, Sentinel
 from applications import all_libraries, common_libraries
 from cluster import CALM, PATIENCE, SLOW, Case
 
-FAULTS = int(os.environ.get("RESTARTS", 20))
-SECONDS = float(os.environ.get("RESTART_SECONDS", "inf"))
+FAULTS = int(os.environ.get("RESTARTS", 12))
 RESULTS = os.environ.get("RESTART_RESULTS") and os.path.abspath(os.environ["RESTART_RESULTS"])
-# Seconds between ticks. The load is high only while a server stops.
-BUSY, RELAXED = 0.02, 0.2
-DOWNTIMES = 2, 0  # seconds, in turn
+# Seconds between ticks. The load is high only while a server stops, and for AFTERMATH seconds after its signal.
+BUSY, RELAXED, AFTERMATH = 0.02, 0.2, 1
 RECOVERY = 1.5 * PATIENCE  # BullMQ needs up to a minute to notice a stalled job
 STRAGGLERS = 3 * SLOW  # seconds without a finished job, after which no other is expected
 
@@ -30,7 +27,7 @@ STRAGGLERS = 3 * SLOW  # seconds without a finished job, after which no other is
 class Trial(Case):
     def setUp(self):
         super().setUp()
-        self.deadline, self.faults = time.monotonic() + SECONDS, 0
+        self.faults, self.busy_until = 0, 0
 
     def send_load(self):
         for number in itertools.count():
@@ -38,7 +35,7 @@ class Trial(Case):
                 return
             for library in self.libraries:
                 library.tick(number)
-            time.sleep(self.interval or 0)
+            time.sleep(BUSY if time.monotonic() < self.busy_until else self.interval or 0)
 
     def wait_for(self, condition):
         """Returns the libraries for which the condition does not come true."""
@@ -59,7 +56,7 @@ class Trial(Case):
 
     def interrupt(self, access, fault):
         victim = access.choose_victim(self.faults)
-        access.control("ok-to-stop", victim.number)
+        access.wait_until_expendable(victim)
         self.interval = BUSY
         time.sleep(0.3)
         fault(access, victim)
@@ -67,10 +64,12 @@ class Trial(Case):
         self.wait_for_progress()
 
     def end(self, access, victim, number):
+        self.busy_until = time.monotonic() + AFTERMATH
         self.assertEqual(victim.end(number), 0 if number == signal.SIGTERM else -number)
         self.interval = RELAXED
-        time.sleep(DOWNTIMES[self.faults % len(DOWNTIMES)])
+        time.sleep(access.downtimes[self.faults % len(access.downtimes)])
         access.start_again(victim)
+        time.sleep(max(self.busy_until - time.monotonic(), 0))
 
     def stop(self, access, victim):
         self.end(access, victim, signal.SIGTERM)
@@ -81,7 +80,7 @@ class Trial(Case):
     def sustain(self):
         """The applications must advance while the fault lasts."""
         self.interval = RELAXED
-        time.sleep(max(DOWNTIMES))
+        time.sleep(2)
         self.wait_for_progress()
 
     def freeze(self, access, victim):
@@ -107,9 +106,8 @@ class Trial(Case):
         access.members.wait_until_joined()
 
     def measure(self, access, libraries, cycle, faults):
-        """Injects the methods in `cycle` in turn: each once, and then up to `faults` in all. Returns the account of
-        each library."""
-        self.libraries, self.interval = libraries, RELAXED
+        """Injects the methods in `cycle` in turn, `faults` in all. Returns the account of each library."""
+        self.libraries, self.interval, self.planned_faults = libraries, RELAXED, faults
         for library in libraries:
             library.start(self, access)
         with ThreadPoolExecutor(1) as pool:
@@ -117,7 +115,7 @@ class Trial(Case):
             try:
                 self.wait_for_progress()
                 self.assertEqual([library.label for library in libraries if library.has_stopped], [], "do not start")
-                while self.faults < len(cycle) or (self.faults < faults and time.monotonic() < self.deadline):
+                while self.faults < faults:
                     self.interrupt(access, cycle[self.faults % len(cycle)])
             finally:
                 self.interval = None
@@ -133,13 +131,12 @@ class Trial(Case):
         while (progress := [library.progress() for library in self.libraries]) != before:
             before = progress
             time.sleep(STRAGGLERS)
-        store = access.members.wait_for_leader().client()
+        store = access.client()
         accounts = {library.label: library.account(store) for library in self.libraries}
         print(*accounts.items(), sep="\n")
         if RESULTS:
             Path(RESULTS, self._testMethodName + ".json").write_text(json.dumps(
-                {"faults": self.faults, "terms": store.info("raft")["raft_current_term"], "cores": os.cpu_count(),
-                 "load": round(load), "libraries": accounts}))
+                {"faults": self.faults, "cores": os.cpu_count(), "load": round(load), "libraries": accounts}))
             for log in Path(self.directory).rglob("*.log"):
                 Path(RESULTS, f"{self._testMethodName}-{log.name}").write_bytes(log.read_bytes())
         return accounts
@@ -166,47 +163,25 @@ class Short(Trial):
 
 
 @pytest.mark.nightly
-class Long(Trial):
+class AllLibraries(Trial):
     def restart(self, access):
         """Celery's duplicates do not count as written twice: it requeues a job that it has begun if one of its
-        connections closes. In Sentinel mode, redis-py does not retry.
+        connections closes. In Sentinel mode, redis-py does not retry, so a close can end its subscriber or RQ's worker.
         Sidekiq's library does not resend a pipeline after its first reply. With TLS it also leaves Nagle's algorithm
         on, so its pipelines pause for a round trip and a delayed acknowledgement, and can be cut there."""
         accounts = self.measure(access, all_libraries(), [self.stop], FAULTS)
         uses_sentinel = access.mode == "sentinel"
         resenders = ["ioredis", "BullMQ", "Celery", *(["node-redis"] if uses_sentinel else ["redis-py", "RQ"])]
         self.expect_none(accounts, "refusals unanswered lost lost_updates written_twice")
-        self.expect_none(accounts, "exits", but=["Pub/sub in redis-py"] * uses_sentinel)
+        self.expect_none(accounts, "exits", but=["Pub/sub in redis-py", "RQ"] * uses_sentinel)
         self.expect_none(accounts, "errors", among=resenders + ["Sidekiq"] * (not access.members.tls))
 
-    def test_crash_haproxy(self):
-        """Libraries may repeat writes, and workers may lose jobs. The cluster loses nothing."""
-        accounts = self.measure(Haproxy(self), all_libraries(), [self.kill], FAULTS)
+    def allow_harm(self, access, fault):
+        """Libraries may repeat writes, and workers may lose jobs. The servers lose nothing."""
+        accounts = self.measure(access, all_libraries(), [fault], FAULTS)
         self.expect_none(accounts, "lost", but=("Celery", "RQ", "Sidekiq"))
 
-    def test_crash_learner(self):
-        accounts = self.measure(Learner(self), all_libraries(), [self.kill], FAULTS)
-        self.expect_none(accounts, "errors refusals unanswered duplicates lost lost_updates exits")
-
-    def test_restart_haproxy_plain(self):
-        self.restart(Haproxy(self, tls=False))
-
-    def test_restart_haproxy_near(self):
-        self.restart(Haproxy(self))
-
-    def test_restart_haproxy_far(self):
-        self.restart(Haproxy(self, round_trip_ms=20))
-
-    def test_restart_sentinel_near(self):
-        self.restart(Sentinel(self))
-
-    def test_restart_sentinel_far(self):
-        self.restart(Sentinel(self, round_trip_ms=20))
-
-    def test_restart_name(self):
-        self.restart(Name(self))
-
-    def check_gateway(self, tls, cycle, faults):
+    def check_gateway(self, cycle, faults=FAULTS, tls=True):
         """go-redis and Sidekiq resend after their own timeouts of 3 and 5 s, and Sidekiq's pool waits for only 1 s.
         Only a run of single faults for the table keeps those limits."""
         access = Gateway(self, tls=tls)
@@ -219,18 +194,61 @@ class Long(Trial):
             self.assertEqual(access.gateway.dropped(), {})
             self.assertGreaterEqual(access.gateway.moves(), self.faults // 2)
 
-    def single_faults(self):
-        """Their number is odd, so each hits the leader in every other cycle."""
-        return [self.kill, self.stop, self.freeze, self.kill, self.cut_from_peers, self.stop, self.cut_from_all]
+
+class Table(AllLibraries):
+    """Every test uses TLS. Its applications are near the servers at first, and 20 ms away for the second half."""
+
+    def interrupt(self, access, fault):
+        access.set_round_trip(0 if self.faults < self.planned_faults / 2 else 20)
+        super().interrupt(access, fault)
+
+    def test_restart_gateway(self):
+        self.check_gateway([self.stop])
+
+    def test_restart_haproxy(self):
+        self.restart(Haproxy(self))
+
+    def test_restart_sentinel(self):
+        self.restart(Sentinel(self))
+
+    def test_restart_redis(self):
+        self.allow_harm(OneRedis(self), self.stop)
+
+    def test_crash_gateway(self):
+        self.check_gateway([self.kill])
+
+    def test_crash_haproxy(self):
+        self.allow_harm(Haproxy(self), self.kill)
+
+    def test_crash_sentinel(self):
+        self.allow_harm(Sentinel(self), self.kill)
+
+    def test_crash_redis(self):
+        self.allow_harm(OneRedis(self), self.kill)
+
+    def test_silence_gateway(self):
+        """Each fault hits a leader in one of the two cycles."""
+        self.check_gateway([self.freeze, self.cut_from_peers, self.cut_from_all], 6)
+
+    def test_outage_gateway(self):
+        self.check_gateway([self.kill_all], 2)
+
+
+class Long(AllLibraries):
+    def test_crash_learner(self):
+        accounts = self.measure(Learner(self), all_libraries(), [self.kill], FAULTS)
+        self.expect_none(accounts, "errors refusals unanswered duplicates lost lost_updates exits")
+
+    def test_restart_haproxy_plain(self):
+        self.restart(Haproxy(self, tls=False))
+
+    def test_restart_name(self):
+        self.restart(Name(self))
 
     def test_gateway_plain(self):
-        self.check_gateway(False, self.single_faults(), FAULTS)
+        """The number of faults in the cycle is odd, so each hits the leader in every other cycle."""
+        cycle = [self.kill, self.stop, self.freeze, self.kill, self.cut_from_peers, self.stop, self.cut_from_all]
+        self.check_gateway(cycle, 2 * len(cycle), tls=False)
 
-    def test_gateway_tls(self):
-        self.check_gateway(True, self.single_faults(), FAULTS)
-
-    def test_gateway_outage_plain(self):
-        self.check_gateway(False, [self.kill_all], 2)
-
-    def test_gateway_outage_tls(self):
-        self.check_gateway(True, [self.kill_all], 2)
+    def test_outage_gateway_plain(self):
+        self.check_gateway([self.kill_all], 2, tls=False)

@@ -1,32 +1,59 @@
-"""The ways in which applications reach a cluster that `raftctl deploy` has set up. Each class starts its servers."""
+"""The ways in which applications reach a cluster that `raftctl deploy` has set up, and one Redis to compare with.
+
+Each class starts its servers."""
 import os
 from pathlib import Path
 
+import redis
+
 from balancer import count_servers_in_use
-from cluster import BUILD, PATIENCE, RAFTCTL, run, wait_until
-from deployed_cluster import BALANCER, DeployedCluster, create_network
+from cluster import BUILD, PATIENCE, RAFTCTL, Case, Server, run, wait_until
+from current_redis import Current
+from deployed_cluster import BALANCER, SERVER_SIDE, DeployedCluster, create_network
 from gateways import CLIENT_IDS_PER_SERVER
 from mailraft.harness import gateway, launcher, resp
+from mailraft.harness.authority import Authority
 from mailraft.stress import hosts
 
 
 class Access:
     mode = "single"
+    downtimes = 2, 0  # seconds for which a server stays down, in turn
     prefix = ()  # of the applications' commands
     balancer = hosts.address(BALANCER)
 
     def __init__(self, case, settings="", tls=True, round_trip_ms=0):
-        self.host, self.set_cut = create_network(case, round_trip_ms)
-        self.members = DeployedCluster(case, settings, tls, self.balancer).start()
-        self.environment = {"REDIS_PASSWORD": self.members.password, "REDIS_TLS": "yes" * tls,
-                            "SSL_CERT_FILE": self.members.ca, "NODE_EXTRA_CA_CERTS": self.members.ca}
+        self.host, self.set_link = create_network(case)
+        self.set_round_trip(round_trip_ms)
+        password, ca = self.start_servers(case, settings, tls)
+        self.environment = {"REDIS_PASSWORD": password, "REDIS_TLS": "yes" * tls,
+                            "SSL_CERT_FILE": ca, "NODE_EXTRA_CA_CERTS": ca}
         self.addresses = self.open(case)
+
+    def start_servers(self, case: Case, settings: str, tls: bool) -> tuple[str, str]:
+        """Returns the password, and the path of the CA's certificate."""
+        self.members = DeployedCluster(case, settings, tls, self.balancer).start()
+        return self.members.password, self.members.ca
+
+    def set_round_trip(self, milliseconds: int) -> None:
+        self.round_trip_ms = milliseconds
+        for number in SERVER_SIDE:
+            self.set_cut(number, False)
+
+    def set_cut(self, number: int, is_cut: bool) -> None:
+        self.set_link(number, self.round_trip_ms, is_cut)
+
+    def client(self) -> redis.Redis:
+        return self.members.wait_for_leader().client()
 
     def control(self, *words):
         wait_until(f"raftctl {words}", lambda: run(RAFTCTL, "-c", self.members.config, *map(str, words))[0] == 0)
 
     def choose_victim(self, step):
         return self.members[step % 3 + 1]
+
+    def wait_until_expendable(self, server: Server) -> None:
+        self.control("ok-to-stop", server.number)
 
     def start_again(self, server):
         server.start()
@@ -115,3 +142,45 @@ class Learner(Access):
         if step % 2 == 0 and self.members.wait_for_leader() is not victim:
             self.control("transfer", victim.number)
         return victim
+
+
+class RedisServer(launcher.Process):
+    host = hosts.address(SERVER_SIDE[0])
+    end = Server.end
+
+
+class OneRedis(Access):
+    """Redis syncs each write before it replies, as a cluster does, and a supervisor restarts it at once."""
+    downtimes = (0,)
+    password = "a-password-for-tests"
+
+    def start_servers(self, case: Case, settings: str, tls: bool) -> tuple[str, str]:
+        assert tls and not settings
+        case.assertTrue(os.path.exists(Current.redis_program), "run tools/setup newer")
+        self.authority = Authority(os.path.join(case.directory, "redis"))
+        self.authority.sign("redis", f"IP:{RedisServer.host}")
+        options = {"bind": RedisServer.host, "port": "0", "tls-port": "6379", "tls-auth-clients": "no",
+                   "tls-cert-file": self.authority.path("redis.crt"), "tls-key-file": self.authority.path("redis.key"),
+                   "requirepass": self.password, "dir": self.authority.directory,
+                   "appendonly": "yes", "appendfsync": "always"}
+        words = [word for name, value in options.items() for word in ("--" + name, value)]
+        self.server = RedisServer([Current.redis_program, *words], self.authority.path("redis.log"), 6379)
+        case.addCleanup(self.server.kill)
+        self.server.start()
+        return self.password, self.authority.certificate
+
+    def open(self, case: Case) -> list[str]:
+        return [self.server.address]
+
+    def client(self) -> redis.Redis:
+        return redis.Redis(self.server.host, self.server.port, password=self.password, decode_responses=True,
+                           socket_timeout=PATIENCE, ssl=True, ssl_ca_certs=self.authority.certificate)
+
+    def choose_victim(self, step: int) -> RedisServer:
+        return self.server
+
+    def wait_until_expendable(self, server: Server) -> None:
+        """No other server has to catch up."""
+
+    def start_again(self, server: RedisServer) -> None:
+        server.start()

@@ -20,8 +20,8 @@ def must_run(*words):
     assert code == 0, text
 
 
-def create_network(case, round_trip_ms):
-    """Returns the applications' host, and a function that cuts a server off from it, or connects it again."""
+def create_network(case):
+    """Returns the applications' host, and a function that sets its link to another host."""
     if not is_privileged():
         case.skipTest("network namespaces need root and /dev/net/tun")
     hosts.leave_for_new()
@@ -39,15 +39,14 @@ def create_network(case, round_trip_ms):
         socket.send_fds(channel, [command.encode()], descriptors)
         assert channel.recv(1000), "the switch has exited"
     tell(f"host {APPLICATIONS}", applications.packets)
-    delay_us = round_trip_ms * 500
 
-    def set_cut(number, is_cut):
+    def set_link(number, round_trip_ms, is_cut):
+        delay_us = round_trip_ms * 500
         for source, target in (number, APPLICATIONS), (APPLICATIONS, number):
             tell(f"rule {source} {target} {1000000 * is_cut} {delay_us} {delay_us} 0 0 0 0")
     for number in SERVER_SIDE:
         tell(f"host {number}", packets)
-        set_cut(number, False)
-    return applications, set_cut
+    return applications, set_link
 
 
 class DeployedServer(Server):
