@@ -5,6 +5,9 @@
 
 #include "common/memory.h"
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 enum { CHUNK_SIZE = 64 * 1024, TEXT_SLOTS_FIRST = 256, OPERATIONS_FIRST = 64 };
 
 /* Texts are packed into chunks; one that is larger than a chunk gets a chunk of its own. */
@@ -36,10 +39,7 @@ void history_deinit(struct history *history)
 /* Never 0, which marks a free slot. */
 static u32 bytes_hash(const u8 *data, size_t size)
 {
-    u64 hash = 14695981039346656037ULL; /* FNV-1a */
-    for (size_t i = 0; i < size; i++)
-        hash = (hash ^ data[i]) * 1099511628211ULL;
-    return (u32)u64_max((u32)(hash ^ (hash >> 32)), 1);
+    return (u32)u64_max((u32)XXH3_64bits(data, size), 1);
 }
 
 /* The slot that holds these bytes, or the free one where they belong. */
