@@ -11,6 +11,10 @@
 #include "common/value.h"
 #include "server/status/status.h"
 
+/* Each body has its own block, and a message or a write of the log takes only a few dozen blocks.
+ * So the log copies smaller commands, which puts them next to each other. */
+constexpr u32 IN_PLACE_BYTES_MIN = 16 * KIB;
+
 /* ---- from an answer to a result ---- */
 
 static enum mailraft_result result_of_failure(enum command_failure why)
@@ -194,7 +198,7 @@ enum mailraft_result requests_post(struct requests *requests, struct mailbox *ma
     struct request *request = memory_alloc(sizeof(*request));
     *request = (struct request){done, context};
     struct command *command = command_create(class, body, &requests->sink);
-    command->record_room = class == COMMAND_WRITE;
+    command->record_room = class == COMMAND_WRITE && body.size >= IN_PLACE_BYTES_MIN;
     command->arrived_ns = clock_monotonic_ns();
     command->owner = request;
     struct mail *mail = mail_create(MAIL_COMMANDS);
