@@ -1,6 +1,8 @@
 /* requests.c - see requests.h. */
 #include "server/library/requests.h"
 
+#include <errno.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -245,12 +247,12 @@ void answer_put(struct mailraft_answer *answer, const void *data, size_t size)
     answer->data_size = size;
 }
 
+/* A semaphore wakes the caller with two system calls in all. A condition would need a third, to
+ * unlock its mutex. */
 struct wait {
-    struct mutex lock; /* a leaf */
-    struct condition changed;
+    sem_t wake;
     _Atomic u32 references;
-    /* Guarded by lock. */
-    bool answered;
+    _Atomic bool answered; /* the fields below are unset until then, and the caller's afterwards */
     enum mailraft_result result;
     struct mailraft_answer answer; /* a copy */
     struct mailraft_error error;
@@ -258,74 +260,78 @@ struct wait {
 
 struct wait *wait_create(void)
 {
-    struct wait *wait = memory_alloc_zero(1, sizeof(*wait));
-    mutex_init(&wait->lock);
-    condition_init(&wait->changed);
-    wait->references = 2;
+    struct wait *wait = memory_alloc(sizeof(*wait));
+    int failed = sem_init(&wait->wake, 0, 0);
+    ASSERT(!failed);
+    atomic_init(&wait->references, 2);
+    atomic_init(&wait->answered, false);
     return wait;
 }
 
-/* Gives one reference back. */
+/* Gives one reference back. wait_done has run before the last one goes. */
 static void leave(struct wait *wait)
 {
     if (atomic_fetch_sub_explicit(&wait->references, 1, memory_order_acq_rel) != 1)
         return;
     mailraft_answer_free(&wait->answer);
-    condition_deinit(&wait->changed);
-    mutex_deinit(&wait->lock);
+    (void)sem_destroy(&wait->wake);
     memory_free(wait);
+}
+
+/* Copies only as much of the text as is used. */
+static void copy_error(struct mailraft_error *to, enum mailraft_result result,
+                       const struct mailraft_error *from)
+{
+    to->result = result;
+    to->server = from->server;
+    memcpy(to->text, from->text, strlen(from->text) + 1);
 }
 
 void wait_done(void *context, enum mailraft_result result, const struct mailraft_answer *answer,
                const struct mailraft_error *error)
 {
     struct wait *wait = context;
-    mutex_lock(&wait->lock);
-    wait->answered = true;
     wait->result = result;
-    wait->error = *error;
+    wait->answer = (struct mailraft_answer)MAILRAFT_ANSWER;
     if (answer != NULL)
         answer_put(&wait->answer, answer->data, answer->data_size);
-    mutex_unlock(&wait->lock); /* first, or the caller would wake only to wait for the lock */
-    condition_signal(&wait->changed);
+    copy_error(&wait->error, result, error);
+    atomic_store_explicit(&wait->answered, true, memory_order_release);
+    int failed = sem_post(&wait->wake);
+    ASSERT(!failed);
     leave(wait);
 }
 
 bool wait_until(struct wait *wait, u64 deadline_ns)
 {
-    mutex_lock(&wait->lock);
-    while (!wait->answered && condition_wait_until(&wait->changed, &wait->lock, deadline_ns))
-        continue;
-    bool answered = wait->answered;
-    mutex_unlock(&wait->lock);
-    return answered;
+    while (!atomic_load_explicit(&wait->answered, memory_order_acquire)) {
+        if (clock_monotonic_ns() >= deadline_ns)
+            return false;
+        u64 until_ns = clock_kernel_ns(deadline_ns);
+        const struct timespec until = {.tv_sec = (time_t)(until_ns / NS_PER_S),
+                                       .tv_nsec = (long)(until_ns % NS_PER_S)};
+        int failed = sem_clockwait(&wait->wake, CLOCK_MONOTONIC, &until);
+        ASSERT(!failed || errno == ETIMEDOUT || errno == EINTR);
+    }
+    return true;
 }
 
 enum mailraft_result wait_end(struct wait *wait, u64 deadline_ns, struct mailraft_answer *answer,
                               struct mailraft_error *error)
 {
-    mutex_lock(&wait->lock);
-    while (!wait->answered && condition_wait_until(&wait->changed, &wait->lock, deadline_ns))
-        continue;
-    if (!wait->answered) {
-        wait->result = MAILRAFT_UNKNOWN;
-        (void)snprintf(wait->error.text, sizeof(wait->error.text),
-                       "timed out waiting for the server; the request may still complete: check "
-                       "for a stalled disk");
-    }
-    enum mailraft_result result = wait->result;
-    if (answer != NULL) {
-        mailraft_answer_free(answer);
+    static const struct mailraft_error timed_out = {
+        .text = "timed out waiting for the server; the request may still complete: check for a "
+                "stalled disk"};
+    bool answered = wait_until(wait, deadline_ns);
+    enum mailraft_result result = answered ? wait->result : MAILRAFT_UNKNOWN;
+    mailraft_answer_free(answer);
+    if (answered && answer != NULL) {
         answer->data = wait->answer.data;
         answer->data_size = wait->answer.data_size;
         wait->answer.data = NULL;
     }
-    if (error != NULL) {
-        error->result = result;
-        error->server = wait->error.server;
-        memcpy(error->text, wait->error.text, strlen(wait->error.text) + 1);
-    }
-    mutex_unlock(&wait->lock);
+    if (error != NULL)
+        copy_error(error, result, answered ? &wait->error : &timed_out);
     leave(wait);
     return result;
 }
