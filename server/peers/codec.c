@@ -272,8 +272,11 @@ void message_encode(const struct message *message, struct frame_head *head)
     ASSERT(payload_size <= UINT32_MAX);
     u8 *mark = head->bytes + FRAME_PREFIX_SIZE + fields_size;
     u32 mark_size = frame_payload_mark((u32)payload_size, mark);
-    frame_close(head, FRAME_MESSAGE, FRAME_VERSION, fields_size + mark_size, message->spans,
-                message->span_count, payload_size);
+    const struct frame_payload payload = {.spans = message->spans,
+                                          .span_count = message->span_count,
+                                          .size = payload_size,
+                                          .is_records = message->kind == MESSAGE_APPEND_ENTRIES};
+    frame_close(head, FRAME_MESSAGE, FRAME_VERSION, fields_size + mark_size, &payload);
 }
 
 /* ---- decoding messages ---- */

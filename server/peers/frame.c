@@ -2,6 +2,7 @@
 #include "server/peers/frame.h"
 
 #include "common/crc32c.h"
+#include "server/rules/entry.h"
 
 enum {
     AT_TYPE = 4, /* offsets in a frame */
@@ -35,10 +36,10 @@ bool frame_announces_payload(const struct frame_parts *parts, u32 *size)
 
 /* Fills in the prefix of a frame whose message has `head_size` bytes before its payload. */
 void frame_close(struct frame_head *head, enum frame_type type, u32 version, size_t head_size,
-                 const struct span *spans, u32 span_count, u64 payload_size)
+                 const struct frame_payload *payload)
 {
     u32 prefix_size = frame_prefix_size(version);
-    u64 length = prefix_size - 4 + head_size + payload_size;
+    u64 length = prefix_size - 4 + head_size + payload->size;
     ASSERT(length <= UINT32_MAX - 4);
     store_u32(head->bytes, (u32)length);
     head->bytes[AT_TYPE] = (u8)type;
@@ -46,8 +47,11 @@ void frame_close(struct frame_head *head, enum frame_type type, u32 version, siz
     store_u16(head->bytes + AT_HEAD_SIZE, (u16)head_size);
     u32 crc = crc32c(0, head->bytes, AT_CRC);
     crc = crc32c(crc, head->bytes + prefix_size, head_size);
-    for (u32 i = 0; i < span_count; i++)
-        crc = crc32c(crc, spans[i].data, spans[i].size);
+    for (u32 i = 0; i < payload->span_count; i++) {
+        const struct span *span = &payload->spans[i];
+        crc = payload->is_records ? records_crc32c(crc, span->data, span->size)
+                                  : crc32c(crc, span->data, span->size);
+    }
     store_u32(head->bytes + AT_CRC, crc);
     if (version != FRAME_VERSION_1)
         store_u32(head->bytes + AT_PREFIX_CRC, crc32c(0, head->bytes, AT_PREFIX_CRC));

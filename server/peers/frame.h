@@ -24,10 +24,17 @@ u32 frame_payload_mark(u32 payload_size, u8 *mark);
 /* Whether the head ends with that. Sets the size of what is before it. */
 bool frame_announces_payload(const struct frame_parts *parts, u32 *size);
 
+struct frame_payload {
+    const struct span *spans;
+    u32 span_count;
+    u64 size;
+    bool is_records; /* each span holds whole records (rules/entry.h) */
+};
+
 /* Fills in the prefix of a frame of that version, whose message has `head_size` bytes before its
  * payload. */
 void frame_close(struct frame_head *head, enum frame_type type, u32 version, size_t head_size,
-                 const struct span *spans, u32 span_count, u64 payload_size);
+                 const struct frame_payload *payload);
 
 /* Checks all of a frame but the message in it. Errors: ERROR_FORMAT. */
 WARN_UNUSED enum error_code frame_open(const u8 *frame, u32 size, enum frame_type wanted,

@@ -84,7 +84,7 @@ void hello_encode(const struct hello *hello, bool answer, struct frame_head *hea
     bool encoded = pb_encode(&stream, mailraft_Hello_fields, &wire);
     ASSERT(encoded);
     frame_close(head, answer ? FRAME_HELLO_ANSWER : FRAME_HELLO, FRAME_VERSION_1,
-                stream.bytes_written, NULL, 0, 0);
+                stream.bytes_written, &(const struct frame_payload){});
 }
 
 static bool cluster_id_is_sound(const char *id)

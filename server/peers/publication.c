@@ -26,8 +26,9 @@ void publication_encode(const struct publication *publication, struct frame_head
     u8 *to = head->bytes + FRAME_PREFIX_SIZE;
     size_t fields_size = publication_fields_encode(&wire, to);
     u32 mark_size = frame_payload_mark(publication->bytes.size, to + fields_size);
-    frame_close(head, FRAME_PUBLICATION, FRAME_VERSION, fields_size + mark_size,
-                &publication->bytes, 1, publication->bytes.size);
+    const struct frame_payload payload = {
+        .spans = &publication->bytes, .span_count = 1, .size = publication->bytes.size};
+    frame_close(head, FRAME_PUBLICATION, FRAME_VERSION, fields_size + mark_size, &payload);
 }
 
 enum error_code publication_decode(struct block *block, const u8 *frame, u32 size,

@@ -2,6 +2,7 @@
 #include "server/rules/entry.h"
 
 #include "common/crc32c.h"
+#include "common/crc32c_join.h"
 
 /* Where each field of a record lies. */
 enum {
@@ -102,6 +103,21 @@ bool records_check(const u8 *data, size_t size, u64 first, u32 count, const char
     }
     *why = NULL;
     return true;
+}
+
+u32 records_crc32c(u32 crc, const void *records, size_t size)
+{
+    constexpr u32 JOINED_SIZE_MIN = 16 * KIB; /* a smaller record is read faster than joined */
+    const u8 *at = records;
+    while (size >= JOINED_SIZE_MIN) {
+        u32 record_size = load_u32(at + AT_SIZE);
+        if (record_size < JOINED_SIZE_MIN || record_size > size)
+            break;
+        crc = crc32c_join(crc32c(crc, at, AT_SIZE), load_u32(at + AT_CRC), record_size - AT_SIZE);
+        at += record_size;
+        size -= record_size;
+    }
+    return crc32c(crc, at, size);
 }
 
 bool entry_type_known(u8 type)

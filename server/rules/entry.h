@@ -92,6 +92,10 @@ u32 record_peek(const u8 *data, struct entry *entry);
  * that do not fall. On failure `*why` is a static sentence. */
 bool records_check(const u8 *data, size_t size, u64 first, u32 count, const char **why);
 
+/* As crc32c, for whole records. It does not read the large records at the front, but uses their own
+ * checksums. So if one of them is corrupt, the result does not match the bytes. */
+u32 records_crc32c(u32 crc, const void *records, size_t size);
+
 /* Whether this version knows the type. */
 bool entry_type_known(u8 type);
 const char *entry_type_word(enum entry_type type);

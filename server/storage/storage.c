@@ -8,7 +8,6 @@
 #include <inttypes.h>
 
 #include "common/clock.h"
-#include "common/crc32c.h"
 #include "common/memory.h"
 #include "server/storage/inside.h"
 
@@ -415,7 +414,7 @@ static void gather(struct storage *storage, const struct portion *portion, struc
         u32 size = (u32)u64_min(left, span->size - from.at);
         const u8 *data = span->data + from.at;
         storage->pieces[i] = (struct iovec){.iov_base = (u8 *)(uintptr_t)data, .iov_len = size};
-        batch->records_crc = crc32c(batch->records_crc, data, size);
+        batch->records_crc = records_crc32c(batch->records_crc, data, size);
         blank_count_add(&blank, data, size);
         left -= size;
         from.span++;

@@ -180,6 +180,51 @@ START_TEST(records_check__refuses_what_is_no_run)
 }
 END_TEST
 
+/* Returns the size of four records with these payload sizes. */
+static u32 encode_sizes(u8 *to, const u32 sizes[4])
+{
+    u32 size = 0;
+    for (u32 i = 0; i < 4; i++) {
+        struct entry entry = sample_entry("");
+        u8 *payload = to + size + RECORD_HEADER_SIZE;
+        for (u32 at = 0; at < sizes[i]; at++)
+            payload[at] = (u8)(at % 251 + i);
+        entry.payload = payload;
+        entry.payload_size = sizes[i];
+        record_encode(&entry, to + size);
+        size += record_size_of(&entry);
+    }
+    return size;
+}
+
+START_TEST(records_crc32c__equals_the_checksum_of_the_bytes)
+{
+    enum { EDGE = 16 * KIB - RECORD_HEADER_SIZE };
+    static const u32 sizes[][4] = {{0, 1, 2, 3},
+                                   {70001, EDGE, EDGE + 1, 65536},
+                                   {70001, EDGE - 1, 65536, 0},
+                                   {5, 70001, 65536, 5}};
+    static u8 bytes[256 * KIB];
+    for (size_t i = 0; i < ARRAY_LENGTH(sizes); i++) {
+        u32 size = encode_sizes(bytes, sizes[i]);
+        ck_assert_uint_eq(records_crc32c(0, bytes, size), crc32c(0, bytes, size));
+        ck_assert_uint_eq(records_crc32c(77, bytes, size), crc32c(77, bytes, size));
+    }
+    ck_assert_uint_eq(records_crc32c(77, bytes, 0), 77);
+}
+END_TEST
+
+START_TEST(records_crc32c__does_not_vouch_for_a_corrupt_large_record)
+{
+    static u8 bytes[256 * KIB];
+    u32 size = encode_sizes(bytes, (u32[]){70001, 65536, 5, 5});
+    bytes[70000] ^= 1;
+    ck_assert_uint_ne(records_crc32c(0, bytes, size), crc32c(0, bytes, size));
+    store_u32(bytes + 4, size + 1); /* a corrupt size is not followed out of bounds */
+    ck_assert_uint_eq(records_crc32c(0, bytes, size), crc32c(0, bytes, size));
+}
+END_TEST
+
 START_TEST(entry_type_word__names_all_that_are_known)
 {
     ck_assert_str_eq(entry_type_word(ENTRY_NOOP), "noop");
