@@ -32,6 +32,7 @@ enum kv_flag {
     KV_UNLIMITED = 1 << 14,    /* optional: no limit can refuse it, so it needs no journal */
     KV_KEYED_SUBCOMMANDS = 1 << 15, /* its first subcommand's key specs apply to all */
     KV_ONCE_STRICTER = 1 << 16,     /* see kv_level.follows_key_specs; not for new commands */
+    KV_AMPLIFIES = 1 << 17,         /* can add far more data than its arguments hold */
 };
 
 /* What a command returns or copies beyond its arguments. A transaction has a budget for the sum.

@@ -14,6 +14,8 @@
 #include "server/kv/eviction/kv_eviction.h"
 #include "server/kv/kv_execute.h"
 
+#define OOM_ERROR "OOM command not allowed when used memory > 'maxmemory'."
+
 /* What the operator has chosen, or MAXMEMORY_AUTO. */
 static u64 chosen_limit(const struct kv_quota *quota)
 {
@@ -59,7 +61,7 @@ static const char *error_above_target(const struct kv *kv, u64 used_bytes)
 {
     const struct evictable evictable = evictable_of(kv);
     if (quota_is_exceeded(memory_limit(&kv->quota), used_bytes, evictable))
-        return "OOM command not allowed when used memory > 'maxmemory'.";
+        return OOM_ERROR;
     if (quota_is_exceeded(quota_disk_limit(&kv->quota.logged), used_bytes, evictable))
         return KV_NO_SPACE;
     return NULL;
@@ -70,9 +72,23 @@ static inline const char *error_at(const struct kv *kv, u64 used_bytes)
     return used_bytes > kv_quota_target(&kv->quota) ? error_above_target(kv, used_bytes) : NULL;
 }
 
+/* The leader cannot foresee what KV_AMPLIFIES commands add, so they can outrun eviction. They stop
+ * halfway to the ceiling, and leave the rest to the other writes. */
+static const char *amplifier_error(const struct kv *kv, u64 target_bytes)
+{
+    u64 base_bytes = u64_max(target_bytes, kv->eviction.mark_bytes);
+    if (kv->quota.used_bytes <= base_bytes + (base_bytes / 16))
+        return NULL;
+    return target_bytes == memory_limit(&kv->quota) ? OOM_ERROR : KV_NO_SPACE;
+}
+
 const char *kv_quota_error(const struct kv *kv)
 {
-    return error_at(kv, kv->quota.used_bytes);
+    u64 target_bytes = kv_quota_target(&kv->quota);
+    if (kv->quota.used_bytes <= target_bytes)
+        return NULL;
+    const char *error = error_above_target(kv, kv->quota.used_bytes);
+    return error != NULL ? error : amplifier_error(kv, target_bytes);
 }
 
 void kv_quota_set(struct kv *kv, const struct quota *logged)
@@ -136,6 +152,9 @@ bool kv_quota_refuses(const struct kv *kv, const struct kv_command_info *info,
     const struct kv_call call = kv_call_of(info, arguments, count);
     if (kv_level(kv)->has_overdraft && kv_call_has(&call, KV_MOVES))
         return !allows_move(kv);
+    if (kv->eviction.databases != 0 && !kv_call_has(&call, KV_AMPLIFIES) &&
+        error_at(kv, kv->quota.used_bytes) == NULL)
+        return false;
     return kv_call_has(&call, KV_GROWS);
 }
 

@@ -223,7 +223,7 @@ struct kv_quota {
 struct kv_eviction {
     struct eviction_rule chosen; /* by RAFT.EVICTION */
     bool has_policy;             /* chosen.policy overrides the logged one; otherwise it is 0 */
-    bool has_databases;          /* likewise for chosen.spared */
+    bool has_databases;          /* likewise for chosen.spared, which otherwise adds to it */
     u64 mark_bytes;              /* as in struct evictable */
     /* Derived from those and the logged quota: */
     struct eviction_rule rule; /* in force */
@@ -552,7 +552,7 @@ void kv_scripting_end(struct kv *kv, const char *unit, struct buffer *answer);
 #define KV_NO_SPACE \
     "NOSPACE the data exceeds the cluster's disk quota; delete keys or add disk space"
 
-/* The error for a write that can enlarge the state, or NULL if no quota is exceeded. */
+/* The error for a write that kv_quota_refuses, or NULL if the quotas admit every write. */
 const char *kv_quota_error(const struct kv *kv);
 
 /* The error for an entry that has enlarged the data from `used_before`, or is about to, although
@@ -566,7 +566,7 @@ void kv_quota_set(struct kv *kv, const struct quota *logged);
 u64 kv_quota_begin_entry(const struct kv *kv);
 void kv_quota_end_entry(struct kv *kv, u64 base_bytes);
 
-/* Whether this call counts as enlarging the state while a quota is exceeded. */
+/* Whether this call gets the error of kv_quota_error. */
 bool kv_quota_refuses(const struct kv *kv, const struct kv_command_info *info,
                       const struct kv_argument *arguments, u32 count);
 

@@ -15,7 +15,7 @@ static struct eviction_rule rule_in_force(const struct kv *kv)
     const struct eviction_rule *files = &kv->quota.logged.eviction;
     return (struct eviction_rule){
         eviction->has_policy ? eviction->chosen.policy : files->policy,
-        eviction->has_databases ? eviction->chosen.spared : files->spared,
+        eviction->chosen.spared | (eviction->has_databases ? 0 : files->spared),
     };
 }
 
@@ -34,8 +34,18 @@ static void set_mark(struct kv *kv, u64 bytes_max)
     kv->eviction.mark_bytes = counts ? bytes : 0;
 }
 
+/* A policy from CONFIG SET outlives the configuration files, as in a restore. So it keeps the
+ * limits that they have put on it, and only CONFIG SET can add a database to it. */
+static void keep_spared(struct kv *kv)
+{
+    struct kv_eviction *eviction = &kv->eviction;
+    if (!eviction->has_databases)
+        eviction->chosen.spared = eviction->has_policy ? rule_in_force(kv).spared : 0;
+}
+
 void kv_eviction_settle(struct kv *kv)
 {
+    keep_spared(kv);
     kv_eviction_derive(kv);
     set_mark(kv, UINT64_MAX);
 }

@@ -16,7 +16,8 @@
  * *mark* instead while that is higher. The mark is the size at which a lowered quota found the
  * data, and follows it down. It rises only by the bytes of writes that victims may not cover,
  * because so much was in flight that the victims run out or change. A ceiling that followed the
- * size would let small commands such as COPY outgrow eviction without limit.
+ * size would let small commands such as COPY outgrow eviction without limit. Those stop
+ * halfway to the ceiling (KV_AMPLIFIES), so that a flood of them refuses no other write.
  *
  * Access times are local, and affect only the choice (kv_recency.c).
  *

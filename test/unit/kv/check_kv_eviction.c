@@ -264,6 +264,24 @@ START_TEST(admission__ends_an_eighth_above_the_quota)
 }
 END_TEST
 
+START_TEST(admission__stops_copies_before_other_writes)
+{
+    open_store(FEATURE_EVICTION);
+    set_rule("allkeys-lru", 160 * KEY_BYTES);
+    set_keys(0, 160, "");
+    for (u32 i = 160; i < 200; i++)
+        expect_format(i <= 170 ? ":1" : "-OOM", "copy k000000 k%06u", i);
+    expect("setbit k000000 8000 1", "-OOM");
+    expect("set more v; copy more copied", "-OOM");
+    set_keys(171, 181, "");
+    expect("set more v", "-OOM");
+    evict_all();
+    expect("set more v", "+OK");
+    expect("copy more copied", ":1");
+    finish();
+}
+END_TEST
+
 START_TEST(admission__ends_when_the_other_keys_exceed_the_quota)
 {
     open_store(FEATURE_EVICTION);
@@ -408,6 +426,31 @@ START_TEST(rule__overrides_each_logged_setting_until_auto)
     reload_store(3);
     ck_assert(
         eviction_rules_are_equal(usage().eviction, (struct eviction_rule){EVICTION_VOLATILE, 0}));
+    finish();
+}
+END_TEST
+
+static void log_spared(u16 spared)
+{
+    store->ops->set_quota(store, &context, &(struct quota){.eviction = {.spared = spared}});
+}
+
+START_TEST(rule__files_only_narrow_a_policy_from_config_set)
+{
+    open_store(FEATURE_EVICTION);
+    log_spared(1);
+    expect("raft.eviction allkeys-lru keep keep", "+OK");
+    log_spared(2);
+    reload_store(3);
+    log_spared(0); /* the files of a restored cluster */
+    expect("raft.eviction volatile-lru keep keep", "+OK");
+    ck_assert_uint_eq(usage().eviction.spared, 3);
+    log_spared(4);
+    expect("raft.eviction keep auto keep", "+OK");
+    ck_assert_uint_eq(usage().eviction.spared, 4);
+    expect("raft.eviction auto keep keep", "+OK");
+    log_spared(8);
+    ck_assert_uint_eq(usage().eviction.spared, 8);
     finish();
 }
 END_TEST

@@ -42,7 +42,12 @@ static struct model_answer admit(const struct model *model, enum kv_command code
     /* Simulated clients store too little to use up the overdraft of consumers. */
     if ((code == KV_RPOPLPUSH || code == KV_BRPOPLPUSH) && model->now.level >= FEATURE_REFUSALS)
         return model_number(MODEL_OK);
-    return grows[code] ? model_quota_error(model) : model_number(MODEL_OK);
+    if (!grows[code])
+        return model_number(MODEL_OK);
+    const struct model_answer error = model_quota_error(model);
+    bool amplifies = code == KV_SETRANGE || code == KV_SETBIT || code == KV_BITFIELD ||
+                     code == KV_BITOP || code == KV_SORT;
+    return error.refused || !amplifies ? error : model_amplifier_error(model);
 }
 
 static struct model_answer raft_maxmemory(struct model *model, const struct model_call *call)

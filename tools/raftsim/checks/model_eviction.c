@@ -11,7 +11,8 @@ constexpr u64 SCHEDULE_BYTES = 17;
 static enum eviction_policy policy_of(const struct model *model)
 {
     const struct model_eviction *chosen = &model->eviction;
-    u16 spared = chosen->has_databases ? chosen->rule.spared : model->quota.eviction.spared;
+    bool is_chosen = chosen->has_databases || chosen->has_policy;
+    u16 spared = is_chosen ? chosen->rule.spared : model->quota.eviction.spared;
     if ((spared & 1) != 0)
         return EVICTION_NONE;
     return chosen->has_policy ? chosen->rule.policy : model->quota.eviction.policy;
@@ -79,6 +80,15 @@ bool model_exceeds(const struct model *model, u64 quota_bytes)
     return used_bytes - evictable_bytes(model) > quota_bytes || used_bytes > ceiling_bytes;
 }
 
+struct model_answer model_amplifier_error(const struct model *model)
+{
+    u64 target = model_eviction_target(model);
+    u64 used_bytes = model->used_bytes + model->port_bytes;
+    if (used_bytes <= target || used_bytes <= u64_max(target, model->eviction.mark_bytes) * 17 / 16)
+        return model_number(MODEL_OK);
+    return model_error(target == model_memory_quota(model) ? "OOM" : "NOSPACE");
+}
+
 static void set_mark(struct model *model, u64 bytes)
 {
     model->eviction.mark_bytes = bytes > model_eviction_target(model) ? bytes : 0;
@@ -86,6 +96,11 @@ static void set_mark(struct model *model, u64 bytes)
 
 void model_settle_eviction(struct model *model)
 {
+    struct model_eviction *eviction = &model->eviction;
+    if (!eviction->has_databases && eviction->has_policy)
+        eviction->rule.spared |= model->quota.eviction.spared;
+    else if (!eviction->has_databases)
+        eviction->rule.spared = 0;
     set_mark(model, model->used_bytes);
 }
 

@@ -36,6 +36,8 @@ u64 model_memory_quota(const struct model *model);
 u64 model_disk_quota(const struct model *model);
 /* Whether this quota refuses growth. */
 bool model_exceeds(const struct model *model, u64 quota_bytes);
+/* For a command that can add more than its arguments, if no quota refuses all growth. */
+struct model_answer model_amplifier_error(const struct model *model);
 /* Execute RAFT.EVICTION and an eviction entry. */
 struct model_answer model_set_eviction(struct model *model, const struct model_call *call);
 struct model_answer model_evict(struct model *model, const u8 *command, size_t size);
