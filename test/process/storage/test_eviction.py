@@ -174,7 +174,22 @@ class Eviction(Caches):
         self.overfill(leader, "during", 500)
         self.assert_full_and_equal(servers)
 
-    def test_undelete_revives_no_evicted_key(self):
+    def test_a_flood_of_copies_refuses_no_other_write(self):
+        servers = self.cluster(1, CACHE).start()
+        self.wait_for_policy(servers, "allkeys-lru")
+        wire = Wire(self, servers[1])
+        self.overfill(servers[1], "old", 1000)
+        commands = []
+        for n in range(200):
+            commands += [("SET", "large", "v" * 20000)] if n % 20 == 0 else []
+            commands += [("COPY", "large", f"copy{n}"), ("SET", f"new{n}", "v"),
+                         ("EVAL", "return redis.call('set', KEYS[1], 'v')", 1, f"scripted{n}")]
+        replies = wire.pipeline(*commands)
+        refused = {command[0] for command, reply in zip(commands, replies, strict=True) if OOM in str(reply)}
+        self.assertLessEqual(refused, {"COPY"})
+        wait_until("the data fits", lambda: used(servers[1]) <= MIB)
+
+    def test_undelete_leaves_out_just_the_evicted_keys(self):
         servers = self.cluster(1, CACHE).start()
         self.wait_for_policy(servers, "allkeys-lru")
         wire = Wire(self, servers[1])
@@ -182,16 +197,15 @@ class Eviction(Caches):
         self.overfill(servers[1], "old", 1000)
         self.assertEqual(run(RAFTCTL, "backup", backup, "-c", servers.config)[0], 0)
         self.overfill(servers[1], "new", 500)
+        wire.pipeline(*[("SET", f"new{n}", VALUE) for n in range(500)])  # the leader names victims that are spared
         self.assert_full_and_equal(servers)
         kept = set(wire("KEYS old*"))
         self.assertLess(len(kept), 700)
         wire("FLUSHALL")
         code, text = run(RAFTCTL, "undelete", backup, "--match", "*", "-c", servers.config)
         self.assertEqual(code, 0, text)
-        self.assertRegex(text, r"left out \d+ keys that were chosen for eviction")
-        restored = set(wire("KEYS *"))
-        self.assertLessEqual(restored, kept)
-        self.assertGreater(len(restored), len(kept) - 20)  # the leader may name a few keys that apply spares
+        self.assertIn(f"left out {1000 - len(kept)} keys that were evicted", text)
+        self.assertEqual(set(wire("KEYS *")), kept)
 
     def test_eviction_begins_after_the_upgrade(self):
         servers = fixture_cluster(self.cluster(), 12, False, "")

@@ -1,4 +1,5 @@
 """raftctl undelete beside a running application, the filters of raftctl writes, and an archiver left to itself."""
+import copy
 import os
 import re
 import select
@@ -15,6 +16,8 @@ from archives import Archives, fill
 from backup_dates import date_of, set_date
 from cluster import CALM, RAFTCTL, run, wait_until
 from diverging import NO_TRAIL, compact_past
+from gateways import calm_down
+from lane_speaker import Lane
 from mailraft.harness.authority import Authority
 from small_disks import see_mounts_alone
 from migrating import HOUR_MS, connect, contents
@@ -342,6 +345,29 @@ class Failover(Archives):
         self.assertIn("50001 unchanged",
                       run(RAFTCTL, "-c", cluster.config, "undelete", "-n", self.output, "--match", "*",
                           "--ignore-gap")[1])
+
+
+@pytest.mark.extended
+class SkippedEntries(Archives):
+    def test_a_late_copy_of_a_gateways_command_is_no_write(self):
+        cluster = calm_down(self.cluster().start())
+        leader, follower = cluster.wait_for_leader(), cluster.followers()[0]
+        client, lane = leader.client(), Lane(self, leader)
+        self.assertEqual(lane("SET key old"), ["+OK"])
+        self.follow(cluster)  # only its base shows the lane's state
+        late = copy.copy(lane)
+        lane.link.send = lambda *_: None
+        lane.send("DEL key")
+        del lane.link.send
+        self.assertEqual(lane.move(follower), [1])
+        late.send("DEL key")
+        wait_until("both are in the log", lambda: run(RAFTCTL, "log", "-c", cluster.config)[1].count('del "key"') == 2)
+        self.archived(leader)
+        executed, = self.writes("--command", "del")
+        self.assertEqual(self.writes(f"{executed['index'] + 1}..", "--command", "del"), [])
+        code, text = run(RAFTCTL, "undelete", "-c", cluster.config, self.archive, "--before", str(executed["index"]),
+                         "--match", "key")
+        self.assertEqual((code, client.get("key")), (0, "old"), text)
 
 
 @pytest.mark.extended

@@ -7,6 +7,7 @@
 #include "common/memory.h"
 #include "tools/lib/explain/entries.h"
 #include "tools/lib/explain/json.h"
+#include "tools/raftctl/backup/admission.h"
 #include "tools/raftctl/backup/log_source.h"
 #include "tools/raftctl/backup/logged_write.h"
 #include "tools/raftctl/log.h"
@@ -99,6 +100,7 @@ struct listing {
     u64 undated; /* commands that --around could not place */
     u64 listed;
     u64 omitted_scripts;
+    struct admission admission;
 };
 
 /* Of the entry that contains a write. */
@@ -210,6 +212,27 @@ static bool is_near(struct listing *listing, u64 date_ms)
            date_ms <= options.point.date_ms + window_ms();
 }
 
+/* The newest base before this entry, or nullptr. */
+static const struct archive_base *base_before(const struct archive *archive, u64 index)
+{
+    for (size_t i = archive->base_count; i-- > 0;) {
+        if (archive->bases[i].last.index < index)
+            return &archive->bases[i];
+    }
+    return nullptr;
+}
+
+static bool was_executed(struct listing *listing, const struct entry *entry)
+{
+    u64 index = entry->id.index;
+    if (!admission_expects(&listing->admission, index)) {
+        const struct archive_base *base = base_before(&listing->source->archive, index);
+        if (base != nullptr && base->last.index + 1 == index)
+            admission_load(&listing->admission, listing->source->vfs, base->path);
+    }
+    return admission_take(&listing->admission, entry);
+}
+
 static void list_entry(void *context, const struct entry *entry)
 {
     struct listing *listing = context;
@@ -219,7 +242,7 @@ static void list_entry(void *context, const struct entry *entry)
         (void)fprintf(stderr, "raftctl: gap: entries %" PRIu64 "..%" PRIu64 " are missing\n",
                       listing->seen + 1, index - 1);
     listing->seen = index;
-    if (entry->type != ENTRY_COMMAND || index < range->first ||
+    if (!was_executed(listing, entry) || entry->type != ENTRY_COMMAND || index < range->first ||
         (range->last != 0 && index > range->last))
         return;
     struct position position = {
@@ -245,6 +268,9 @@ static enum error_code writes_run(struct raftctl *raftctl, struct error *error)
                           centre_ms + window_ms(), &range);
     if (code == ERROR_NONE)
         code = log_source_read_dates(&source, range, error);
+    const struct archive_base *base = base_before(&source.archive, range.first);
+    if (base != nullptr)
+        range.first = base->last.index + 1;
     if (code == ERROR_NONE)
         code = log_source_scan(&source, range, &visitor, error);
     if (listing.undated > 0)
@@ -265,6 +291,7 @@ static enum error_code writes_run(struct raftctl *raftctl, struct error *error)
     if (code == ERROR_NONE && source.corrupt)
         code = error_set(error, ERROR_CORRUPT, "%s has corrupt files, so writes may be missing",
                          options.from);
+    admission_deinit(&listing.admission);
     log_source_close(&source);
     return code;
 }
@@ -281,7 +308,7 @@ const struct subcommand writes_command = {
                     "DIR is an archive from \"raftctl backup --follow\", or a stopped server's "
                     "data directory. "
                     "It is only read, and no server is contacted. Commands that failed are listed "
-                    "too. A script "
+                    "too, but not the copies that a failover left in the log. A script "
                     "is listed with its declared keys, but can write others too.\n\n"
                     "Examples:\n"
                     "  $ raftctl writes archive --command del,unlink --key 'user:*'\n"

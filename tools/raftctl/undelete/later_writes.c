@@ -17,6 +17,11 @@ static bool is_staged(const struct kv_argument *name)
            memcmp(name->data, STAGING_PREFIX, strlen(STAGING_PREFIX)) == 0;
 }
 
+static bool has_lost(const struct later_database *database, struct kv_argument name)
+{
+    return database->is_flushed || name_set_has(&database->lost, name);
+}
+
 static void take_flush(struct later_writes *later, const struct logged_write *write)
 {
     bool is_found = later->mistake_index == 0;
@@ -52,7 +57,7 @@ static void take_write(void *context, const struct logged_write *write)
             continue;
         if (!is_mistake && !restores)
             (void)name_set_add(&database->named, name);
-        bool is_lost = database->is_flushed || name_set_has(&database->lost, name);
+        bool is_lost = has_lost(database, name);
         if (restores)
             (void)name_set_add(&database->restored, name);
         else if (!is_lost && (is_mistake || (deletes && !later->begins_with_flush)))
@@ -62,11 +67,44 @@ static void take_write(void *context, const struct logged_write *write)
     }
 }
 
+static bool is_stored(struct machine *store, const struct kv_victim *victim)
+{
+    u64 hash = kv_hash(store->seed, &victim->key);
+    const struct kv_tables *tables = kv_of(store)->databases[victim->database].tables;
+    return kv_table_find(&tables->tables[kv_table_of(hash)], hash, &victim->key) != nullptr;
+}
+
+/* The replay has applied the entry. */
 static void take_eviction(struct later_writes *later, const u8 *data, size_t size)
 {
     struct kv_victim victim;
-    for (size_t at = KV_EVICTION_HEAD_SIZE; kv_eviction_next(data, size, &at, &victim);)
-        (void)name_set_add(&later->databases[victim.database].evicted, victim.key);
+    for (size_t at = KV_EVICTION_HEAD_SIZE; kv_eviction_next(data, size, &at, &victim);) {
+        struct later_database *database = &later->databases[victim.database];
+        if (has_lost(database, victim.key) ||
+            (later->replay != nullptr && is_stored(later->replay->machine, &victim)))
+            continue;
+        (void)name_set_add(&database->evicted, victim.key);
+        later->needs_replay |= !later->begins_with_flush;
+    }
+}
+
+void later_writes_begin(struct later_writes *later, const struct salvage *state, u64 mistake_index)
+{
+    later_writes_deinit(later);
+    *later = (struct later_writes){.mistake_index = mistake_index,
+                                   .last = state->head.last,
+                                   .last_time_ns = state->head.time_ns};
+    admission_begin(&later->admission, &state->head, state->machine);
+}
+
+static void replay(struct later_writes *later, const struct entry *entry)
+{
+    struct salvage *state = later->replay;
+    bool is_next = entry->id.index == state->head.last.index + 1;
+    if (is_next)
+        salvage_apply(state, entry);
+    if (!is_next || state->error.code != ERROR_NONE)
+        later->replay = nullptr;
 }
 
 void later_writes_note_gap(struct later_writes *later, u64 index)
@@ -82,6 +120,10 @@ void later_writes_take(struct later_writes *later, const struct entry *entry)
         later_writes_note_gap(later, later->last.index + 1);
     later->last = entry->id;
     later->last_time_ns = entry->time_ns;
+    if (later->replay != nullptr)
+        replay(later, entry);
+    if (!admission_take(&later->admission, entry))
+        return;
     if (entry->type == ENTRY_COMMAND && kv_eviction_is(entry->payload, entry->payload_size))
         take_eviction(later, entry->payload, entry->payload_size);
     logged_writes_visit(entry, take_write, later);
@@ -117,6 +159,7 @@ enum error_code later_writes_read_across_gaps(struct later_writes *later, struct
 
 void later_writes_deinit(struct later_writes *later)
 {
+    admission_deinit(&later->admission);
     for (u32 i = 0; i < KV_DATABASES; i++) {
         name_set_clear(&later->databases[i].named);
         name_set_clear(&later->databases[i].lost);
@@ -136,7 +179,7 @@ const char *later_writes_conflict(const struct later_writes *later, u32 database
                                   const struct key *key)
 {
     const struct later_database *names = &later->databases[database];
-    bool is_lost = names->is_flushed || name_set_has(&names->lost, key->name);
+    bool is_lost = has_lost(names, key->name);
     bool is_written = name_set_has(&names->written, key->name);
     if (!is_lost && later->begins_with_flush)
         return "it is missing, but the flush did not delete it";

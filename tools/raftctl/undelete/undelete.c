@@ -116,6 +116,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
 struct undelete {
     struct salvage state;
     struct log_source source; /* while restorer.log.source points to it */
+    u64 mistake_index;        /* as in struct later_writes */
     u64 date_ms;              /* of that state; 0: unknown */
     u64 age_ns;               /* at began_ns */
     u64 began_ns;
@@ -174,7 +175,7 @@ static enum error_code load_directory(struct undelete *undelete, const char *pat
         recover_state(&options.recovery, source, &undelete->state, error) != ERROR_NONE)
         return error->code;
     undelete->date_ms = recover_date_ms(source, head);
-    undelete->restorer.later.mistake_index = head->last.index + 1;
+    undelete->mistake_index = head->last.index + 1;
     return ERROR_NONE;
 }
 
@@ -195,17 +196,23 @@ static void print_unknown_writes(const struct later_writes *later)
                later->keyless_writes);
 }
 
-static enum error_code load(struct undelete *undelete, struct error *error)
+static enum error_code load_state(struct undelete *undelete, struct error *error)
 {
     const char *path = options.recovery.from;
     struct stat status;
-    char date[DATE_TEXT_SIZE];
     if (stat(path, &status) != 0)
         return error_set_errno(error, vfs_error_code(errno), errno, "%s", path);
     enum error_code code = S_ISDIR(status.st_mode) ? load_directory(undelete, path, error)
                                                    : load_file(undelete, path, error);
-    if (code != ERROR_NONE)
-        return code;
+    undelete->restorer.import.source.machine = undelete->state.machine;
+    return code;
+}
+
+static enum error_code load(struct undelete *undelete, struct error *error)
+{
+    char date[DATE_TEXT_SIZE];
+    if (load_state(undelete, error) != ERROR_NONE)
+        return error->code;
     if (undelete->date_ms == 0 && !options.has_age)
         return error_set(
             error, ERROR_USAGE,
@@ -221,26 +228,54 @@ static enum error_code load(struct undelete *undelete, struct error *error)
     return ERROR_NONE;
 }
 
-/* Connects to the cluster, and reads everything since the earlier state. */
-static enum error_code read_later_writes(struct undelete *undelete, struct error *error)
+/* Reads everything since the earlier state. `replay`: as in struct later_writes. */
+static enum error_code follow(struct undelete *undelete, struct salvage *replay,
+                              struct error *error)
 {
-    const struct snapshot_head *head = &undelete->state.head;
     struct restorer *restorer = &undelete->restorer;
-    restorer->later.last = head->last;
-    restorer->later.last_time_ns = head->time_ns;
-    restorer->log.incarnation = head->configuration.incarnation;
-    restorer->import.source =
-        (struct endpoint){.name = "backup",
-                          .machine = undelete->state.machine,
-                          .context = {.id = head->last, .level = FEATURE_NEWEST}};
+    later_writes_begin(&restorer->later, &undelete->state, undelete->mistake_index);
+    restorer->later.replay = replay;
     if (restorer->log.source != NULL &&
         later_writes_read(&restorer->later, restorer->log.source, error) != ERROR_NONE) {
         error_print("raftctl: warning", error); /* the cluster has the rest, or it is a gap */
         error_clear(error);
         close_source(undelete);
     }
-    if (import_survey(&restorer->import, error) != ERROR_NONE ||
-        restorer_follow(restorer, error) != ERROR_NONE)
+    enum error_code code = import_survey(&restorer->import, error);
+    if (code == ERROR_NONE)
+        code = restorer_follow(restorer, error);
+    restorer->later.replay = nullptr;
+    return code;
+}
+
+/* A replay uses up the earlier state. Loading that again needs less memory than a copy. */
+static enum error_code follow_with_replay(struct undelete *undelete, struct error *error)
+{
+    const struct entry_id last = undelete->state.head.last;
+    undelete->restorer.log.refusal = nullptr;
+    if (follow(undelete, &undelete->state, error) != ERROR_NONE)
+        return error->code;
+    close_source(undelete);
+    salvage_deinit(&undelete->state);
+    if (load_state(undelete, error) != ERROR_NONE)
+        return error->code;
+    if (undelete->state.head.last.index != last.index)
+        return error_set(error, ERROR_MISSING, "%s has changed meanwhile: run this again",
+                         options.recovery.from);
+    return ERROR_NONE;
+}
+
+static enum error_code read_later_writes(struct undelete *undelete, struct error *error)
+{
+    const struct snapshot_head *head = &undelete->state.head;
+    struct restorer *restorer = &undelete->restorer;
+    restorer->log.incarnation = head->configuration.incarnation;
+    restorer->import.source =
+        (struct endpoint){.name = "backup",
+                          .machine = undelete->state.machine,
+                          .context = {.id = head->last, .level = FEATURE_NEWEST}};
+    if (follow(undelete, nullptr, error) != ERROR_NONE ||
+        (restorer->later.needs_replay && follow_with_replay(undelete, error) != ERROR_NONE))
         return error->code;
     if (options.matches.count == 0 && !restorer->later.begins_with_flush)
         return needs_match("the entry after that state is not a flush", error);
@@ -301,8 +336,7 @@ static void print_summary(const struct undelete *undelete)
                "lists those writes, and --exclude skips a key.\n",
                undelete->restorer.named_later);
     if (counts[RESTORE_EVICTED] > 0)
-        printf("left out %" PRIu64
-               " keys that were chosen for eviction; --all-missing restores them\n",
+        printf("left out %" PRIu64 " keys that were evicted; --all-missing restores them\n",
                counts[RESTORE_EVICTED]);
     if (undelete->bound_keys > 0)
         printf("left out %" PRIu64 " keys that were bound to sessions\n", undelete->bound_keys);
