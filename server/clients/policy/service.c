@@ -69,6 +69,17 @@ static void set_deadlines(struct service *service, const struct conditions *cond
                           !conditions->is_stopped && now_ns >= service->failing_since_ns + brief_ns;
 }
 
+static void withdraw(struct service *service, const struct conditions *conditions, u64 now_ns)
+{
+    if (conditions->unhealthy_ns == 0 || !service->has_patient_writes || conditions->is_stopped)
+        return;
+    service->unready_ns =
+        u64_max(conditions->unhealthy_ns, service->failed_ns) + longest_brief_ns(conditions);
+    service->sheds_idle = now_ns >= service->unready_ns + BALANCER_NOTICE_NS;
+    if (service->sheds_idle)
+        service->withdrawn_ns = service->unready_ns + BALANCER_NOTICE_NS;
+}
+
 static bool is_leaderless(const struct service *service)
 {
     return service->failure.failed && service->failure.why == COMMAND_NO_LEADER;
@@ -95,6 +106,8 @@ struct service service_decide(const struct service *before, const struct conditi
         is_leaderless(before) || is_leaderless(&next) ? now_ns : before->leaderless_ns;
     if (next.failure.failed && conditions->election_ns != 0)
         set_deadlines(&next, conditions, now_ns);
+    else if (!next.failure.failed)
+        withdraw(&next, conditions, now_ns);
     next.state = conditions->is_stopped       ? SERVICE_STOPPED
                  : now_ns >= next.deadline_ns ? SERVICE_CUT_OFF
                  : next.period != PERIOD_NONE ? SERVICE_DRAINING

@@ -8,6 +8,10 @@
  * is told, and Sentinel's clients lose their idle connections. redis-py does not retry in Sentinel
  * mode, so each command that still comes to this server costs RQ a job or a worker.
  *
+ * A server can also serve and yet fail its health checks, as with a full disk. A balancer would
+ * then cut its connections with writes in flight. So once that is no longer brief, the server is
+ * *withdrawn*: the balancer is told, and the connections from before close when they are idle.
+ *
  * Rejected: shedding whenever the applied state is stale (freshness.h). That includes a server that
  * applies a backlog, so a bulk load would disconnect the clients of all servers. */
 #ifndef MAILRAFT_CLIENTS_SERVICE_H
@@ -54,8 +58,9 @@ struct drain_times {
 struct conditions {
     u64 election_ns; /* 0: the server is never leaderless or cut off */
     u64 leader_wait_ns;
-    u64 stalled_ns; /* since when the server thread has stalled; 0: it has not */
-    u64 stale_ns;   /* as in struct liveness */
+    u64 stalled_ns;   /* since when the server thread has stalled; 0: it has not */
+    u64 stale_ns;     /* as in struct liveness */
+    u64 unhealthy_ns; /* since when a patient balancer's checks have failed; 0: they pass */
     struct drain_times drain;
     enum service_hold hold;
     bool has_leader; /* that it can send to */
@@ -82,6 +87,7 @@ struct service {
     u64 deadline_ns;    /* when the failure cuts the server off; UINT64_MAX: never */
     u64 sheds_since_ns; /* while it `sheds` */
     u64 unready_ns;     /* from then on a balancer should send no connections; 0: none are shed */
+    u64 withdrawn_ns;   /* since when it is; 0: it is not */
     u64 stale_from_ns;  /* when the applied state counts as stale; UINT64_MAX: never */
     u64 failed_ns;      /* when it last failed; 0: never */
     u64 leaderless_ns;  /* when it last had no leader; 0: never */

@@ -29,7 +29,7 @@ static struct port_verdict give_up(const struct connection_facts *facts)
 
 static struct port_verdict shed(const struct service *service, const struct connection_facts *facts)
 {
-    if (!facts->uses_cluster)
+    if (!facts->uses_cluster || (facts->is_new && !service->sheds))
         return RUN;
     if (facts->pending == PENDING_DATA)
         return service->sheds ? REFUSE : RUN;

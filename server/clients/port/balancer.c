@@ -34,6 +34,10 @@ enum balancer_advice clients_advise_balancer(struct clients *clients, struct bal
         return check.is_ready && !check.is_stopping ? BALANCER_OPEN : BALANCER_CLOSE;
     }
     balancer->patient_ns = clock_monotonic_ns();
+    if (check.is_ready == (balancer->unhealthy_ns != 0)) {
+        balancer->unhealthy_ns = check.is_ready ? 0 : balancer->patient_ns;
+        clients_wake(clients);
+    }
     enum balancer_advice advice = advise(balancer, check);
     /* The health checks can notice a failure just before the port does. */
     if (advice != BALANCER_CLOSE || balancer->has_failed)

@@ -22,6 +22,7 @@ static void begin_round(struct clients *clients)
     crowd_look(&clients->port->crowd, clients->now_ns);
     info_note_rate(clients);
     clients->conditions.has_patient_balancer = balancer_is_patient(clients);
+    clients->conditions.unhealthy_ns = clients->port->balancer.unhealthy_ns;
     conditions_refresh(clients);
     atomic_store_explicit(&clients->port->balancer.drains_from_ns, clients->service.unready_ns,
                           memory_order_relaxed);

@@ -44,6 +44,7 @@ struct balancer {
     _Atomic u64 drains_from_ns; /* service.unready_ns */
     _Atomic u64 impatient_ns;   /* the latest check by a balancer that cannot drain; 0: none */
     _Atomic u64 patient_ns;     /* the same for one that can */
+    _Atomic u64 unhealthy_ns;   /* as in struct conditions */
     _Atomic bool is_open;       /* by the latest advice to the latter */
     _Atomic bool has_failed; /* that advice was to close, which counts only when it is repeated */
 };

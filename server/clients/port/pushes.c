@@ -28,8 +28,7 @@ int pushes_blocked_timeout_ms(struct clients *clients)
 {
     if (clients->service.hold >= HOLD_PIPELINE_ENDS)
         return -1;
-    return blocking_steps_timeout_ms(&clients->feeds.waiters, clients->now_ns,
-                                     clients->service.stale_from_ns);
+    return blocking_timeout_ms(clients);
 }
 
 void pushes_serve_watches(struct clients *clients)

@@ -54,6 +54,7 @@ static struct connection_facts facts_of(const struct clients *clients,
     const struct service *service = &clients->service;
     u64 now_ns = clients->now_ns;
     u64 heard_ns = connection->input.heard_ns;
+    u64 shed_ns = service->sheds ? service->sheds_since_ns : service->withdrawn_ns;
     struct connection_facts facts = {
         .phase = connection->replies.phase,
         .effect = connection->replies.effect,
@@ -63,7 +64,7 @@ static struct connection_facts facts_of(const struct clients *clients,
         .is_refused = replies_refuse_pipeline(&connection->replies, NULL),
         .uses_cluster =
             occasion == AT_SWEEP ? uses_cluster(connection) : connection->input.uses_data,
-        .is_new = service->sheds && connection->created_ns >= service->sheds_since_ns,
+        .is_new = shed_ns != 0 && connection->created_ns >= shed_ns,
         .is_slow_mover = master_switch_is_slow_mover(connection),
         .is_paused = now_ns >= heard_ns + PIPELINE_PAUSE_NS,
         .is_idle = departure->quiet_ns != 0 &&

@@ -200,11 +200,17 @@ enum blocking_next blocking_steps_take_reply(struct blocking_steps *steps, struc
 
 /* ---- rounds ---- */
 
-void blocking_steps_round(struct waiters *waiters, u64 now_ns, u64 stale_from_ns,
+static u64 stale_due_ns(const struct waiters *waiters, struct blocking_clock clock)
+{
+    return clock.is_failing ? clock.stale_from_ns : u64_max(clock.stale_from_ns, waiters->polls_ns);
+}
+
+void blocking_steps_round(struct waiters *waiters, struct blocking_clock clock,
                           void (*resume)(void *context, struct blocking_steps *steps,
                                          enum blocking_wake why),
                           void *context)
 {
+    u64 now_ns = clock.now_ns;
     for (u32 i = 0; i < STEPS_PER_ROUND; i++) {
         bool expired;
         struct waiter *waiter = waiters_take(waiters, now_ns, &expired);
@@ -213,18 +219,24 @@ void blocking_steps_round(struct waiters *waiters, u64 now_ns, u64 stale_from_ns
         resume(context, CONTAINER_OF(waiter, struct blocking_steps, waiter),
                expired ? BLOCKING_EXPIRED : BLOCKING_DUE);
     }
-    /* A server that applies nothing would never wake them. */
-    while (now_ns >= stale_from_ns && waiters->heap_count > 0)
+    if (now_ns < stale_due_ns(waiters, clock))
+        return;
+    /* A server that applies nothing would never wake them, but its leader knows their keys. */
+    waiters->polls_ns = now_ns + (CHECK_INTERVAL_MS * NS_PER_MS);
+    if (!clock.is_failing)
+        (void)waiters_signal(waiters, 0, NULL, KV_TYPE_STRING, false);
+    while (clock.is_failing && waiters->heap_count > 0)
         resume(context, CONTAINER_OF(waiters->heap[0], struct blocking_steps, waiter),
                BLOCKING_STALE);
 }
 
-int blocking_steps_timeout_ms(struct waiters *waiters, u64 now_ns, u64 stale_from_ns)
+int blocking_steps_timeout_ms(struct waiters *waiters, struct blocking_clock clock)
 {
+    u64 now_ns = clock.now_ns;
     if (waiters->count == 0)
         return -1;
     u64 due_ns = u64_min(waiters_due_ns(waiters), now_ns + CHECK_INTERVAL_MS * NS_PER_MS);
     if (waiters->heap_count > 0)
-        due_ns = u64_min(due_ns, stale_from_ns);
+        due_ns = u64_min(due_ns, stale_due_ns(waiters, clock));
     return poller_timeout_ms(due_ns, now_ns);
 }

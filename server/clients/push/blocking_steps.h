@@ -65,16 +65,22 @@ enum blocking_next blocking_steps_take_reply(struct blocking_steps *steps, struc
 enum blocking_wake {
     BLOCKING_DUE,     /* submit the next step, or end the command */
     BLOCKING_EXPIRED, /* end it: its timeout has elapsed, or it was unblocked */
-    BLOCKING_STALE    /* end it with an error: this server applies nothing */
+    BLOCKING_STALE    /* end it with an error: this server applies nothing, and has no leader */
 };
 
-/* Resumes the commands that are due, after waiters_deliver. The server's state is stale from
- * `stale_from_ns` on; UINT64_MAX: never. */
-void blocking_steps_round(struct waiters *waiters, u64 now_ns, u64 stale_from_ns,
+struct blocking_clock {
+    u64 now_ns;
+    u64 stale_from_ns; /* when the applied state counts as stale; UINT64_MAX: never */
+    bool is_failing;   /* the server cannot ask a leader either */
+};
+
+/* Resumes the commands that are due, after waiters_deliver. While the state is stale, no change
+ * signals their keys, so they poll the leader each second, or end if the server is failing. */
+void blocking_steps_round(struct waiters *waiters, struct blocking_clock clock,
                           void (*resume)(void *context, struct blocking_steps *steps,
                                          enum blocking_wake why),
                           void *context);
 /* Time until the next round is due without a reply or a signal; -1: never. */
-int blocking_steps_timeout_ms(struct waiters *waiters, u64 now_ns, u64 stale_from_ns);
+int blocking_steps_timeout_ms(struct waiters *waiters, struct blocking_clock clock);
 
 #endif

@@ -59,6 +59,7 @@ struct waiters {
     _Atomic u32 count;
     u32 blocked_count; /* those that have waited */
     u64 last_ticket;
+    u64 polls_ns; /* a stale server signals all keys again from then on (blocking_steps.h) */
     struct waiter **heap; /* ready waiters by ticket, then parked ones by deadline */
     u32 heap_count;
     u32 heap_capacity;

@@ -183,10 +183,22 @@ static void resume(void *context, struct blocking_steps *steps, enum blocking_wa
     blocked_finish_idle(clients, blocked, outcome);
 }
 
+static struct blocking_clock clock_of(const struct clients *clients)
+{
+    const struct service *service = &clients->service;
+    return (struct blocking_clock){clients->now_ns, service->stale_from_ns,
+                                   service->failure.failed};
+}
+
 void blocking_work(struct clients *clients)
 {
     struct waiters *waiters = &clients->feeds.waiters;
     if (waiters->count == 0)
         return;
-    blocking_steps_round(waiters, clients->now_ns, clients->service.stale_from_ns, resume, clients);
+    blocking_steps_round(waiters, clock_of(clients), resume, clients);
+}
+
+int blocking_timeout_ms(struct clients *clients)
+{
+    return blocking_steps_timeout_ms(&clients->feeds.waiters, clock_of(clients));
 }

@@ -28,5 +28,6 @@ void blocking_begin(struct clients *clients, struct connection *connection,
 
 /* Resumes the commands that are due. Called in each round, after waiters_deliver. */
 void blocking_work(struct clients *clients);
+int blocking_timeout_ms(struct clients *clients);
 
 #endif

@@ -2,6 +2,7 @@
 import contextlib
 import os
 import re
+import select
 import subprocess
 import time
 import unittest
@@ -98,7 +99,7 @@ class DiskFull(SmallDisks):
         """Returns the cluster, and a function that tells whether a server passes /readyz."""
         cluster = self.cluster_on_small_disks(12 * MIB, settings=SETTINGS + CALM)
         cluster.init()
-        ports = dict(zip(cluster.servers, free_ports(3)))
+        ports = self.http_ports = dict(zip(cluster.servers, free_ports(3)))
         for server, port in ports.items():
             server.start(f"--http-bind=127.0.0.1:{port}")
         cluster.wait_until_joined()
@@ -128,6 +129,43 @@ class DiskFull(SmallDisks):
         writer = Wire(self, leader)
         wait_until("it is full", lambda: writer("DEL", "x" * 30000) == 0 and full.info()["raft_full"])
         wait_until("only it is not ready", lambda: list(map(is_ready, (full, other, leader))) == [False, True, True])
+
+    def test_a_balancer_cuts_no_connection_of_a_full_follower(self):
+        cluster, is_ready = self.start_with_probes()
+        leader = cluster.wait_for_leader()
+        full = cluster.others(leader)[0]
+        writer, idle, busy = Wire(self, leader), Wire(self, full), Wire(self, full)
+        self.assertEqual([idle("GET n"), busy("WATCH n")], [None, "+OK"])
+        self.fill(full)
+        wait_until("it is full", lambda: writer("DEL", "x" * 30000) == 0 and not is_ready(full))
+
+        def is_drained():
+            return get(self.http_ports[full], "/readyz?balancer")[0] == 404
+        wait_until("it is drained", is_drained)
+        wait_until("it closes idle connections", lambda: is_drained() and select.select([idle.socket], [], [], 0)[0])
+        self.assertEqual(idle.read(), "")
+        operator = Wire(self, full)
+        self.assertEqual(operator("GET n"), None)
+        self.assertEqual(busy.pipeline("MULTI", "INCR n", "EXEC")[-1], [1])
+        self.assertEqual([busy.read(), operator("GET n")], ["", "1"])
+
+    def test_workers_at_a_full_follower_keep_waiting_and_get_their_jobs(self):
+        cluster = self.cluster_on_small_disks(16 * MIB).start()
+        leader = cluster.wait_for_leader()
+        full = cluster.others(leader)[0]
+        writer, early, late = Wire(self, leader), Wire(self, full), Wire(self, full)
+        early.send("BLPOP jobs 0")
+        self.fill(full)
+        wait_until("it is full", lambda: writer("DEL", "x" * 30000) == 0 and full.info()["raft_full"])
+
+        def is_stale():
+            with contextlib.closing(Wire(self, full)) as watcher:
+                return "not receiving changes" in str(watcher.pipeline("HELLO 3", "RAFT.WATCH other"))
+        wait_until("its state is stale", lambda: writer("DEL", "x" * 30000) == 0 and is_stale())
+        late.send("BLPOP jobs 0")
+        wait_until("both wait", lambda: full.client().info("clients")["blocked_clients"] == 2)
+        writer("RPUSH jobs one two")
+        self.assertEqual([early.read(), late.read()], [["jobs", "one"], ["jobs", "two"]])
 
     def test_a_full_leader_hands_over(self):
         cluster = self.cluster_on_small_disks(24 * MIB, settings=SETTINGS + CALM).start()

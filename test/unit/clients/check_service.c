@@ -116,4 +116,23 @@ START_TEST(service_decide__keeps_idle_clients_until_an_early_cut_off)
 }
 END_TEST
 
+START_TEST(service_decide__withdraws_a_server_that_stays_unhealthy)
+{
+    struct conditions full = HEALTHY;
+    full.sheds_clients = full.has_patient_balancer = true;
+    full.unhealthy_ns = START_NS;
+    struct service service = serving();
+    service = service_decide(&service, &full, START_NS + 2 * NS_PER_S);
+    ck_assert(service.unready_ns == START_NS + 1500 * NS_PER_MS && !service.sheds_idle);
+    service = service_decide(&service, &full, START_NS + 3 * NS_PER_S);
+    ck_assert(service.sheds_idle && !service.sheds && !service.closes_refused);
+    /* The checks also fail without a leader, and the next one may pass. */
+    full.has_leader = false;
+    service = service_decide(&service, &full, START_NS + 4 * NS_PER_S);
+    full.has_leader = true;
+    service = service_decide(&service, &full, START_NS + 5 * NS_PER_S);
+    ck_assert(!service.sheds_idle && service.withdrawn_ns == 0);
+}
+END_TEST
+
 UNIT_MAIN("service")

@@ -146,7 +146,8 @@ static const char *judge_progress(const struct example *example)
     const struct service *service = &example->service;
     const struct port_verdict verdict = example->verdict;
     bool sweeps = example->occasion == AT_SWEEP;
-    if (sweeps && service->sheds_idle && facts->phase == PHASE_OPEN && facts->uses_cluster &&
+    bool sheds_idle = service->sheds || (service->sheds_idle && !facts->is_new);
+    if (sweeps && sheds_idle && facts->phase == PHASE_OPEN && facts->uses_cluster &&
         facts->is_idle && facts->pending == PENDING_NONE && facts->backlog == BACKLOG_NONE &&
         facts->context == CONTEXT_NONE && verdict.action != ACTION_CLOSE)
         return "an idle client is shed";
@@ -163,8 +164,8 @@ static const char *judge_progress(const struct example *example)
     if (example->occasion == AT_REFUSAL && service->closes_refused && facts->uses_cluster &&
         !facts->is_new && facts->effect != EFFECT_DONE && verdict.why == END_NONE)
         return "no worker gets -CLUSTERDOWN if nothing has happened";
-    bool is_calm = !service->sheds_idle && service->period == PERIOD_NONE &&
-                   service->hold == HOLD_NOBODY && facts->phase == PHASE_OPEN && !facts->is_overdue;
+    bool is_calm = !sheds_idle && service->period == PERIOD_NONE && service->hold == HOLD_NOBODY &&
+                   facts->phase == PHASE_OPEN && !facts->is_overdue;
     return (sweeps || example->occasion == AT_INPUT) && is_calm && verdict.action != ACTION_RUN
                ? "a server that serves leaves its clients alone"
                : NULL;
@@ -176,7 +177,8 @@ START_TEST(verdict_decide__closes_only_where_a_resend_is_harmless)
     u64 reasons[END_EXIT + 1] = {};
     for (u32 f = 0; nth_facts(f, &example.facts); f++) {
         for (u32 s = 0; can_occur(&example.facts) && nth_service(s, &example.service); s++) {
-            if (example.service.sheds ? !example.service.closes_refused : example.facts.is_new)
+            if (example.service.sheds ? !example.service.closes_refused
+                                      : example.facts.is_new && !example.service.sheds_idle)
                 continue; /* these cannot occur either */
             /* Only a sweep looks at the period of a drain. */
             bool is_plain = example.service.period == PERIOD_NONE;
