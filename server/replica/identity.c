@@ -2,6 +2,7 @@
 #include "server/replica/identity.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "server/replica/persist.h"
 #include "server/replica/replica.h"
@@ -201,8 +202,7 @@ static void end_relocation(struct server *server)
     save_own(server, "save that the logged addresses are current");
 }
 
-const char *identity_client_address(const struct server *server, const struct member *member,
-                                    const char *unknown)
+const char *identity_client_address(const struct server *server, const struct member *member)
 {
     const struct raft *raft = &server->raft;
     const struct address_book book = {raft->self, server->world.initial_members,
@@ -211,7 +211,7 @@ const char *identity_client_address(const struct server *server, const struct me
         return member->client_address;
     const struct member *line = configuration_member(book.lines, member->id);
     if (line == nullptr)
-        return unknown;
+        return member->id == raft->leader ? member->client_address : "";
     bool differs = strcmp(line->peer_address, member->peer_address) != 0;
     return differs ? line->client_address : member->client_address;
 }
@@ -220,13 +220,21 @@ static void show_members(const struct server *server)
 {
     const struct configuration *logged = &server->raft.configuration;
     struct configuration shown = *logged;
-    for (u32 p = 0; p < logged->count; p++) {
-        /* A member without a line may lead later, and redirects then need its address. */
-        const struct member *member = &logged->members[p];
-        memcpy(shown.members[p].client_address,
-               identity_client_address(server, member, member->client_address), ADDRESS_SIZE);
-    }
+    for (u32 p = 0; p < logged->count; p++)
+        (void)snprintf(shown.members[p].client_address, ADDRESS_SIZE, "%s",
+                       identity_client_address(server, &logged->members[p]));
     server->world.follow_members(server->world.follow_context, &shown);
+}
+
+static void show_to_peers(struct server *server)
+{
+    const struct raft *raft = &server->raft;
+    save_announced_line(server);
+    end_relocation(server);
+    server->identity_changed = false;
+    server->shown_configuration = raft->trust.settled;
+    if (server->transport->ops->identify != NULL)
+        server->transport->ops->identify(server->transport, &raft->trust.own, &raft->configuration);
 }
 
 void identity_show(struct server *server)
@@ -237,14 +245,11 @@ void identity_show(struct server *server)
         save_own(server, "save that the restored cluster has had a leader");
     }
     bool news = server->identity_changed || server->shown_configuration != raft->trust.settled;
-    if (!news || server->transport == NULL)
+    if ((!news && server->shown_leader == raft->leader) || server->transport == NULL)
         return;
-    save_announced_line(server);
-    end_relocation(server);
-    server->identity_changed = false;
-    server->shown_configuration = raft->trust.settled;
-    if (server->transport->ops->identify != NULL)
-        server->transport->ops->identify(server->transport, &raft->trust.own, &raft->configuration);
+    if (news)
+        show_to_peers(server);
+    server->shown_leader = raft->leader;
     if (server->world.follow_members != NULL && raft->configuration.count > 0)
         show_members(server);
 }

@@ -40,10 +40,9 @@ void identity_save_own(struct server *server, enum own_standing standing);
 void identity_show(struct server *server);
 
 /* Where clients and tools are sent for this member of the log. The logged address may be that of a
- * copy's original, so a server that does not dial it names the one in its line, or `unknown` if it
- * has no line for the member. Never blocks. */
-const char *identity_client_address(const struct server *server, const struct member *member,
-                                    const char *unknown);
+ * copy's original, so a server that does not dial it names the one in its line. Without a line it
+ * names none, "", unless the member is its leader, and so belongs to the copy. Never blocks. */
+const char *identity_client_address(const struct server *server, const struct member *member);
 
 /* Says that this server is one that may not vote, if it is, or that it belongs to no cluster yet.
  */

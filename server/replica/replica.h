@@ -367,6 +367,7 @@ struct server {
     u64 committed_seen;            /* the commit index that was last traced */
     bool identity_changed;         /* what connections show is not yet what is saved */
     u64 shown_configuration;       /* index of the configuration that they go by */
+    server_id shown_leader;        /* when the members were last shown to clients */
     bool timers_held;      /* a test holds the election timers: time alone makes no candidate */
     u64 shown_deadline_ns; /* a copy of the design's election deadline, for display only */
     struct fetcher fetcher;

@@ -344,9 +344,8 @@ static void take_members(const struct server *server, struct server_status *stat
                                      .change = member->plan.change,
                                      .becomes = goal_words[member->plan.goal]};
         memcpy(to->peer, member->peer_address, sizeof(to->peer));
-        const char *unknown = member->id == status->raft_leader_id ? member->client_address : "";
         (void)snprintf(to->client, sizeof(to->client), "%s",
-                       identity_client_address(server, member, unknown));
+                       identity_client_address(server, member));
         text_mask_controls(to->peer);
         text_mask_controls(to->client);
     }

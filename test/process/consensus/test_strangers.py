@@ -10,6 +10,7 @@ import pytest
 from cluster import PATIENCE, RAFTCTL, RAFTD, Case, die_with_parent, run, wait_until
 from conftest import can_unshare
 from flipping_proxy import FlippingProxy
+from wire import Wire
 
 pytestmark = pytest.mark.extended
 
@@ -204,6 +205,11 @@ class SameName(Case):
         self.other[1].start()
         self.other.wait_for_leader()
         self.assertNotIn("127.0.0.1:%d " % self.production[3].port, run(RAFTCTL, "-s", address, "status")[1])
+        self.assertEqual(run(RAFTCTL, "-s", address, "transfer", "1")[0], 0)
+        wire = Wire(self, self.other[1])
+        for command in "CLUSTER NODES", "CLUSTER SLOTS", "CLUSTER SHARDS", "ROLE", "INFO replication":
+            self.assertNotRegex(str(wire(command)), r"\b%d\b" % self.production[3].port, command)
+            self.assertIn(str(self.other[2].port), str(wire(command)), command)
         code, text = run(RAFTCTL, "-s", address, "member", "remove", "3")
         self.assertEqual(code, 0, text)
         self.assertEqual([server.info()["raft_members"] for server in self.production.servers], [3, 3, 3])
