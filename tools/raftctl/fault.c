@@ -5,6 +5,7 @@
  * messages that it sends: all of it, each time. */
 #include "tools/raftctl/fault.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -61,7 +62,8 @@ static enum error_code read_faults(const struct raftctl *raftctl, struct party *
 
 static enum error_code look(struct raftctl *raftctl, struct network *network, struct error *error)
 {
-    const struct target *leader = ask_for_leader(raftctl);
+    ask_members(raftctl);
+    const struct target *leader = ask_leader(raftctl);
     network->raftctl = raftctl;
     network->leader = leader != NULL ? leader->answered_id : SERVER_NONE;
     for (u32 i = 0; i < raftctl->target_count; i++) {
@@ -75,6 +77,19 @@ static enum error_code look(struct raftctl *raftctl, struct network *network, st
             return code;
     }
     return network->count > 0 ? ERROR_NONE : no_leader_error(raftctl, error);
+}
+
+/* A server that is not running has no faults. One that is frozen or unreachable may have some. */
+static enum error_code check_none_missed(const struct raftctl *raftctl, struct error *error)
+{
+    for (u32 i = 0; i < raftctl->target_count; i++) {
+        const struct target *target = &raftctl->targets[i];
+        if (!target_is_valid(target) && strstr(target->trouble, strerror(ECONNREFUSED)) == NULL)
+            return error_set(error, ERROR_UNAVAILABLE,
+                             "the faults of the server at %s are unknown and unchanged: %s",
+                             target->address, target->trouble);
+    }
+    return ERROR_NONE;
 }
 
 /* ---- who is meant ---- */
@@ -400,7 +415,7 @@ static bool show_clock(const struct party *party)
     return any;
 }
 
-static void show(const struct network *network)
+static void show(const struct network *network, bool is_complete)
 {
     bool any = false;
     for (u32 i = 0; i < network->count; i++) {
@@ -416,7 +431,7 @@ static void show(const struct network *network)
             any = true;
         }
     }
-    if (!any)
+    if (!any && is_complete)
         printf("no faults\n");
 }
 
@@ -443,15 +458,18 @@ static enum error_code carry_out(struct raftctl *raftctl, const char *text, stru
 enum error_code fault_order(struct raftctl *raftctl, const char *text, struct error *error)
 {
     struct network network = {0};
-    return carry_out(raftctl, text, &network, error);
+    enum error_code code = carry_out(raftctl, text, &network, error);
+    return code == ERROR_NONE ? check_none_missed(raftctl, error) : code;
 }
 
 static enum error_code fault_run(struct raftctl *raftctl, struct error *error)
 {
     struct network network = {0};
     enum error_code code = carry_out(raftctl, options.fault, &network, error);
-    if (code == ERROR_NONE)
-        show(&network);
+    if (code != ERROR_NONE)
+        return code;
+    code = check_none_missed(raftctl, error);
+    show(&network, code == ERROR_NONE);
     return code;
 }
 
@@ -486,7 +504,7 @@ const struct subcommand fault_command = {
             "The servers must run with --allow-faults. The syntax is that of raftsim scenarios. "
             "Name "
             "servers by ID, or as leader, followers, majority, minority, random or all. Client "
-            "connections are unaffected.\n\n"
+            "connections are unaffected. A server that is not running is skipped.\n\n"
             "Exit status: 0 success; 69 a server is unreachable or does not allow faults; 64 usage "
             "error; 78 invalid configuration.",
         .children = connection_options}};

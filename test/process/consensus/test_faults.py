@@ -1,4 +1,5 @@
 """raftctl fault: the network between running servers, and their clocks, made worse by hand."""
+import signal
 import time
 import unittest
 
@@ -36,6 +37,20 @@ class Faults(Case):
         with old.client() as client:
             self.assertEqual(client.mget("before", "during"), ["yes", "yes"])
         self.assertRegex(old.log(), "affected=[0-9]+ peer=%d" % new.number)
+
+    def test_heal_reaches_all_members_or_fails(self):
+        cluster = self.start(settings=CALM)
+        frozen, other = cluster.followers()
+        self.fault(cluster, "delay all 1ms")
+        frozen.signal(signal.SIGSTOP)
+        text = self.fault(cluster, "heal --timeout 1s", 69)
+        self.assertIn("127.0.0.1:%d are unknown" % frozen.port, text)
+        self.assertNotIn("no faults", text)
+        frozen.signal(signal.SIGCONT)
+        self.assertEqual({line.split()[0] for line in self.fault(cluster, "status").splitlines()}, {str(frozen.number)})
+        self.assertEqual(run(RAFTCTL, "fault", "-s", "127.0.0.1:%d" % other.port, "heal"), (0, "no faults\n"))
+        other.kill()
+        self.assertEqual(self.fault(cluster, "status"), "no faults\n")
 
     def test_a_bad_network_costs_time_and_nothing_else(self):
         """Late, repeated, overtaken and damaged at once: connections end, and begin anew. Lost are only
