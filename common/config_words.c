@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "common/config.h"
+#include "common/text_file.h"
 
 static bool is_blank(char byte)
 {
@@ -108,6 +109,11 @@ static enum error_code split(char *text, bool is_user, char *words[], size_t wor
                     return error_set(error, ERROR_FORMAT,
                                      "word %zu has a quote inside it; put quotes around the whole "
                                      "rule, as in \">PASSWORD\" or \"~PATTERN\"",
+                                     *count);
+                if ((is_user || at == words[*count - 1]) && text_file_is_curly_quote(at))
+                    return error_set(error, ERROR_FORMAT,
+                                     "word %zu has a curly quote; put straight quotes around the "
+                                     "whole word, as in \"WORD\"",
                                      *count);
                 at++;
             }

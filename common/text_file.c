@@ -98,6 +98,40 @@ static const char *foreign_content(const char text[FIRST_LINE_SIZE])
     return is_sops || is_binary ? encrypted : NULL;
 }
 
+/* In UTF-8, U+2018 to U+201F and the two guillemets. */
+bool text_file_is_curly_quote(const char *at)
+{
+    const u8 *bytes = (const u8 *)at;
+    return (bytes[0] == 0xe2 && bytes[1] == 0x80 && bytes[2] >= 0x98 && bytes[2] <= 0x9f) ||
+           (bytes[0] == 0xc2 && (bytes[1] == 0xab || bytes[1] == 0xbb));
+}
+
+static bool has_comment(const char *line)
+{
+    return strstr(line, " #") != nullptr || strstr(line, "\t#") != nullptr ||
+           (line[0] == '#' && strcspn(line, " \t") < text_file_trimmed_size(line));
+}
+
+static bool is_quoted(const char *line)
+{
+    const char *start = line + strspn(line, " \t");
+    size_t size = text_file_trimmed_size(start);
+    return text_file_is_curly_quote(start) ||
+           (size > 1 && strchr("\"'", start[0]) != nullptr && start[size - 1] == start[0]);
+}
+
+enum error_code text_file_secret(const char *path, char *secret, size_t secret_size,
+                                 struct error *error)
+{
+    if (text_file_first_line(path, secret, secret_size, error) != ERROR_NONE)
+        return error->code;
+    if (!has_comment(secret) && !is_quoted(secret))
+        return ERROR_NONE;
+    return error_set(error, ERROR_CONFIG,
+                     "%s:1: %s would be part of the secret. Keep only the secret in the file", path,
+                     has_comment(secret) ? "the comment" : "the quotes");
+}
+
 enum error_code text_file_first_line(const char *path, char *line, size_t line_size,
                                      struct error *error)
 {

@@ -27,4 +27,12 @@ size_t text_file_trimmed_size(const char *line);
 WARN_UNUSED enum error_code text_file_first_line(const char *path, char *line, size_t line_size,
                                                  struct error *error);
 
+/* The same for a password or token that a server will require. Errors: also ERROR_CONFIG if the
+ * line has a comment or is in quotes, since its writer hardly meant those to be part of it. */
+WARN_UNUSED enum error_code text_file_secret(const char *path, char *secret, size_t secret_size,
+                                             struct error *error);
+
+/* Whether the text begins with a quotation mark that a word processor has put for " or '. */
+bool text_file_is_curly_quote(const char *at);
+
 #endif

@@ -52,7 +52,7 @@ static void read_files(struct logins *logins)
     char password[CONFIG_LINE_SIZE];
     struct error ignored;
     if (is_regular_file(logins->password_file) &&
-        text_file_first_line(logins->password_file, password, sizeof(password), &ignored) ==
+        text_file_secret(logins->password_file, password, sizeof(password), &ignored) ==
             ERROR_NONE &&
         password[0] != '\0')
         logins->password = access_password_of(password, true);

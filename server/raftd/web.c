@@ -344,7 +344,7 @@ static enum error_code own_address(const char *base, u32 id, char address[MAILRA
 
 static enum error_code read_token(struct web *web, const char *path, struct error *error)
 {
-    if (text_file_first_line(path, web->token, sizeof(web->token), error) != ERROR_NONE)
+    if (text_file_secret(path, web->token, sizeof(web->token), error) != ERROR_NONE)
         return error_add(error, "http-token-file");
     web->token[text_file_trimmed_size(web->token)] = '\0';
     return web->token[0] != '\0'

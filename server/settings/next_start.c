@@ -24,7 +24,7 @@ static enum error_code read_token(const char *path, char token[HTTP_TOKEN_SIZE],
     token[0] = '\0';
     if (path[0] == '\0' || (stat(path, &status) == 0 && S_ISFIFO(status.st_mode)))
         return ERROR_NONE;
-    if (text_file_first_line(path, token, HTTP_TOKEN_SIZE, error) != ERROR_NONE) {
+    if (text_file_secret(path, token, HTTP_TOKEN_SIZE, error) != ERROR_NONE) {
         token[0] = '\0';
         return error_add(error, "http-token-file");
     }

@@ -39,7 +39,10 @@ static enum error_code read_secret(struct settings_values *values, const char *k
         return ERROR_NONE;
     if (is_set)
         return error_set(error, ERROR_CONFIG, "%s and %s-file are both set; remove one", key, key);
-    enum error_code code = text_file_first_line(path, secret, sizeof(secret), error);
+    /* A line of words has the syntax of cluster.conf, with its quotes and comments. */
+    enum error_code code = found->type == CONFIG_LINE
+                               ? text_file_first_line(path, secret, sizeof(secret), error)
+                               : text_file_secret(path, secret, sizeof(secret), error);
     if (code == ERROR_NONE && secret[0] == '\0')
         code = error_set(error, ERROR_CONFIG, "the first line of %s is empty", path);
     if (code == ERROR_NONE && found->type != CONFIG_LINE) {

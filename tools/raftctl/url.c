@@ -118,11 +118,19 @@ static enum error_code set_parameter(const struct url_use *use, struct server_ur
     return ERROR_NONE;
 }
 
+/* The last @, unless it belongs to a password among the parameters. */
+static char *find_end_of_login(char *text)
+{
+    const char *query = strchr(text, '?');
+    const char *password = query != nullptr ? strcasestr(query, "password=") : nullptr;
+    return memrchr(text, '@', password != nullptr ? (size_t)(password - text) : strlen(text));
+}
+
 /* `text` follows the scheme, if there is one. */
 static enum error_code parse_location(const struct url_use *use, char *text, bool is_url,
                                       struct server_url *url, struct error *error)
 {
-    char *at = is_url ? strrchr(text, '@') : NULL;
+    char *at = is_url ? find_end_of_login(text) : NULL;
     if (!parse_credentials(text, at != NULL ? at : text, getenv(use->password_variable),
                            &url->credentials))
         return invalid_credentials(error);

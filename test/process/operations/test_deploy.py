@@ -167,7 +167,7 @@ class Deploy(Case):
 
     def test_a_password_or_token_is_one_line_and_no_header(self):
         for name in "password", "token":
-            for text, reason in (("# production\nhush\n", "more than one line"), ("\nhush", "more than one line"),
+            for text, reason in (("# production\nhush\n", "the comment would"), ("\nhush", "more than one line"),
                                  ("hush\r# production\r", "more than one line"), (" \n", "is empty"),
                                  ("<<<<<<< HEAD\nhush\n=======\n>>>>>>> main\n", "merge conflict"),
                                  ("$ANSIBLE_VAULT;1.2;AES256;prod\n", "encrypted"), ("\0GITCRYPT\0hush", "encrypted"),

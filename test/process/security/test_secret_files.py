@@ -51,6 +51,25 @@ class SecretFiles(Case):
             with mock.patch.dict(os.environ, MAILRAFT_PASSWORD_FILE=path):
                 self.assertIn(reason, run(RAFTCTL, "status", "-s", f"127.0.0.1:{server.port}")[1])
 
+    def test_no_comment_or_quote_becomes_part_of_a_secret(self) -> None:
+        server = self.cluster(1, f"http-base 127.0.0.1:{free_http_base(1)}\n")[1]
+        for text, reason in (("# for production\nhush\n", "comment"), ("hush\t# old\n", "comment"),
+                             ("\u201chush\u201d\r\n", "quotes"), ("'hush' \n", "quotes")):
+            path = self.write("secret", text)
+            for setting in "--requirepass-file", "--http-token-file":
+                status, output = run(*server.words(setting, path))
+                self.assertEqual(status, 78, output)
+                self.assertIn(f"secret:1: the {reason} would be part of the secret", output)
+        config = Path(server.cluster.config).read_text()
+        for line in "requirepass \u2018hush\u2019", "user app on >\u201chush\u201d ~* +@all":
+            Path(server.cluster.config).write_text(f"{config}{line}\n")
+            status, output = run(*server.words())
+            self.assertEqual(status, 78, output)
+            self.assertRegex(output, r"conf:\d+: word . has a curly quote")
+        cluster = self.cluster(1, "requirepass-file %s\n" % self.write("secret", "#it's#fine'\n"), name="plain")
+        cluster.password = "#it's#fine'"
+        self.assertFalse(accepts(cluster.start()[1], "fine"))
+
     def test_a_quoted_requirepass_is_exact(self) -> None:
         cluster = self.cluster(1, 'requirepass "hush "\n')
         cluster.password = "hush "

@@ -28,6 +28,7 @@ class Urls(Case):
             self.assertIn("leader", self.raftctl(0, "-s", f"redis://{login}@{address}/0", "status"))
         self.raftctl(0, "-s", f"redis://:{SECRET}@{address}", "member", "list", REDISCLI_AUTH="wrong")
         self.raftctl(0, "-s", f"redis://app@{address}", "member", "list", REDISCLI_AUTH=SECRET + "@/")
+        self.raftctl(0, "-s", f"redis://{address}?user=app&password={SECRET}@/", "member", "list")
         self.raftctl(0, "snapshot", f"redis://:{SECRET}@{address}")
         self.assertIn("WRONGPASS", self.raftctl(69, "-s", f"redis://app:{SECRET}@{address}", "member", "list"))
 

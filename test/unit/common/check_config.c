@@ -187,6 +187,9 @@ START_TEST(parse__each_refusal_says_where_and_what)
         {"guest anna roof=1", "inn.conf:1: guest: \"roof=1\"; expected room=N"},
         {"sign \"open", "inn.conf:1: unterminated quote; expected \""},
         {"sign 'open\\'", "inn.conf:1: unterminated quote; expected '"},
+        {"sign \u201copen\u201d",
+         "inn.conf:1: word 2 has a curly quote; put straight quotes around the whole word, as in "
+         "\"WORD\""},
         {"sign \"a\"b", "inn.conf:1: text follows a closing quote; expected a space"},
         {"sign \"\\q\"", "inn.conf:1: bad escape; expected one of \\\" \\\\ \\n \\r \\t "
                          "\\a \\b \\xHH"},

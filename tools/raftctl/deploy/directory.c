@@ -48,7 +48,7 @@ static enum error_code read_secret(const char *path, char secret[CONFIG_LINE_SIZ
                                    struct error *error)
 {
     struct buffer text = {0};
-    enum error_code code = text_file_first_line(path, secret, CONFIG_LINE_SIZE, error);
+    enum error_code code = text_file_secret(path, secret, CONFIG_LINE_SIZE, error);
     if (code == ERROR_NONE)
         code = config_read(path, &text, error);
     bool is_first = true;

@@ -88,7 +88,7 @@ static enum error_code log_in(struct fleet *fleet, struct error *error)
         if (file != NULL && tries_password(live, text_of(&file->found)))
             return ERROR_NONE;
     }
-    /* It may be a header that text_file_first_line refuses, and that this run replaces. */
+    /* It may be a line that text_file_secret refuses, and that this run replaces. */
     struct buffer previous = {0};
     bool works = config_read(PREVIOUS_PASSWORD, &previous, &ignored) == ERROR_NONE &&
                  tries_password(live, overrides_text(&previous));
