@@ -195,9 +195,10 @@ class Damage(Archives):
         archiver.wait()
         archiver = self.follow(cluster)
         last = self.archived(cluster[1])
+        newest = self.logs()[-1]
+        wait_until("it is marked as the newest", newest.with_suffix(".log.newest").exists)
         archiver.kill()
         archiver.wait()
-        newest = self.logs()[-1]
         newest.unlink()
         for result in run(RAFTCTL, "backup", "--verify", self.archive), self.recover():
             self.assert_fails(result, 65, newest.name + ", the newest log file, is missing")

@@ -27,6 +27,8 @@ static bool is_caused_by_state(const struct request *request, const struct resp_
     if (resp_begins(error, "EXECABORT") && request->first != NULL) {
         if (request->guard != NULL && request->actor->has_had_error) /* its WATCH may have failed */
             return true;
+        if (request->watch != NULL && !request->watch->has_succeeded)
+            return true;
         for (const struct request *each = request->first; each != request; each = each->next) {
             if (!each->has_succeeded) /* that error has been checked */
                 return true;
