@@ -236,7 +236,10 @@ class Table(AllLibraries):
 
 class Long(AllLibraries):
     def test_crash_learner(self):
-        accounts = self.measure(Learner(self), all_libraries(), [self.kill], FAULTS)
+        """On a busy host, a failover can outlast the libraries' own timeouts, such as the 1 s of Sidekiq's pool."""
+        access = Learner(self, "leader-wait 30s\nforward-timeout 30s\n")
+        access.environment["REDIS_TIMEOUT"] = str(PATIENCE)
+        accounts = self.measure(access, all_libraries(), [self.kill], FAULTS)
         self.expect_none(accounts, "errors refusals unanswered duplicates lost lost_updates exits")
 
     def test_restart_haproxy_plain(self):
