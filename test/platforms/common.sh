@@ -27,4 +27,15 @@ prints() {
     [[ $output == *"$1"* ]] || fail "${*:2} printed \"$output\" instead of \"$1\""
 }
 
+# set_and_get_through_gateway: waits for raftgate on its default port, and leaves no key behind.
+set_and_get_through_gateway() {
+    for _ in {1..60}; do
+        ! redis-cli -e ping >&2 || break
+        sleep 1
+    done
+    prints OK redis-cli set gateway passed
+    prints passed redis-cli get gateway
+    prints 1 redis-cli del gateway
+}
+
 [ "$(id -u)" -eq 0 ] || fail "needs root"

@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from cluster import run, wait_until
-from sandbox import PACKAGE, PASSWORD, Sandboxes, image, new_cluster_variables, pod_container
+from sandbox import PACKAGE, PASSWORD, Sandboxes, image, new_cluster_variables, pod_container, sidecar_container
 
 pytestmark = pytest.mark.extended
 
@@ -122,16 +122,9 @@ class Containers(Sandboxes):
     @pytest.mark.nightly
     def test_kubernetes_sidecar(self):
         pod = yaml.safe_load((PACKAGE / "kubernetes-gateway.yaml").read_text())["spec"]["template"]["spec"]
-        (sidecar,), (application,) = pod["initContainers"], pod["containers"]
-        (port,), probe = sidecar["ports"], sidecar["startupProbe"]["httpGet"]
-        self.assertEqual((sidecar["restartPolicy"], probe["port"]), ("Always", port["name"]))
-        gateway = replace(image(), hostname="example", dns_name="example", entrypoint=sidecar["command"],
-                          arguments=sidecar["args"], environment={application["env"][0]["name"]: PASSWORD},
-                          probes={"readinessProbe": f"{port['containerPort']}{probe['path']}"})
-        servers = kubernetes_containers()
-        for server in servers:
-            server.dns_name += " " + server.dns_name.split(".")[1]  # the headless Service has every pod's address
-        self.check_application(servers, gateway, application["command"])
+        gateway, (application,) = sidecar_container(pod), pod["containers"]
+        gateway.environment[application["env"][0]["name"]] = PASSWORD
+        self.check_application(kubernetes_containers(), gateway, application["command"])
 
     def test_compose_serves_metrics(self):
         (self.root / "secrets/http-token").write_text("token\n")

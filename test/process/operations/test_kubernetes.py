@@ -10,7 +10,7 @@ import pytest
 
 from cluster import PATIENCE, RAFTCTL, TOP, run, wait_until
 from kubelet import CORE, NAMESPACE, Kubernetes
-from sandbox import PACKAGE
+from sandbox import PACKAGE, sidecar_container
 
 pytestmark = pytest.mark.separate
 PAGE = Path(TOP, "docs", "containers.md").read_text()
@@ -51,10 +51,21 @@ class Manual(Kubernetes):
     def install(self):
         self.shell(documented("Install"))
         self.wait_for_pods(True, True, True)
-        self.answers("mailraft-0", True, "SET", "key", "first")
         self.expect_metrics()
-        # test_containers runs the sidecar, which the stand-in for the kubelet cannot.
-        self.shell(documented("Connect an application").replace("apply", "apply --dry-run=server"))
+        self.start_gateway()
+        self.assertEqual([self.ask_gateway("set", "key", "first"), self.ask_gateway("get", "key")], ["OK", "first"])
+
+    def start_gateway(self):
+        """No controller runs Deployments here, so this starts the sidecar that the API server has stored."""
+        self.shell(documented("Connect an application"))
+        deployment = self.get(f"/apis/apps/v1/namespaces/{NAMESPACE}/deployments/mailraft-example")
+        self.gateway = sidecar_container(deployment["spec"]["template"]["spec"])
+        self.start(self.gateway)
+        self.wait_until_ready(self.gateway)
+
+    def ask_gateway(self, *command):
+        return run(*self.inside(self.gateway, "REDISCLI_AUTH=" + self.secret["password"], "redis-cli", *command),
+                   timeout=2 * PATIENCE)[1].strip()
 
     def expect_metrics(self):
         request = self.inside(self.pod("mailraft-0"), "curl", "-fsS", "http://[::1]:8001/metrics")
@@ -185,6 +196,7 @@ class Rollouts(Manual):
         self.assertIn("password:ok", self.ask("mailraft-3", "RAFT.HEALTH"))
         self.answers("mailraft-3", "first", "GET", "key")
         self.assertIsInstance(self.ask("mailraft-3", "GET", "key", password=old), Exception)
+        self.assertEqual(self.ask_gateway("get", "key"), "first")  # every pod has a new address
 
 
 class BadChanges(Manual):
@@ -289,3 +301,4 @@ class Recovery(Manual):
         self.shell(documented("A lost majority", 1))
         self.expect_voters(1, 4, 5)
         self.answers("mailraft-2", "before the loss", "GET", "key")
+        self.assertEqual(self.ask_gateway("get", "key"), "before the loss")

@@ -77,9 +77,19 @@ def pod_container(pod, namespace, secret, config_map):
               for kind in ("livenessProbe", "readinessProbe") if kind in spec}
     return replace(base, hostname=pod["hostname"], entrypoint=spec.get("command", base.entrypoint), probes=probes,
                    arguments=[expand(word) for word in spec.get("args", ())],
-                   dns_name="%s.%s.%s.svc" % (pod["hostname"], pod.get("subdomain"), namespace),
+                   # The headless Service's own name has every pod's address.
+                   dns_name="{0}.{1}.{2}.svc {1}".format(pod["hostname"], pod.get("subdomain"), namespace),
                    volume=mounts["data"], secrets=mounts["secrets"],
                    user="{runAsUser}:{runAsGroup}".format(**pod["securityContext"]))
+
+
+def sidecar_container(pod):
+    """The gateway of a pod specification. Its startup probe stands in for a readiness probe."""
+    sidecar, = pod["initContainers"]
+    (port,), probe = sidecar["ports"], sidecar["startupProbe"]["httpGet"]
+    assert (sidecar["restartPolicy"], probe["port"]) == ("Always", port["name"])
+    return replace(image(), hostname="example", dns_name="example", entrypoint=sidecar["command"],
+                   arguments=sidecar["args"], probes={"readinessProbe": f"{port['containerPort']}{probe['path']}"})
 
 
 @unittest.skipUnless(can_unshare(), "namespaces need root")
