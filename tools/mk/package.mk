@@ -46,7 +46,7 @@ package-test: deb build/package/previous build/package/hosts $(B)/deploy_verbs #
 	lintian --fail-on error,warning build/package/*.changes
 	@PACKAGES=$(CURDIR)/build/package test/run-process $(PROCESS_OPTIONS) $(B) test_package test_guide test_host_install \
 	    test_runbooks test_apply test_balancer_hosts test_installed_advice test_deploy_restore test_deploy_adopt \
-	    test_deploy_faults
+	    test_deploy_faults test_upgrade_drill
 trial: deb ## test the packages through an upgrade, full disk, lost host, restore and CA rotation (root; tools/setup nightly)
 	@PACKAGES=$(CURDIR)/build/package test/run-process -v -j 1 $(B) test_trial
 reproducible: deb ## build the packages again elsewhere, and compare every byte

@@ -6,9 +6,7 @@ from contextlib import contextmanager
 import pytest
 
 import packaged_hosts
-from cluster import wait_until
-from debs import package
-from packaged_hosts import BALANCER, MONITOR, attempt, shell, wait_for
+from packaged_hosts import BALANCER, attempt, shell, wait_for
 
 pytestmark = pytest.mark.separate
 APPLY = "raftctl deploy apply ."
@@ -47,12 +45,6 @@ class Apply(packaged_hosts.Hosts):
 
     def values(self, setting):
         return {self.redis(number, f"config get {setting}").split("\n", 1)[1] for number in SERVERS}
-
-    def releases(self):
-        return {re.search(r"mailraft_version:(\S+)", self.redis(number, "info server"))[1] for number in SERVERS}
-
-    def levels(self):
-        return {int(re.search(r"raft_feature_level:(\d+)", self.redis(number, "info raft"))[1]) for number in SERVERS}
 
     @contextmanager
     def load(self):
@@ -109,34 +101,6 @@ class Apply(packaged_hosts.Hosts):
         self.assertNotIn("--retire-password", self.admin(APPLY + " --retire-password"))
         self.assertIn("WRONGPASS", self.admin(old))
         self.assertNotRegex(self.admin("raftctl health"), "password|restart")
-
-    def test_a_deployment_of_the_previous_release_is_upgraded_rolled_back_and_finalised(self):
-        self.prepare(*SERVERS, BALANCER, MONITOR, release="previous/mailraft")
-        self.workstation.copy(package("previous/mailraft"), "/root/previous.deb")
-        shell(self.workstation, f"""dpkg-deb --extract previous.deb previous; PATH=$PWD/previous/usr/bin:$PATH
-            raftctl deploy create prod 10.0.0.1 10.0.0.2 10.0.0.3 --balancer 10.0.0.10; cd prod
-            {APPLY} --prometheus 10.0.0.11; cp -a . ../stale; echo 'slowlog-max-len 256' >>cluster.conf; {APPLY}""")
-        [previous] = self.releases()
-        self.refused("cd ../stale; " + APPLY, "this is an older copy")
-
-        with self.load():
-            self.admin(APPLY + " ../mailraft_first.deb")
-        self.assertEqual((previous in self.releases(), self.values("hold-feature-level")), (False, {"yes"}))
-        shell(self.hosts[MONITOR], "raftctl backup --verify /var/lib/mailraft-archiver/before-*.snap")
-        self.assertEqual(self.values("slowlog-max-len"), {"256"})
-
-        with self.load():
-            self.admin(APPLY + " ../previous.deb")
-        self.assertEqual(self.releases(), {previous})
-        held = self.levels()
-
-        with self.load():
-            self.admin(APPLY + " ../mailraft_first.deb")
-            self.assertEqual((previous in self.releases(), self.levels()), (False, held))
-            self.admin("raftctl upgrade")
-            wait_until("the level has risen on all servers", lambda: min(self.levels()) > max(held))
-        self.refused(APPLY + " ../previous.deb", "cannot run at the cluster's feature level")
-        self.admin(APPLY + " --check; raftctl health --voter")
 
     def test_a_failed_upgrade_keeps_the_feature_level_held(self):
         """A single server is the worst case: no other holds the level for it."""

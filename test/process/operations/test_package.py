@@ -12,6 +12,7 @@ import pytest
 import machine
 from cluster import PATIENCE, TOP, run, wait_until
 from debs import PACKAGES, RESTART_FAILED, later_package, package
+from fixtures import newest_level
 
 CONFIG = "/etc/mailraft/cluster.conf"
 
@@ -156,7 +157,7 @@ class Package(machine.Case):
         for path in (later, package("previous/mailraft"), later):
             self.assertNotRegex(self.install(path), RESTART_FAILED)  # a prompt would fail: there is no input
             self.assertEqual(self.machine.must("cat", CONFIG), before)
-        self.assertIn("raised from 11", self.machine.must("raftctl", "upgrade"))
+        self.assertRegex(self.machine.must("raftctl", "upgrade"), rf"raised from \d+ to {newest_level()}\n")
         self.assertEqual(self.machine.must("redis-cli", "-p", "6002", "get", "key"), "kept\n")
 
     def test_only_a_first_installation_gets_the_new_example(self):
