@@ -209,7 +209,9 @@ void actor_start_any(struct workload *workload)
     if (!reads_large || !store_large_values(workload))
         (void)actor_start(workload, chosen, SERVER_NONE);
     if (workload->gateway != NULL && rng_chance(&workload->rng, 1, 3))
-        (void)actor_start(workload,
-                          (enum role_id)rng_range(&workload->rng, ROLE_OPTIMIST, ROLE_SILENT),
-                          SERVER_NONE);
+        (void)actor_start(
+            workload,
+            (enum role_id)rng_range(&workload->rng, ROLE_OPTIMIST,
+                                    workload->gateway->has_direct ? ROLE_AUDIENCE : ROLE_SILENT),
+            SERVER_NONE);
 }

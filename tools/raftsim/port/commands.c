@@ -84,8 +84,10 @@ struct request *send_drop_stream(struct actor *actor, u8 queue)
 
 struct request *send_publish(struct actor *actor, u8 topic, u32 size)
 {
-    struct request *request = request_send(actor, REQUEST_PUBLISH, size, "PUBLISH c-%s $",
-                                           topic == TOPIC_LARGE ? "large" : "small");
+    struct request *request = request_send(actor, REQUEST_PUBLISH, size, "PUBLISH %s $",
+                                           topic == TOPIC_LARGE  ? "c-large"
+                                           : topic == TOPIC_RARE ? "rare"
+                                                                 : "c-small");
     request->topic = topic;
     request->guard = actor->last_write;
     return request;
@@ -97,6 +99,7 @@ void send_subscribe(struct actor *actor, u8 topics)
     (void)request_send(actor, REQUEST_SUBSCRIBE, 0, "%s",
                        topics == TOPIC_SMALL    ? "SUBSCRIBE c-small"
                        : topics == TOPIC_LARGE  ? "SUBSCRIBE c-large"
+                       : topics == TOPIC_RARE   ? "SUBSCRIBE rare"
                        : topics == TOPIC_EVENTS ? "PSUBSCRIBE \\_\\_keyspace\\@0\\_\\_:e*"
                                                 : "PSUBSCRIBE c-*");
 }

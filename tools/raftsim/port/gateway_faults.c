@@ -2,6 +2,7 @@
  *
  * Each fault begins with a burst of commands, so that it strikes while replies are due. */
 #include "tools/raftsim/port/gateway_host.h"
+#include "tools/raftsim/port/roles.h"
 
 static u64 draw_ns(struct sim_gateway *gateway, u64 low_ms, u64 high_ms)
 {
@@ -144,6 +145,22 @@ static void stop(struct sim_gateway *gateway, [[maybe_unused]] struct wire *wire
     later(gateway, draw_ns(gateway, 0, 20), stop_now, gateway);
 }
 
+/* Logged messages still arrive there, and advance the subscribers' positions. */
+static void lose_direct_messages(struct sim_gateway *gateway, struct wire *wire)
+{
+    struct workload *workload = gateway->workload;
+    server_id to = wire->far.port != nullptr ? wire->far.port->server->id : SERVER_NONE;
+    cluster_set others = sim_gateway_cluster(gateway)->members.all & ~cluster_set_of(to);
+    if (!gateway->has_direct || to == SERVER_NONE || others == 0)
+        return;
+    server_id from = cluster_pick(&gateway->rng, others);
+    if (actor_start(workload, ROLE_HERALD, from) == nullptr)
+        return;
+    (void)actor_start(workload, ROLE_AUDIENCE, SERVER_NONE);
+    port_links_cut(workload->ports->current[from], to,
+                   sim_gateway_now_ns(gateway) + draw_ns(gateway, 500, 2000));
+}
+
 static const struct {
     const char *name;
     void (*begin)(struct sim_gateway *gateway, struct wire *wire);
@@ -156,7 +173,8 @@ static const struct {
               {"the gateway reaches no server", sever, 2},
               {"the gateway freezes", freeze, 2},
               {"the gateway crashes", crash, 1},
-              {"the gateway stops", stop, 2}};
+              {"the gateway stops", stop, 2},
+              {"the gateway's server misses direct messages", lose_direct_messages, 6}};
 
 /* ---- the schedule ---- */
 

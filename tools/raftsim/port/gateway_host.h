@@ -118,10 +118,12 @@ void gateway_faults_start(struct sim_gateway *gateway);
 
 /* ---- gateway_roles.c ---- */
 
-/* The turns of ROLE_OPTIMIST, ROLE_FOLLOWER and ROLE_SILENT. */
+/* The turns of ROLE_OPTIMIST, ROLE_FOLLOWER, ROLE_SILENT, ROLE_AUDIENCE and ROLE_HERALD. */
 void gateway_roles_transact(struct actor *actor);
 void gateway_roles_follow(struct actor *actor);
 void gateway_roles_mute(struct actor *actor);
+void gateway_roles_attend(struct actor *actor);
+void gateway_roles_announce(struct actor *actor);
 
 /* ---- gateway_checks.c; each actor is a client of the gateway ---- */
 
@@ -146,7 +148,7 @@ void gateway_checks_messages_due(struct actor *actor, u64 due_ns);
 
 /* Periodically. */
 void gateway_directs_sample(struct actor *actor);
-/* The subscriber has been served with messages that were published at this time. */
+/* The subscriber has been sent all that was due at this time, by its server's account. */
 void gateway_directs_check(struct actor *actor, u64 served_ns);
 /* Whether the subscriber may be disconnected because of direct messages. */
 bool gateway_directs_may_end(struct actor *actor, bool may_have_moved);

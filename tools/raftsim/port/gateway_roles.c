@@ -1,6 +1,7 @@
 /* gateway_roles.c - actors whose connection keeps state between turns, which a move must carry. */
 #include "tools/raftsim/port/commands.h"
 #include "tools/raftsim/port/gateway_host.h"
+#include "tools/raftsim/port/roles.h"
 
 static u64 draw(struct actor *actor, u64 low, u64 high)
 {
@@ -87,4 +88,38 @@ void gateway_roles_mute(struct actor *actor)
         (void)send_ok(actor, "CLIENT REPLY ON");
     }
     (void)send_get(actor, 3);
+}
+
+/* ---- direct messages ---- */
+
+/* Its channel has so few messages that it survives moves, and it stays long enough to miss one.
+ * Its barriers show that it is still served. */
+void gateway_roles_attend(struct actor *actor)
+{
+    struct workload *workload = actor->workload;
+    if (actor->turn == 0) {
+        (void)request_send(actor, REQUEST_HELLO, 0, "HELLO 3");
+        send_subscribe(actor, TOPIC_RARE);
+        actor->leaves_ns += 6 * NS_PER_S;
+        return;
+    }
+    if (actor->last->has_succeeded && actor_has_gateway(actor))
+        gateway_directs_check(actor, actor->last->created_ns);
+    (void)request_send(actor, REQUEST_BARRIER, 0, "RAFT.BARRIER");
+    if (draw(actor, 0, 7) == 0) {
+        cluster_set members = cluster_members_now(workload->ports->cluster);
+        (void)actor_start(workload, ROLE_HERALD,
+                          cluster_pick(&actor->rng, members | cluster_set_of(workload->favourite)));
+    }
+}
+
+/* A login cannot be confirmed during a partition, so it publishes a while after its first read. */
+void gateway_roles_announce(struct actor *actor)
+{
+    if (actor->turn == 0) {
+        (void)send_get(actor, 0);
+    } else if (draw(actor, 0, 3) == 0) {
+        (void)send_publish(actor, TOPIC_RARE, 0);
+        actor->leaves_ns = 0;
+    }
 }

@@ -35,6 +35,7 @@ struct port_link {
     u64 bytes;
     u64 lost_ns;         /* when a message was last lost and no gap has followed; 0: none */
     u64 paused_until_ns; /* the receiver has asked for a pause */
+    u64 cut_until_ns;    /* it is down for messages, although Raft's link may be up */
     u64 delivered_ns;    /* when the last message that has arrived was sent */
     const struct sim_port *receiver; /* the life that has last got anything */
 };
@@ -143,6 +144,7 @@ struct ports {
     struct resp_client *clients; /* newest first */
     bool is_delaying;            /* some link delivers late */
     u64 delayed_ns;              /* when one last did */
+    u64 uncut_ns;                /* when the last port_link.cut_until_ns has had its effects */
     struct workload *workload;   /* NULL: a scenario scripts the clients */
     struct apps *apps;           /* NULL: no applications have started */
     /* Called on a port's thread when it has its events. May be NULL. */
@@ -171,10 +173,11 @@ static inline u64 ports_healthy_since_ns(const struct ports *ports)
 {
     const struct cluster *cluster = ports->cluster;
     const struct healthy *healthy = &cluster->checks.healthy;
+    u64 until_ns = u64_max(cluster->long_command.until_ns, ports->uncut_ns);
     if (ports->workload == NULL || !healthy->enabled || !healthy_is_complete(cluster) ||
-        cluster->world.now_ns < cluster->long_command.until_ns)
+        cluster->world.now_ns < until_ns)
         return TIME_NEVER;
-    u64 since_ns = u64_max(healthy->since_ns, cluster->long_command.until_ns);
+    u64 since_ns = u64_max(healthy->since_ns, until_ns);
     for (server_id id = 1; id <= cluster->count; id++)
         since_ns = u64_max(since_ns, healthy->members[id].serving_ns);
     return since_ns;
@@ -241,6 +244,8 @@ void sim_poller_probe_soon(struct sim_port *port);
 u32 port_links_publish(void *context, const struct publication *publication);
 bool port_links_are_congested(void *context);
 bool port_links_are_connected(void *context, server_id peer);
+/* Takes the link down for messages alone, as if it joined two followers. */
+void port_links_cut(struct sim_port *from, server_id to, u64 until_ns);
 /* Periodically: sends the gaps that are due on links which are up again. */
 void port_links_reveal_losses(struct sim_port *port);
 /* Whether `to` has been given each message that `from` has sent until then, or a gap for it. */

@@ -7,6 +7,8 @@
 
 enum { CONGESTED_BYTES = 64 * 1024 /* in flight to one server */ };
 
+constexpr u64 REVEAL_NS = 100 * NS_PER_MS; /* within which a link that is up again sends its gap */
+
 struct parcel {
     struct parcel *next;
     struct publication head;
@@ -21,7 +23,9 @@ static bool is_connected(const struct sim_port *port, server_id from, server_id 
     if (from == SERVER_NONE || to == SERVER_NONE || u64_max(from, to) > cluster->count)
         return false;
     const struct link *link = cluster_link(cluster, from, to);
-    return link->connected && !link->cut;
+    const struct sim_port *sender = port->ports->current[from];
+    return link->connected && !link->cut &&
+           (sender == NULL || sender->links[to].cut_until_ns <= cluster->world.now_ns);
 }
 
 /* In both directions, as in raftd. */
@@ -191,6 +195,14 @@ u32 port_links_publish(void *context, const struct publication *publication)
             lose(port, id, publication);
     }
     return 0;
+}
+
+void port_links_cut(struct sim_port *from, server_id to, u64 until_ns)
+{
+    struct ports *ports = from->ports;
+    from->links[to].cut_until_ns = u64_max(from->links[to].cut_until_ns, until_ns);
+    ports->uncut_ns =
+        u64_max(ports->uncut_ns, until_ns + REVEAL_NS + ports->cluster->config.latency.max_ns);
 }
 
 void port_links_reveal_losses(struct sim_port *port)

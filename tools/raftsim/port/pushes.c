@@ -64,7 +64,10 @@ static void take_message(struct actor *actor, const struct resp_value *channel,
     bool is_event = resp_begins(channel, "__keyspace@0__:");
     const struct resp_value *marked = is_event ? channel : text;
     struct request *request = request_find(actor->workload, marked->text, marked->size);
-    u8 topic = is_event ? TOPIC_EVENTS : resp_is(channel, "c-large") ? TOPIC_LARGE : TOPIC_SMALL;
+    u8 topic = is_event                      ? TOPIC_EVENTS
+               : resp_is(channel, "c-large") ? TOPIC_LARGE
+               : resp_is(channel, "rare")    ? TOPIC_RARE
+                                             : TOPIC_SMALL;
     bool is_right =
         request != NULL && request->topic == topic && (actor->topics & topic) != 0 &&
         (is_event ? resp_is(text, "set") && request->index != 0 : request_has_value(request, text));

@@ -500,4 +500,6 @@ const struct actor_role roles[ROLE_COUNT] = {
     [ROLE_LOCAL_READER] = {"local reader", read_locally, 0, 60, true},
     [ROLE_OPTIMIST] = {"optimistic writer", gateway_roles_transact, 0, 150, true},
     [ROLE_FOLLOWER] = {"feed reader", gateway_roles_follow, 0, 300, true},
+    [ROLE_HERALD] = {"herald", gateway_roles_announce, 0, 400, true},
+    [ROLE_AUDIENCE] = {"audience", gateway_roles_attend, 0, 1000, false},
     [ROLE_SILENT] = {"silent writer", gateway_roles_mute, 0, 200, true}};

@@ -40,9 +40,11 @@ enum role_id {
     ROLE_LOGIN,
     ROLE_POOLED,
     ROLE_LOCAL_READER,
-    ROLE_OPTIMIST, /* these three are only clients of the gateway */
+    ROLE_HERALD,
+    ROLE_OPTIMIST, /* these four are only clients of the gateway */
     ROLE_FOLLOWER,
     ROLE_SILENT,
+    ROLE_AUDIENCE,
     ROLE_COUNT
 };
 

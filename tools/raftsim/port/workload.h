@@ -25,7 +25,7 @@ enum {
 };
 
 /* Bits, since a pattern covers several. */
-enum { TOPIC_SMALL = 1, TOPIC_LARGE = 2, TOPIC_EVENTS = 4 };
+enum { TOPIC_SMALL = 1, TOPIC_LARGE = 2, TOPIC_EVENTS = 4, TOPIC_RARE = 8 };
 
 enum request_kind {
     REQUEST_OK,    /* a command of the connection that replies OK */
