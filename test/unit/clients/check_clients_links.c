@@ -682,6 +682,33 @@ START_TEST(end__nothing_more_runs_after_abandon_or_a_lost_link)
 }
 END_TEST
 
+/* The lane's time runs out after the link has been silent for 500 ms, and before the link's does.
+ * Returns false if the lane did not move, as also happens if a thread is late. */
+static bool stalled_lane_moves(u64 stall_ns)
+{
+    struct clients_options options = rig_usual_options();
+    options.stall_ns_max = stall_ns;
+    struct rig *rig = create(options);
+    struct link *link = link_open(rig);
+    attach(link, 1);
+    lane_say(link, 1, "*2\r\n$3\r\nGET");
+    usleep((useconds_t)((stall_ns - 500 * NS_PER_MS) / 2 / NS_PER_US));
+    put(link, (struct gateway_frame){.kind = GATEWAY_PING});
+    for (u8 byte; !link->lanes[1].is_detached && recv(link->fd, &byte, 1, MSG_PEEK) > 0;)
+        take_frame(link);
+    bool has_moved = link->lanes[1].is_detached && link->lanes[1].detach == DETACH_MOVE;
+    link_close(link);
+    rig_destroy(rig);
+    return has_moved;
+}
+
+START_TEST(end__a_lane_that_stalls_while_its_gateway_is_silent_moves)
+{
+    for (u64 stall_ns = 600 * NS_PER_MS; !stalled_lane_moves(stall_ns); stall_ns *= 2)
+        ck_assert_uint_lt(stall_ns, 4 * NS_PER_S);
+}
+END_TEST
+
 /* A write in flight, a WATCH and an open MULTI would each keep a direct client. */
 static struct link *open_busy_link(struct rig *rig)
 {
@@ -904,16 +931,15 @@ START_TEST(lane__needs_its_own_login_and_logs_nothing_without_it)
 {
     struct clients_options options = rig_usual_options();
     options.logins.password = access_password_of("secret", false);
-    struct rig *rig = rig_create_from(options);
-    set_level(rig, FEATURE_NEWEST);
-    rig_wait_posted(rig, 1); /* the port stores the password */
+    struct rig *rig = create(options);
     struct link *link = link_open(rig);
-    sync_link(link);
+    while (rig_posted(rig) == 0) /* the port stores the password */
+        sync_link(link);
     attach(link, 1);
     lane_ask(link, 1, "AUTH secret\r\nINCR n\r\n", "+OK\r\n:1\r\n");
     u32 posted = rig_posted(rig);
     attach(link, 2);
-    lane_ask(link, 2, "INCR n\r\n", "-NOAUTH");
+    lane_ask(link, 2, "GET n\r\n", "-NOAUTH");
     move_here(link, 3, GATEWAY_RESUME, "INCR n\r\n");
     lane_expect(link, 3, "-NOAUTH");
     move_here(link, 4, "AUTH wrong\r\n" GATEWAY_RESUME, "INCR n\r\n");
@@ -930,6 +956,8 @@ static void check_limit(struct clients_options options, const char *error)
     struct link *link = link_open(rig);
     for (u32 number = 1; number <= 3; number++)
         attach_from(link, number, number == 1 ? "10.0.0.1:1" : "10.0.0.2:1", 0);
+    sync_link(link);
+    ck_assert(link->lanes[3].is_detached);
     lane_expect(link, 3, error);
     expect_detach(link, 3, DETACH_CLOSE);
     attach_from(link, 3, "", (u32)strlen(GATEWAY_RESUME));

@@ -265,7 +265,9 @@ UNIT_HELPER void rig_run(void *context)
         bool backwards = rig->backwards;
         bool redirects = rig->redirects;
         mutex_unlock(&rig->lock);
-        struct command_sink *sink = list.first == NULL ? NULL : list.first->sink;
+        struct command_sink *sink = NULL; /* the port's own commands have one that sends nothing */
+        for (const struct command *at = list.first; at != NULL; at = at->next)
+            sink = sink == NULL || at->sink->ops->answer_all != NULL ? at->sink : sink;
         rig_work(rig, &list, backwards, redirects);
         rig_give(rig);
         if (sink != NULL)
