@@ -236,6 +236,26 @@ bool pubsub_may_publish(struct pubsub *pubsub)
     return pubsub->has_credit;
 }
 
+/* Tells the ring which channels the batch has, and only once for each run of the same channel. */
+static void note_channels(struct message_ring *ring, const struct span *batch)
+{
+    u64 now_ns = clock_monotonic_ns();
+    struct pubsub_message message;
+    struct pubsub_message noted = {};
+    for (size_t at = 0, size = 0; at < batch->size; at += size) {
+        size = pubsub_decode(batch->data + at, batch->size - at, &message);
+        if (size == 0) {
+            message_ring_note_direct_loss(ring, now_ns);
+            return;
+        }
+        if (at > 0 && message.sharded == noted.sharded &&
+            kv_argument_equals(&message.channel, &noted.channel))
+            continue;
+        message_ring_note_direct(ring, &message.channel, message.sharded, now_ns);
+        noted = message;
+    }
+}
+
 /* From here on, the end of this server's batch is treated like a batch from a peer. */
 static void hold_own(struct pubsub *pubsub, const struct publication *batch)
 {
@@ -263,6 +283,7 @@ void pubsub_flush(struct pubsub *pubsub)
                                 .receipt = pubsub->receipts.batch,
                                 .index = pubsub->batch_index,
                                 .addressees = asked};
+    note_channels(&pubsub->lanes.ring, &batch.bytes);
     batch.addressee_count = receipts_end_batch(&pubsub->receipts, asked);
     pubsub->lost += (u64)pubsub->send(pubsub->send_context, &batch) * pubsub->batch_count;
     if (pubsub->held_bytes > 0)
@@ -296,6 +317,8 @@ u32 pubsub_publish(struct pubsub *pubsub, const struct pubsub_message *message, 
         if (pubsub->batch.size >= BATCH_BYTES)
             pubsub_flush(pubsub);
     } else {
+        message_ring_note_direct(&pubsub->lanes.ring, &message->channel, message->sharded,
+                                 clock_monotonic_ns());
         pubsub_send_to_peers(pubsub, &message->channel, &message->text, message->sharded);
         pubsub->has_credit = false;
     }
@@ -347,19 +370,8 @@ void pubsub_observe(struct pubsub *pubsub, const struct publication *publication
     struct message_ring *ring = &pubsub->lanes.ring;
     if (publication->kind == PUBLICATION_GAP && publication->from != SERVER_NONE)
         message_ring_note_direct_loss(ring, publication->lost_ns);
-    if (publication->kind != PUBLICATION_BATCH)
-        return;
-    const struct span *batch = &publication->bytes;
-    u64 now_ns = clock_monotonic_ns();
-    struct pubsub_message message;
-    for (size_t at = 0, size = 0; at < batch->size; at += size) {
-        size = pubsub_decode(batch->data + at, batch->size - at, &message);
-        if (size == 0) {
-            message_ring_note_direct_loss(ring, now_ns);
-            return;
-        }
-        message_ring_note_direct(ring, &message.channel, message.sharded, now_ns);
-    }
+    if (publication->kind == PUBLICATION_BATCH)
+        note_channels(ring, &publication->bytes);
 }
 
 bool pubsub_note_applied(struct pubsub *pubsub, u64 index)

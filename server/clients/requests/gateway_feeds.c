@@ -115,6 +115,7 @@ void gateway_feeds_work(struct clients *clients)
 bool gateway_resume_feeds(struct clients *clients, struct connection *connection)
 {
     struct feeds *feeds = &clients->feeds;
+    pubsub_flush(&feeds->pubsub); /* so that the ring knows this round's direct messages */
     publishing_follow_peers(clients);
     /* Notifications may have been enabled after the lane's last mark, which then has no pin. */
     return !lane_cookies_hears_keyspace(feeds, connection) &&

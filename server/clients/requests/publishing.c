@@ -154,8 +154,6 @@ static struct published send_message(struct clients *clients, const struct pubsu
     pubsub->batch_index = u64_max(pubsub->batch_index, index_to_follow(clients));
     if (pubsub->order.settled_index < pubsub->batch_index)
         note_settled(&clients->feeds);
-    message_ring_note_direct(&pubsub->lanes.ring, &message->channel, message->sharded,
-                             clients->now_ns);
     u32 waiting = pubsub_count_waiting(pubsub, message);
     struct published published = {.batch = pubsub->receipts.batch};
     published.peers = ask_for_receipts(clients, match, waiting > 0);
