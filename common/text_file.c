@@ -106,9 +106,10 @@ bool text_file_is_curly_quote(const char *at)
            (bytes[0] == 0xc2 && (bytes[1] == 0xab || bytes[1] == 0xbb));
 }
 
+/* A passphrase may have a word that begins with #, so after a secret only a lone # counts. */
 static bool has_comment(const char *line)
 {
-    return strstr(line, " #") != nullptr || strstr(line, "\t#") != nullptr ||
+    return strstr(line, " # ") != nullptr || strstr(line, "\t# ") != nullptr ||
            (line[0] == '#' && strcspn(line, " \t") < text_file_trimmed_size(line));
 }
 
