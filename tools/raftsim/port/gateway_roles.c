@@ -1,7 +1,6 @@
 /* gateway_roles.c - actors whose connection keeps state between turns, which a move must carry. */
 #include "tools/raftsim/port/commands.h"
 #include "tools/raftsim/port/gateway_host.h"
-#include "tools/raftsim/port/roles.h"
 
 static u64 draw(struct actor *actor, u64 low, u64 high)
 {
@@ -96,7 +95,6 @@ void gateway_roles_mute(struct actor *actor)
  * Its barriers show that it is still served. */
 void gateway_roles_attend(struct actor *actor)
 {
-    struct workload *workload = actor->workload;
     if (actor->turn == 0) {
         (void)request_send(actor, REQUEST_HELLO, 0, "HELLO 3");
         send_subscribe(actor, TOPIC_RARE);
@@ -106,11 +104,6 @@ void gateway_roles_attend(struct actor *actor)
     if (actor->last->has_succeeded && actor_has_gateway(actor))
         gateway_directs_check(actor, actor->last->created_ns);
     (void)request_send(actor, REQUEST_BARRIER, 0, "RAFT.BARRIER");
-    if (draw(actor, 0, 7) == 0) {
-        cluster_set members = cluster_members_now(workload->ports->cluster);
-        (void)actor_start(workload, ROLE_HERALD,
-                          cluster_pick(&actor->rng, members | cluster_set_of(workload->favourite)));
-    }
 }
 
 /* A login cannot be confirmed during a partition, so it publishes a while after its first read. */

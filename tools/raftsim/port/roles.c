@@ -472,6 +472,17 @@ static void misbehave(struct actor *actor)
     (void)send_set(actor, 0, 0);
 }
 
+static void attend_and_start_heralds(struct actor *actor)
+{
+    struct workload *workload = actor->workload;
+    gateway_roles_attend(actor);
+    if (actor->turn > 0 && draw(actor, 0, 7) == 0) {
+        cluster_set members = cluster_members_now(workload->ports->cluster);
+        (void)actor_start(workload, ROLE_HERALD,
+                          cluster_pick(&actor->rng, members | cluster_set_of(workload->favourite)));
+    }
+}
+
 const struct actor_role roles[ROLE_COUNT] = {
     [ROLE_WORKER] = {"worker", work, 6, 300, true},
     [ROLE_PIPER] = {"pipelining client", pipe_deeply, 2, 300, false},
@@ -501,5 +512,5 @@ const struct actor_role roles[ROLE_COUNT] = {
     [ROLE_OPTIMIST] = {"optimistic writer", gateway_roles_transact, 0, 150, true},
     [ROLE_FOLLOWER] = {"feed reader", gateway_roles_follow, 0, 300, true},
     [ROLE_HERALD] = {"herald", gateway_roles_announce, 0, 400, true},
-    [ROLE_AUDIENCE] = {"audience", gateway_roles_attend, 0, 1000, false},
+    [ROLE_AUDIENCE] = {"audience", attend_and_start_heralds, 0, 1000, false},
     [ROLE_SILENT] = {"silent writer", gateway_roles_mute, 0, 200, true}};
