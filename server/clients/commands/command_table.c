@@ -29,10 +29,16 @@ static const struct local_command local_commands[] = {
 
 const struct local_command *command_table_find(const struct kv_argument *name)
 {
+    static thread_local size_t recent; /* a pipeline usually repeats its command */
+    if (kv_word_is(name, local_commands[recent].name))
+        return &local_commands[recent];
     int initial = name->size > 0 ? name->data[0] | ('a' - 'A') : 0; /* names begin with a letter */
-    for (size_t i = 0; i < ARRAY_LENGTH(local_commands); i++)
-        if (local_commands[i].name[0] == initial && kv_word_is(name, local_commands[i].name))
+    for (size_t i = 0; i < ARRAY_LENGTH(local_commands); i++) {
+        if (local_commands[i].name[0] == initial && kv_word_is(name, local_commands[i].name)) {
+            recent = i;
             return &local_commands[i];
+        }
+    }
     return NULL;
 }
 
