@@ -10,23 +10,23 @@ enum { ERROR_TEXT_MAX = 1024, NUMBER_DIGITS_MAX = 18 };
 
 /* ---- making one ---- */
 
+u32 value_format_unsigned(u64 number, u8 *to)
+{
+    u32 size = 1;
+    for (u64 rest = number; rest >= 10; rest /= 10)
+        size++;
+    for (u8 *at = to + size; at > to; number /= 10)
+        *--at = (u8)('0' + number % 10);
+    return size;
+}
+
 u32 value_format_number(i64 number, u8 to[VALUE_NUMBER_SIZE])
 {
-    u8 digits[VALUE_NUMBER_SIZE];
-    u32 count = 0;
+    if (number >= 0)
+        return value_format_unsigned((u64)number, to);
+    to[0] = '-';
     /* Negated as unsigned, since the least number has no positive counterpart. */
-    u64 rest = number < 0 ? 0 - (u64)number : (u64)number;
-    do {
-        digits[count++] = (u8)('0' + rest % 10);
-        rest /= 10;
-    } while (rest > 0);
-
-    u32 size = 0;
-    if (number < 0)
-        to[size++] = '-';
-    while (count > 0)
-        to[size++] = digits[--count];
-    return size;
+    return 1 + value_format_unsigned(0 - (u64)number, to + 1);
 }
 
 /* Appends a type's character, a number and the line's end, and then `more` bytes for the caller to

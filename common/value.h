@@ -20,8 +20,9 @@ enum {
     VALUE_AROUND_SIZE = 16  /* what a string of less than 2 GiB has around it, at most */
 };
 
-/* Writes the number in decimal and returns the size. */
+/* These write the number in decimal and return the size. */
 u32 value_format_number(i64 number, u8 to[VALUE_NUMBER_SIZE]);
+u32 value_format_unsigned(u64 number, u8 *to);
 
 /* ---- making one ---- */
 

@@ -3,23 +3,13 @@
 
 #include <inttypes.h>
 
-constexpr size_t DIGITS_MAX = sizeof("18446744073709551615") - 1;
+#include "common/value.h"
 
 /* INFO has hundreds of keys and numbers, and printf would be most of its cost. */
-static u8 *format_decimal(u64 number, u8 *to)
-{
-    u8 *end = to + 1;
-    for (u64 rest = number; rest >= 10; rest /= 10)
-        end++;
-    for (u8 *at = end; at > to; number /= 10)
-        *--at = (u8)('0' + number % 10);
-    return end;
-}
-
 void status_write_decimal(u64 number, struct buffer *to)
 {
-    const u8 *end = format_decimal(number, buffer_reserve(to, DIGITS_MAX));
-    to->size = (size_t)(end - to->data);
+    u8 *digits = buffer_reserve(to, VALUE_NUMBER_SIZE);
+    to->size += value_format_unsigned(number, digits);
 }
 
 static void write_key(const char *key, char separator, struct buffer *to)
@@ -31,9 +21,9 @@ static void write_key(const char *key, char separator, struct buffer *to)
 void status_write_number(const char *key, u64 number, struct buffer *to)
 {
     size_t size = strlen(key);
-    u8 *at = mempcpy(buffer_reserve(to, size + DIGITS_MAX + 3), key, size);
+    u8 *at = mempcpy(buffer_reserve(to, size + VALUE_NUMBER_SIZE + 3), key, size);
     *at++ = ':';
-    at = format_decimal(number, at);
+    at += value_format_unsigned(number, at);
     *at++ = '\r';
     *at++ = '\n';
     to->size = (size_t)(at - to->data);

@@ -219,13 +219,9 @@ static void match_pattern(void *context, const struct kv_argument *pattern)
 /* All lanes of a gateway move at once, and lack the same messages. */
 static struct shared_bytes *share_tail(struct push *push, const struct kv_message *message)
 {
-    if ((u64)message->channel.size + message->text.size < PUSH_SHARED_MIN)
+    if (!push_begin_shared_tail(push, &message->channel, &message->text))
         return nullptr;
-    struct reply reply = {&push->message, 3};
-    buffer_clear(reply.to);
-    reply_bulk(&reply, message->channel.data, message->channel.size);
-    reply_bulk(&reply, message->text.data, message->text.size);
-    return push_share(push, reply.to->data, reply.to->size);
+    return push_share(push, push->message.data, push->message.size);
 }
 
 /* Returns false if the lane lacks the message, and cannot have it. */

@@ -74,21 +74,12 @@ struct delivery {
     bool is_replayed; /* it is only for lanes */
 };
 
-static void write_tail(const struct delivery *delivery, struct reply *reply)
-{
-    reply_bulk(reply, delivery->channel->data, delivery->channel->size);
-    reply_bulk(reply, delivery->message->data, delivery->message->size);
-}
-
 static void share_tail(struct delivery *delivery)
 {
     struct push *push = delivery->push;
     if (delivery->tail == NULL &&
-        (u64)delivery->channel->size + delivery->message->size >= PUSH_SHARED_MIN) {
-        buffer_clear(&push->message);
-        write_tail(delivery, &(struct reply){&push->message, 3});
+        push_begin_shared_tail(push, delivery->channel, delivery->message))
         delivery->tail = shared_bytes_create(push->account, push->message.data, push->message.size);
-    }
 }
 
 static void encode(struct delivery *delivery, const struct kv_argument *pattern)
@@ -100,7 +91,7 @@ static void encode(struct delivery *delivery, const struct kv_argument *pattern)
     if (pattern != NULL)
         reply_bulk(&reply, pattern->data, pattern->size);
     if (delivery->tail == NULL)
-        write_tail(delivery, &reply);
+        push_write_tail(push, delivery->channel, delivery->message);
     delivery->encoded = true;
 }
 

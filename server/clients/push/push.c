@@ -10,6 +10,24 @@ struct reply push_begin(struct push *push, u8 protocol, size_t count, const char
     return reply;
 }
 
+void push_write_tail(struct push *push, const struct kv_argument *channel,
+                     const struct kv_argument *text)
+{
+    struct reply reply = {&push->message, 3};
+    reply_bulk(&reply, channel->data, channel->size);
+    reply_bulk(&reply, text->data, text->size);
+}
+
+bool push_begin_shared_tail(struct push *push, const struct kv_argument *channel,
+                            const struct kv_argument *text)
+{
+    if ((u64)channel->size + text->size < PUSH_SHARED_MIN)
+        return false;
+    buffer_clear(&push->message);
+    push_write_tail(push, channel, text);
+    return true;
+}
+
 void push_queue(struct push *push, struct connection *connection,
                 const struct push_message *message)
 {

@@ -38,6 +38,12 @@ struct push {
 
 /* Begins a new message: an array of `count` elements, the first of which is `kind`. */
 struct reply push_begin(struct push *push, u8 protocol, size_t count, const char *kind);
+/* Appends the last two elements of a published message. */
+void push_write_tail(struct push *push, const struct kv_argument *channel,
+                     const struct kv_argument *text);
+/* Replaces `message` by those elements if they are large enough to share, and then returns true. */
+bool push_begin_shared_tail(struct push *push, const struct kv_argument *channel,
+                            const struct kv_argument *text);
 /* Sends the message as a push, or as an array to a RESP2 client. May be repeated for others. */
 void push_send(struct push *push, struct connection *connection);
 /* The same for a message whose last elements are in `tail`, which is borrowed. */

@@ -46,10 +46,10 @@ void kv_lane_apply(struct kv *kv, const u8 *data, size_t size, struct buffer *an
         drop_replies(kv, entry.lane); /* it may have been forgotten, and its offsets with it */
     if (entry.use == KV_LANE_OPEN) {
         value_integer(answer, (i64)lane->executed);
+    } else if (!kv_lane_executes(lane, &entry)) {
+        value_error(answer, KV_LANE_EXECUTED);
     } else if (entry.use == KV_LANE_STEP) {
         execute(kv, data + KV_LANE_SIZE, size - KV_LANE_SIZE, answer);
-    } else if (entry.offset <= lane->executed) {
-        value_error(answer, KV_LANE_EXECUTED);
     } else {
         /* Every server needs the reply, for its cache and to judge an attempt. */
         struct buffer *to = answer != nullptr ? answer : &kv->unheard;

@@ -43,6 +43,12 @@ void kv_lanes_deinit(struct kv_lanes *lanes);
  * be nullptr. A lane must be passed to kv_lanes_advance next. */
 struct kv_lane *kv_lanes_admit(struct kv_lanes *lanes, const struct kv_lane_entry *entry,
                                struct buffer *answer);
+/* Whether the command of an admitted entry runs. */
+static inline bool kv_lane_executes(const struct kv_lane *lane, const struct kv_lane_entry *entry)
+{
+    return entry->use == KV_LANE_STEP ||
+           (entry->use != KV_LANE_OPEN && entry->offset > lane->executed);
+}
 /* Completes the admitted entry with this log index. */
 void kv_lanes_advance(struct kv_lanes *lanes, struct kv_lane *lane,
                       const struct kv_lane_entry *entry, u64 index, bool uses_offset);

@@ -66,10 +66,10 @@ static bool take_command(struct admission *admission, const struct entry *entry)
     struct kv_lane *lane = kv_lanes_admit(&admission->lanes, &envelope, nullptr);
     if (lane == nullptr)
         return false;
-    bool is_new = envelope.offset > lane->executed;
+    bool executes = kv_lane_executes(lane, &envelope);
     kv_lanes_advance(&admission->lanes, lane, &envelope, entry->id.index,
-                     is_new && envelope.use == KV_LANE_ONCE);
-    return is_new || envelope.use == KV_LANE_STEP;
+                     executes && envelope.use == KV_LANE_ONCE);
+    return executes;
 }
 
 bool admission_take(struct admission *admission, const struct entry *entry)
