@@ -25,6 +25,7 @@ import fixture_level_9
 import fixture_level_10
 import fixture_level_11
 import fixture_level_12
+import fixture_level_13
 from cluster import RAFTCTL, RAFTD, TOP, Cluster, die_with_parent, run, wait_until
 
 FIXTURES = os.path.join(TOP, "test", "compat")
@@ -34,7 +35,7 @@ LEVELS = {name: int(number) for name, number in
           re.findall(r"FEATURE_(\w+) = (\d+)", Path(TOP, "common", "feature.h").read_text())}
 LEVEL_EXPIRY, LEVEL_USERS, LEVEL_COLLECTIONS = LEVELS["LIVES"], LEVELS["USERS"], LEVELS["QUOTAS"]
 LEVEL_GROUPS, LEVEL_FIELDS, LEVEL_ACTIVITY = LEVELS["REFUSALS"], LEVELS["VOLUME"], LEVELS["VERSIONS"]
-LEVEL_DUE_KEYS = LEVELS["DUE_KEYS"]
+LEVEL_DUE_KEYS, LEVEL_EVICTION = LEVELS["DUE_KEYS"], LEVELS["EVICTION"]
 RELEASES = [line.split() for line in Path(FIXTURES, "releases").read_text().splitlines() if line[0] != "#"]
 LEVEL_RELEASED = int(RELEASES[-1][0])
 # The level of each release that kept the level of the one before it, by version.
@@ -111,7 +112,7 @@ def value_of(client, key, level):
 def contents(server, level):
     """{key: [value, revision, TTL, details]}; keys outside database 0 begin with their database."""
     found = {}
-    for database in range(4 if level >= LEVEL_COLLECTIONS else 1):
+    for database in range(5 if level >= LEVEL_COLLECTIONS else 1):
         with server.client(decode_responses=False, db=database) as client:
             client.response_callbacks = {"SCAN": client.response_callbacks["SCAN"]}  # keep the servers' order
             for key in client.scan_iter(count=1000):
@@ -186,6 +187,8 @@ def write(server, prefix, level, scripts):
     client.execute_command("RAFT.BIND", prefix + ":6", session)
     client.execute_command("RAFT.SESSION", "CLOSE", client.execute_command("RAFT.SESSION", "OPEN"))
     wait_until("the short TTL has expired", lambda: not client.exists(prefix + ":short"))
+    if level >= LEVEL_EVICTION:
+        fixture_level_13.write(server, prefix, scripts)
     if level >= LEVEL_DUE_KEYS:
         fixture_level_12.write(server, prefix, scripts)
     if level >= LEVEL_ACTIVITY:
@@ -198,7 +201,8 @@ def write(server, prefix, level, scripts):
 
 
 def state(server, level):
-    return fixture_level_9.state(server) | (fixture_level_10.state(server) if level >= LEVEL_FIELDS else {})
+    return (fixture_level_9.state(server) | (fixture_level_10.state(server) if level >= LEVEL_FIELDS else {})
+            | (fixture_level_13.state(server) if level >= LEVEL_EVICTION else {}))
 
 
 def describe(server, level, sessions):
@@ -245,6 +249,8 @@ def create(directory, level, scripts, version=""):
                 config.write(f"aclfile {directory}/users.acl\n")
                 if level >= LEVEL_FIELDS:
                     config.write("ttl-counts-outages yes\n")
+                if level >= LEVEL_EVICTION:
+                    config.write(fixture_level_13.SETTINGS)
         for server in cluster.servers:
             server.bootstrap() if server.number == 1 and level > 0 else server.init()
             server.start()

@@ -114,6 +114,91 @@ START_TEST(removals__last_change_has_the_bytes_of_level_12)
 }
 END_TEST
 
+START_TEST(eviction__has_the_bytes_of_level_13)
+{
+    static const u8 section[] = "\x10\0\0\0\x0d\0\0\0"
+                                "\x02\x02\x01\x01\0"
+                                "\x18\x17\x16\x15\x14\x13\x12\x11";
+    struct machine *machine = kv_create();
+    struct kv *kv = kv_of(machine);
+    ck_assert(kv_sections_read(kv, section, sizeof(section) - 1));
+    ck_assert_uint_eq(kv->eviction.chosen.policy, EVICTION_VOLATILE);
+    ck_assert_uint_eq(kv->eviction.chosen.spared, 0x0102);
+    ck_assert(kv->eviction.has_policy && !kv->eviction.has_databases);
+    ck_assert_uint_eq(kv->eviction.mark_bytes, 0x1112131415161718);
+    assert_writes(kv, section, sizeof(section) - 1);
+    machine->ops->destroy(machine);
+}
+END_TEST
+
+START_TEST(lanes__have_the_bytes_of_level_13)
+{
+    static const u8 section[] = "\x11\0\0\0\x28\0\0\0"
+                                "\x08\x07\x06\x05\x04\x03\x02\x01"
+                                "\x18\x17\x16\x15\x14\x13\x12\x11"
+                                "\x24\x23\x22\x21\x34\x33\x32\x31"
+                                "\x48\x47\x46\x45\x44\x43\x42\x41"
+                                "\x58\x57\x56\x55\x54\x53\x52\x51";
+    struct machine *machine = kv_create();
+    struct kv *kv = kv_of(machine);
+    ck_assert(kv_sections_read(kv, section, sizeof(section) - 1));
+    ck_assert_uint_eq(kv->lanes.horizon, 0x0102030405060708);
+    const struct kv_lane *lane = CONTAINER_OF(kv->lanes.ages.oldest, struct kv_lane, age);
+    ck_assert_uint_eq(lane->key.id, 0x1112131415161718);
+    ck_assert_uint_eq(lane->epoch, 0x21222324);
+    ck_assert_uint_eq(lane->position, 0x31323334);
+    ck_assert_uint_eq(lane->executed, 0x4142434445464748);
+    ck_assert_uint_eq(lane->used, 0x5152535455565758);
+    assert_writes(kv, section, sizeof(section) - 1);
+    machine->ops->destroy(machine);
+}
+END_TEST
+
+/* Set 27 and the hash are those of the channel "c". */
+START_TEST(messages__have_the_bytes_of_level_13)
+{
+    static const u8 section[] = "\x12\0\0\0\x20\0\0\0"
+                                "\x1b\x01\x08\x07\x06\x05\x04\x03\x02\x01"
+                                "\x18\x17\x16\x15\x14\x13\x12\x11"
+                                "\x1b\xf8\xb9\x46\x9a\x21\x40\x8c"
+                                "\x01\0\0\0\x01"
+                                "c";
+    const struct kv_argument channel = {(const u8 *)"c", 1};
+    struct machine *machine = kv_create();
+    struct kv *kv = kv_of(machine);
+    ck_assert(kv_sections_read(kv, section, sizeof(section) - 1));
+    const struct kv_channels *channels = &kv->messages.channels;
+    ck_assert_uint_eq(kv->messages.count, 0x1112131415161718);
+    ck_assert(kv_channels_may_have(channels, &channel, true, kv->messages.count - 1));
+    ck_assert(kv_channels_may_have(channels, &channel, false, 0x0102030405060707));
+    ck_assert(!kv_channels_may_have(channels, &channel, false, 0x0102030405060708));
+    assert_writes(kv, section, sizeof(section) - 1);
+    machine->ops->destroy(machine);
+}
+END_TEST
+
+/* The users are in order of name, so "default" is the last. */
+START_TEST(user_messages__have_the_bytes_of_level_13)
+{
+    static const u8 section[] = "\x13\0\0\0\x18\0\0\0"
+                                "\x01\0\0\0\0\0\0\0"
+                                "\x02\0\0\0\0\0\0\0"
+                                "\0\0\0\0\0\0\0\0";
+    struct machine *machine = kv_create();
+    struct buffer written = {};
+    (void)run(machine, "raft.publish c m");
+    ck_assert_str_eq(run(machine, "raft.user set ann on"), "+OK");
+    (void)run(machine, "raft.publish c m");
+    ck_assert_str_eq(run(machine, "raft.user set bob on"), "+OK");
+    kv_sections_write(kv_of(machine), &written);
+    ck_assert_mem_eq(written.data + written.size - (sizeof(section) - 1), section,
+                     sizeof(section) - 1);
+    buffer_deinit(&written);
+    machine->ops->destroy(machine);
+}
+END_TEST
+
 static_assert(KV_ORIGIN_REPORTS_READS == 4, "frozen at level 12");
+static_assert(EVICTION_ALL_KEYS == 1 && KV_LANES_MAX == 65536, "frozen at level 13");
 
 UNIT_MAIN("kv_frozen_sections")

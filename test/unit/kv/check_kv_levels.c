@@ -1,6 +1,6 @@
 /* check_kv_levels.c - pins the opcodes and commands of each released feature level.
  *
- * Levels 0 to 12 are frozen. Older servers would not execute a command added to one, so a rolling
+ * Levels 0 to 13 are frozen. Older servers would not execute a command added to one, so a rolling
  * upgrade would lose acknowledged writes. Never edit a released level's list: add a level. */
 #include <stdio.h>
 
@@ -41,6 +41,7 @@ static const char *const commands_by_level[] = {
            "198:raft.notify 199:raft.save ",
     [11] = "",
     [12] = "200:sort 201:sort_ro ",
+    [13] = "202:raft.eviction ",
 };
 
 START_TEST(table__each_level_has_exactly_its_commands)
