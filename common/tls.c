@@ -144,7 +144,7 @@ static enum error_code load_files(SSL_CTX *context, char *const paths[FILES], st
     if (paths[2][0] == '\0')
         tls_system_cas_load(context);
     else if (SSL_CTX_load_verify_locations(context, paths[2], NULL) != 1)
-        return fail_to_load("authorities", paths[2], error);
+        return fail_to_load("CA file", paths[2], error);
     return ERROR_NONE;
 }
 

@@ -153,9 +153,9 @@ static bool is_successor(const struct gateway *gateway, const struct gate_link *
 static void follow_restore(struct gateway *gateway, const struct gate_link *link)
 {
     REPORT(gateway->options.report, REPORT_WARN, GATE_ROOM,
-           "the cluster was restored or replaced; disconnecting all clients server=%s "
+           "the cluster was restored or replaced; disconnecting all clients address=%s "
            "clients=%" PRIu32,
-           link->server.name, gateway->counters.clients);
+           link->server.address, gateway->counters.clients);
     GATE_LIST_EACH (node, &gateway->all) {
         struct gate_client *client = CONTAINER_OF(node, struct gate_client, in_all);
         if (client->state == GATE_WAITING || client->state == GATE_ATTACHED) {
