@@ -187,7 +187,7 @@ struct forward_reply {
     bool leads;       /* refused: by a leader that goes on to lead */
     u32 chunked_size; /* the spans hold one chunk of answers of this total size; 0: all of them */
     u32 chunk_offset;
-    u64 commit_index; /* the sender's, so no answer reflects a later entry; 0: not reported */
+    u64 commit_index; /* no answer reflects a later entry; 0: none does, or it is not reported */
 };
 
 /* UNRECOGNISED: the receiver is not the server that the sender met before (trust.h). What it shows

@@ -15,6 +15,7 @@ struct unpacked_batch {
     struct outbox *outbox;
     server_id from;
     u64 call;
+    u64 commit_index;        /* at its last result. A failure reflects no entry */
     u64 bytes_max;           /* of a reply's payload */
     u32 chunk_bytes;         /* a larger payload is split; 0: it cannot be */
     u32 count;               /* of commands whose answers are sent: less when the others were given
@@ -38,7 +39,7 @@ static void send_ready(struct unpacked_batch *batch)
     reply.as.forward_reply = (struct forward_reply){
         .result = FORWARD_DONE, .count = batch->ready - batch->sent, .first = batch->sent};
     if (batch->raft->configuration.feature >= FEATURE_EVICTION)
-        reply.as.forward_reply.commit_index = batch->raft->commit_index;
+        reply.as.forward_reply.commit_index = batch->commit_index;
     reply.spans[0] = (struct span){block, block->data, size};
     reply.span_count = 1;
     reply_chunks_stage(&reply, batch->chunk_bytes != 0 ? batch->chunk_bytes : size, batch->outbox);
@@ -154,6 +155,7 @@ static void batch_answer(struct command_sink *sink, struct command *command, con
     struct unpacked_batch *batch = CONTAINER_OF(sink, struct unpacked_batch, sink);
     bool marks =
         size > 0 && answer[0] == '-' && batch->raft->configuration.feature >= FEATURE_VERSIONS;
+    batch->commit_index = batch->raft->commit_index;
     take_answer(batch, command, answer, size, marks ? ANSWER_IS_RESULT : 0);
 }
 

@@ -88,6 +88,12 @@ START_TEST(differ_run__schedules_that_once_differed)
         const char *what;
         const char *text;
     } found[] = {
+        {224, 3, "a deposed leader reports no commit index with the writes that it leaves open",
+         "campaign 3; deliver 3 2 0; deliver 2 3 0; deliver 3 2 0; deliver 2 3 0; "
+         "deliver 3 1 0; deliver 1 3 0; deliver 3 1 0; disconnect 1 3; deliver 1 3 0; "
+         "deliver 3 2 0; deliver 3 1 0; incr 2 4; deliver 2 3 0; deliver 3 1 0; "
+         "campaign 1; deliver 3 2 0; deliver 1 2 0; deliver 2 1 0; deliver 1 2 0; "
+         "deliver 2 1 0; deliver 2 3 0; deliver 2 3 0; connect 1 3; deliver 1 3 0"},
         {3, 3, "the leader's commit travels with the entries that go out for the reply behind it",
          "campaign 2; deliver 2 1 0; deliver 1 2 0; set 2 3 20; deliver 2 1 0; deliver 1 2 0"},
         {149, 3, "a postponed heartbeat leaves no wake-up that shifts the digest checkpoints",
