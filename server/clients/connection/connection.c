@@ -78,6 +78,15 @@ int connection_socket(const struct connection *connection)
     return (is_carried ? connection_link(connection) : connection)->replies.fd;
 }
 
+u64 connection_input_age_ns(const struct connection *connection, u64 now_ns)
+{
+    u64 age_ns = sockets_input_age_ns(connection_socket(connection));
+    /* The socket of a link also carries other lanes and heartbeats. */
+    return connection_is_lane(connection)
+               ? u64_max(age_ns, now_ns - connection->replies.gateway->stream.input_ns)
+               : age_ns;
+}
+
 bool connection_has_input(const struct connection *connection)
 {
     const struct replies *replies = &connection->replies;

@@ -236,6 +236,8 @@ void connection_unlist(struct connection **first, struct connection *connection)
 
 /* The socket that carries an open connection. A lane's is its link's: never read or write it. */
 int connection_socket(const struct connection *connection);
+/* How long ago its last input arrived, whether or not the port has read that. */
+u64 connection_input_age_ns(const struct connection *connection, u64 now_ns);
 /* Whether bytes have arrived that the port has not read. */
 bool connection_has_input(const struct connection *connection);
 /* As sockets_cork, which fails for a lane. */

@@ -36,6 +36,7 @@ struct gateway_stream {
     size_t inbox_start; /* bytes before it have been read */
     const u8 *arrived;  /* input after the inbox, while it is still in the link's read buffer */
     u32 arrived_size;
+    u64 input_ns;  /* when the last input came, which the lane may read much later */
     u32 window;    /* bytes that the gateway may still send */
     u32 ungranted; /* bytes that were read since the last CREDIT */
 

@@ -168,6 +168,8 @@ static const char *take_input(struct clients *clients, struct connection *lane,
     stream->window -= frame->payload_size;
     stream->arrived = frame->payload;
     stream->arrived_size = frame->payload_size;
+    if (frame->payload_size > 0)
+        stream->input_ns = clients->now_ns;
     lane->replies.gateway->progress = frame->progress;
     gateway_note_progress(lane);
     port_serve_event(clients, lane, input_events(lane));

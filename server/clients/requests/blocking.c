@@ -38,12 +38,12 @@ static void submit_step(struct clients *clients, struct blocked *blocked)
     blocked->active_ns = clients->now_ns;
 }
 
-/* Whether the command is older than an election timeout. It may have waited in the kernel while
- * this process was frozen. */
+/* Whether the command is older than an election timeout. It may have waited unread, while this
+ * process was frozen or an earlier command was suspended. */
 static bool is_late(const struct clients *clients, const struct blocked *blocked)
 {
     u64 elapsed_ns = u64_max(clients->now_ns - blocked->received_ns,
-                             sockets_input_age_ns(connection_socket(blocked->connection)));
+                             connection_input_age_ns(blocked->connection, clients->now_ns));
     if (elapsed_ns <= PROMPT_MIN_NS || clients->options.liveness == NULL)
         return false;
     struct server_status status;
