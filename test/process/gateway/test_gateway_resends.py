@@ -1,12 +1,13 @@
 """A command runs at one server, its reply is lost, something changes, and the command is resent to another server.
 The tests take the gateway's place, and leave the old attachment open."""
 import signal
+import time
 
 import pytest
 
 from cluster import Case, wait_until
 from gateways import calm_down
-from lane_speaker import DETACH_LOST, Lane, Lost
+from lane_speaker import DETACH, DETACH_LOST, LEAVE, Lane, Lost
 from wire import Wire
 
 pytestmark = pytest.mark.extended
@@ -132,3 +133,22 @@ class Resends(Case):
         self.members.wait_until_joined()
         self.assertEqual(lane.move(self.members[2]), [1, 1, "a"])
         self.assertEqual(lane("GET n"), ["1"])
+
+
+class Departures(Case):
+    def test_a_pop_that_waited_unread_takes_no_job_for_a_client_that_left(self):
+        members = self.cluster(settings="leader-wait 60s\nforward-timeout 60s\n").start()
+        server = members.followers()[0]
+        server.client().rpush("jobs", "job")
+        lane, others = Lane(self, server), members.others(server)
+        for other in others:
+            other.process.send_signal(signal.SIGSTOP)
+        lane.send("SET first 1")  # its login waits for a quorum, so the lane reads nothing more
+        lane.send("BLPOP jobs 0")
+        lane.link.send(LEAVE, 1)
+        time.sleep(2 * server.info()["raft_election_timeout_ms"] / 1000)
+        for other in others:
+            other.process.send_signal(signal.SIGCONT)
+        while lane.link.receive()[0] != DETACH:
+            pass
+        self.assertEqual(server.client().lrange("jobs", 0, -1), ["job"])
