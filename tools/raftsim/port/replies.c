@@ -295,8 +295,9 @@ static bool take_feed(struct request *request, struct resp_cursor reply)
 static bool take_kill(const struct request *request, const struct resp_value *value)
 {
     const struct sim_socket *victim = &request->victim->client.socket;
+    /* After a reset, the server can no longer find the client's address. */
     if (value->type == ':' && victim->closer == CLOSED_BY_NOBODY && !victim->out.is_ended &&
-        victim->port == request->actor->client.socket.port)
+        !request->victim->client.is_closed && victim->port == request->actor->client.socket.port)
         actor_fail(request->actor, request, "port: killed clients are closed",
                    "client %u is still connected after CLIENT KILL", victim->number);
     return value->type == ':';
