@@ -7,7 +7,7 @@ import pytest
 
 from cluster import Case, wait_until
 from gateways import calm_down
-from lane_speaker import DETACH, DETACH_LOST, LEAVE, Lane, Lost
+from lane_speaker import DETACH, DETACH_LOST, LEAVE, PING, Lane, Lost
 from wire import Wire
 
 pytestmark = pytest.mark.extended
@@ -143,6 +143,7 @@ class Departures(Case):
         lane, others = Lane(self, server), members.others(server)
         for other in others:
             other.process.send_signal(signal.SIGSTOP)
+        wait_until("it has no leader", lambda: not server.info()["raft_leader_id"])
         lane.send("SET first 1")  # its login waits for a quorum, so the lane reads nothing more
         lane.send("BLPOP jobs 0")
         lane.link.send(LEAVE, 1)
@@ -150,5 +151,6 @@ class Departures(Case):
         for other in others:
             other.process.send_signal(signal.SIGCONT)
         while lane.link.receive()[0] != DETACH:
-            pass
+            lane.link.send(PING, 0, bytes(8))  # as with a gateway, the link's socket always has recent input
+            time.sleep(0.01)
         self.assertEqual(server.client().lrange("jobs", 0, -1), ["job"])
