@@ -148,9 +148,10 @@ class Departures(Case):
         lane.send("BLPOP jobs 0")
         lane.link.send(LEAVE, 1)
         time.sleep(2 * server.info()["raft_election_timeout_ms"] / 1000)
+        lane.link.send(PING, 0, bytes(8))  # as with a gateway, the link's socket always has recent input
         for other in others:
             other.process.send_signal(signal.SIGCONT)
         while lane.link.receive()[0] != DETACH:
-            lane.link.send(PING, 0, bytes(8))  # as with a gateway, the link's socket always has recent input
+            lane.link.send(PING, 0, bytes(8))
             time.sleep(0.01)
         self.assertEqual(server.client().lrange("jobs", 0, -1), ["job"])
