@@ -37,7 +37,8 @@ class LargeReplies(Blocking):
         return wire
 
     def assert_same(self, got, expected, what=None):
-        self.assertTrue(got == expected, f"{what}: got {got!r:.200}")  # a difference of megabytes is of no use
+        if got != expected:
+            self.fail(f"{what}: got {got!r:.200}")  # a difference of megabytes is of no use
 
     def test_a_reply_outlives_every_change_of_its_key(self):
         server = self.cluster(1, ROOMY + "maxmemory-policy allkeys-lru\n").start().wait_for_leader()

@@ -112,7 +112,7 @@ def value_of(client, key, level):
 def contents(server, level):
     """{key: [value, revision, TTL, details]}; keys outside database 0 begin with their database."""
     found = {}
-    for database in range(5 if level >= LEVEL_COLLECTIONS else 1):
+    for database in range(fixture_level_13.CACHE_DATABASE + 1 if level >= LEVEL_COLLECTIONS else 1):
         with server.client(decode_responses=False, db=database) as client:
             client.response_callbacks = {"SCAN": client.response_callbacks["SCAN"]}  # keep the servers' order
             for key in client.scan_iter(count=1000):
