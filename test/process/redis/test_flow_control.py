@@ -152,12 +152,13 @@ class Deadlines(Case):
     def test_short_commands_outlast_the_timeout_at_a_follower(self):
         cluster = self.cluster(settings=HEAVY + "forward-timeout %dms\n" % (1000 * SLOW)).start()
         heavy, light = (Wire(self, server) for server in cluster.followers())
-        light("SADD", "set", *range(2500))
+        members = 2500 // SLOW  # sanitizers slow an allocation down by much more than SLOW
+        light("SADD", "set", *range(members))
         heavy.pipeline(*["INCR n"] * 5000)  # opens the window
         heavy.send(*["SINTERSTORE copy set set"] * 1000)
-        self.assertEqual(heavy.read(), 2500)
-        self.assertEqual(light.pipeline("SCARD copy", "INCR n"), [2500, 5001])
-        self.assertEqual({heavy.read() for _ in range(999)}, {2500})
+        self.assertEqual(heavy.read(), members)
+        self.assertEqual(light.pipeline("SCARD copy", "INCR n"), [members, 5001])
+        self.assertEqual({heavy.read() for _ in range(999)}, {members})
 
     def test_a_value_outlasts_the_timeouts_on_slow_links(self):
         cluster = self.cluster(settings=CALM + "forward-timeout %dms\n" % (1500 * SLOW))

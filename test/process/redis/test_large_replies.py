@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from blocked_clients import PATIENT, Blocking
-from cluster import CALM, wait_until
+from cluster import CALM, WAITS, wait_until
 from gateways import WithGateway
 from wire import Wire
 
@@ -78,7 +78,7 @@ class LargeReplies(Blocking):
         self.assert_same(reader.read(), value)
 
     def test_every_way_to_the_client_gives_the_same_bytes(self):
-        cluster = self.cluster(settings=CALM).start()
+        cluster = self.cluster(settings=CALM + WAITS).start()
         a, b, c = value_of(20000), value_of(200000, 1), value_of(1500000, 2)
         writer = Wire(self, cluster.wait_for_leader())
         writer.pipeline(("MSET", "a", a, "b", b, "c", c, "empty", ""), ("HSET", "h", "f", c))
