@@ -66,6 +66,8 @@ static void sample(struct sim_gateway *gateway)
                 ? cluster->world.now_ns
                 : u64_max(gateway->full_ns, cluster->checks.healthy.history[id].shortage_ns);
     }
+    if (gateway->memory_bytes < 64 * MIB && bytes_in_transit(gateway) > gateway->memory_bytes / 4)
+        gateway->crowded_ns = sim_gateway_now_ns(gateway);
 }
 
 static void sample_index(struct sim_gateway *gateway)
@@ -89,8 +91,6 @@ void gateway_checks_sample(struct sim_gateway *gateway)
     /* While a small table is replaced between two STATUS frames, a new lane must try again. */
     if (sim_gateway_cluster(gateway)->checks.oracle.lanes.horizon > gateway->workload->known_index)
         gateway->port->crowded_ns = sim_gateway_now_ns(gateway);
-    if (gateway->memory_bytes < 64 * MIB && bytes_in_transit(gateway) > gateway->memory_bytes / 4)
-        gateway->crowded_ns = sim_gateway_now_ns(gateway);
 }
 
 void gateway_checks_round(struct sim_gateway *gateway)
