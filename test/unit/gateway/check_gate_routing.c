@@ -92,6 +92,30 @@ START_TEST(not_ready__moves_all_clients_with_one_line)
 }
 END_TEST
 
+START_TEST(not_ready__keeps_a_pinned_client_while_the_server_serves_it)
+{
+    for (int freezes = 0; freezes < 2; freezes++) {
+        (void)set_up("01");
+        int pinned = client_that_said("bb");
+        mark(0, 2, 2, MARK_PINNED);
+        set_ready(0, false);
+        pass(5000);
+        expect(0, "abandon 1; ");
+        ck_assert_uint_eq(counters().moves[MOVE_NOT_READY], 1);
+        text_record(0, 2, GATEWAY_PUSH, "event");
+        expect_reply(pinned, "event");
+        if (freezes)
+            rig.servers[0].is_frozen = true;
+        else
+            detach(0, 2, DETACH_MOVE);
+        pass(1000);
+        expect_reply(pinned, "<closed>");
+        ck_assert_uint_eq(counters().dropped[DROP_PINNED], 1);
+        end();
+    }
+}
+END_TEST
+
 START_TEST(drain__of_a_server_moves_without_delay)
 {
     (void)set_up("01");

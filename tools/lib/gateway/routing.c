@@ -225,14 +225,32 @@ static void note_move(struct gateway *gateway, const char *from, const struct ga
                    from, to->server.name, to->server.address, clients);
 }
 
+/* A move would disconnect a pinned client. So a server that still responds decides when that client
+ * must go, as it does for a direct one. */
+static bool must_leave(const struct gate_client *client, enum gateway_move_cause cause)
+{
+    return !client->is_pinned || cause != MOVE_NOT_READY;
+}
+
+static u32 count_leaving(const struct gate_link *link, enum gateway_move_cause cause)
+{
+    u32 count = 0;
+    GATE_LIST_EACH (node, &link->clients)
+        count += must_leave(CONTAINER_OF(node, struct gate_client, in_state), cause);
+    return count;
+}
+
 static void leave_server(struct gateway *gateway, struct gate_link *link, struct gate_link *to,
                          enum gateway_move_cause cause)
 {
     bool is_current = gateway->current == link;
     note_move(gateway, link->server.name, to,
-              link->client_count + (is_current ? gateway->waiting_count : 0), cause);
-    GATE_LIST_EACH (node, &link->clients)
-        gate_detach(gateway, CONTAINER_OF(node, struct gate_client, in_state), GATE_LEFT_SERVER);
+              count_leaving(link, cause) + (is_current ? gateway->waiting_count : 0), cause);
+    GATE_LIST_EACH (node, &link->clients) {
+        struct gate_client *client = CONTAINER_OF(node, struct gate_client, in_state);
+        if (must_leave(client, cause))
+            gate_detach(gateway, client, GATE_LEFT_SERVER);
+    }
     if (is_current)
         gateway->current = to;
 }
@@ -241,18 +259,17 @@ static void leave_server(struct gateway *gateway, struct gate_link *link, struct
 static void review(struct gateway *gateway, struct gate_link *link, struct gate_link *best)
 {
     bool is_current = link == gateway->current;
+    enum gateway_move_cause cause = link->is_silent ? MOVE_SILENCE : MOVE_NOT_READY;
     if (best == nullptr || gate_link_is_ready(gateway, link) ||
-        (!is_current && link->client_count == 0)) {
+        (!is_current && count_leaving(link, cause) == 0)) {
         link->outdone_ns = 0;
         return;
     }
     if (link->outdone_ns == 0)
         link->outdone_ns = gateway->now_ns;
-    if (link->is_silent)
-        leave_server(gateway, link, best, MOVE_SILENCE);
-    else if (gateway->now_ns >= link->outdone_ns + GRACE_NS ||
-             (is_current && gateway->waiting_count > 0))
-        leave_server(gateway, link, best, MOVE_NOT_READY);
+    if (link->is_silent || gateway->now_ns >= link->outdone_ns + GRACE_NS ||
+        (is_current && gateway->waiting_count > 0))
+        leave_server(gateway, link, best, cause);
     else
         gate_schedule(gateway, link->outdone_ns + GRACE_NS);
 }
