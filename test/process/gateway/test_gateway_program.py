@@ -44,6 +44,7 @@ class Start(WithGateway):
             code, text = run(*words)
             self.assertEqual(code, 0, text)
         members[1].start()
+        members.wait_for_leader()
         gateway = self.new_gateway(members.servers)
         self.check_unusable(gateway, "level 12", "level 13", "raftctl upgrade")
         self.assertRegex(Wire(self, gateway).read(), "^-ERR raftgate .*level 12")
