@@ -42,6 +42,7 @@ class Restarted(Case):
         follower.kill()
         follower.start()
         wait_until("it knows the leader", lambda: follower.info().get("raft_leader_id"))
+        follower.info()  # the port learns of the leader at the end of the round that answered the first INFO
         self.assertEqual(names(Wire(self, follower)), ["worker"])
 
 
