@@ -12,7 +12,7 @@ export const needsCode = step => panelsOf(step).some(isCodePanel);
 export const isAboutCode = step => isCodePanel(panelsOf(step)[0]);
 
 // The most important one comes first.
-function panelsOf(step) {
+export function panelsOf(step) {
   if (step.panels) return step.panels;
   return TABLE[step.view] ? ["table", "code"] : DECISIONS[step.view] || step.view === "change" ? ["code", "ring"] : ["ring", "logs"];
 }
