@@ -513,6 +513,19 @@ static enum dispatched dispatch_refused(struct clients *clients, struct connecti
     return dispatch_denied(clients, connection, (struct command_outcome){0});
 }
 
+/* CLIENT REPLY still runs, because the client counts on it to know which commands get a reply. */
+static enum dispatched dispatch_before_close(struct clients *clients, struct connection *connection,
+                                             const struct kv_argument *arguments, u32 count)
+{
+    const struct local_command *local = find_local(connection, &arguments[0]);
+    if (local != NULL && local->run == command_run_client && count == 3 &&
+        kv_word_is(&arguments[1], "reply"))
+        return dispatch_local(clients, connection, local, arguments, count);
+    return dispatch_refused(clients, connection, &arguments[0],
+                            connection->replies.ending == END_UNBLOCKED ? BLOCKED_STOPPING_ERROR
+                                                                        : INTERRUPTED_ERROR);
+}
+
 static enum dispatched dispatch_any(struct clients *clients, struct connection *connection,
                                     const struct kv_argument *arguments, u32 count,
                                     const char *error)
@@ -522,6 +535,8 @@ static enum dispatched dispatch_any(struct clients *clients, struct connection *
                                          : HANDLING_NONE;
     if (handling != HANDLING_NONE)
         return handling == HANDLING_DONE ? DISPATCH_DONE : DISPATCH_WAIT;
+    if (connection->replies.phase == PHASE_REFUSING)
+        return dispatch_before_close(clients, connection, arguments, count);
     return error == NULL ? dispatch_one(clients, connection, arguments, count)
                          : dispatch_refused(clients, connection, &arguments[0], error);
 }
@@ -549,9 +564,6 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
         connection_end(connection, END_CLIENT_LEFT);
     if (connection_has_ended(connection))
         return DISPATCH_DONE;
-    if (connection->replies.phase == PHASE_REFUSING)
-        error = connection->replies.ending == END_UNBLOCKED ? BLOCKED_STOPPING_ERROR
-                                                            : INTERRUPTED_ERROR;
     bool is_guarded = connection->transaction != NULL &&
                       (connection->input.has_watch || connection->transaction->spans_pipelines);
     /* CLIENT REPLY SKIP itself sets it again for the next command. */

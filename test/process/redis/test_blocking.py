@@ -184,6 +184,8 @@ class OneServer(Blocking):
         rpc = self.block(self.server, "LPUSH requests a", "BLPOP k 0", "SET after 1", "MULTI", "INCR after", "EXEC")
         publisher = self.block(self.server, "PUBLISH requests a", "BLPOP k 0")
         reader = self.block(self.server, "LLEN other", "BLPOP k 0")
+        muted = self.block(self.server, "INCR muted", "BLPOP k 0", "CLIENT REPLY SKIP", "SET after 1",
+                           "CLIENT REPLY OFF", "SET after 1", "CLIENT REPLY ON", "GET after")
         worker = Wire(self, self.server)
         self.assertEqual(worker("SET before 1"), "+OK")
         self.block(self.server, "BLPOP k 0", wire=worker)
@@ -191,6 +193,7 @@ class OneServer(Blocking):
         error = "-UNBLOCKED this server is stopping; this command was not executed"
         self.assertEqual([list(iter(wire.read, "")) for wire in (rpc, publisher, reader, worker)],
                          [[1, *[error] * 5], [0, error], [0], []])
+        self.assertEqual(list(iter(muted.read, "")), [1, error, "+OK", error])
         self.assertNotIn("connections cut", self.server.log_text())
         self.server.start()
         self.server.cluster.wait_for_leader()
