@@ -4,6 +4,8 @@
 #include "common/memory.h"
 #include "common/value.h"
 
+#include <endian.h>
+
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
