@@ -5,7 +5,7 @@ import {readdirSync} from "node:fs";
 import {test} from "node:test";
 import {promisify} from "node:util";
 
-import {isReceived} from "../../tools/page/messages.js";
+import {callOf, isReceived} from "../../tools/page/messages.js";
 import {read} from "../../tools/page/read.js";
 import {entryOfEarlierTerm, factAt, termAt} from "../../tools/page/servers.js";
 
@@ -14,6 +14,8 @@ const DESIGNS = ["per-state", "dispatch", "step", "dispatch-mailbox"];
 const RUNS_TRACED = 100; // TERMS_MAX in events.c
 // The simulator traces these just before it ends the process.
 const KILLS = /"name":"(PowerLost|ProcessKilled)","nid":"(\d+)"/;
+// A copy that the simulator's network has made up.
+const MALFORMED = /"name":"MessageMalformed".*"type":"(?<type>[^"]+)","from":(?<from>\d+),"to":(?<to>\d+),"call":(?<call>\d+)/g;
 
 const IS_NIGHTLY = process.env.TIER === "nightly";
 const BYTES_MAX = IS_NIGHTLY ? 256 * 2 ** 20 : 2 ** 19; // of a longer trace, only the beginning is compared
@@ -48,7 +50,9 @@ function compare(text) {
     sequence++;
   }
   assert.ok(truths.size > 0 && sequence > 0);
-  assert.equal(run.events.find(event => isReceived(event) && !event.message), undefined, "a receipt has no send");
+  const malformed = new Set([...text.matchAll(MALFORMED)].map(match => callOf(match.groups)));
+  const lacksSend = event => isReceived(event) && !event.message && !malformed.has(callOf(event.msg));
+  assert.equal(run.events.find(lacksSend), undefined, "a receipt has no send");
 }
 
 for (const folder of FOLDERS) {

@@ -4,7 +4,7 @@ export const isReceived = event => event.msg !== undefined && !isSent(event);
 
 // Several replies can have one call number, so only all fields together identify a message.
 export const keyOf = msg => JSON.stringify(msg);
-const callOf = ({from, to, type, call}) => `${from}>${to} ${type} ${call}`;
+export const callOf = ({from, to, type, call}) => `${from}>${to} ${type} ${call}`;
 const linkOf = message => message.from + ">" + message.to;
 
 export function kindOf(event) {

@@ -4,7 +4,7 @@ import {kindOf, matchMessages} from "./messages.js";
 import {followServers} from "./servers.js";
 
 // These only update a server's state, and get no mark. A vote is drawn as its reply.
-const UNMARKED = new Set(["Vote", "StateChanged", "PeerDisconnected", "MessageLost"]);
+const UNMARKED = new Set(["Vote", "StateChanged", "PeerDisconnected", "MessageLost", "MessageMalformed"]);
 
 const newRun = ({design, text = "", seed, losses = false}) =>
   ({design, name: text, seed, isSimulated: seed !== undefined, reportsLosses: losses, events: []});

@@ -221,17 +221,29 @@ void story_note(struct cluster *cluster, server_id server, const char *name)
     trace_plain(cluster, server, name, NULL);
 }
 
-void story_loss(struct cluster *cluster, server_id from, server_id to, enum message_kind kind,
-                u64 call)
+static void trace_message(struct cluster *cluster, const char *name, const char *key,
+                          server_id from, server_id to, enum message_kind kind, u64 call)
 {
     if (cluster->config.trace == NULL)
         return;
     char line[256];
     int size = snprintf(line, sizeof(line),
-                        "{\"name\":\"MessageLost\",\"nid\":\"0\",\"t\":" U64
-                        ",\"lost\":{\"type\":\"%s\",\"from\":%u,\"to\":%u,\"call\":" U64 "}}\n",
-                        cluster->world.now_ns, message_kind_word(kind), from, to, call);
+                        "{\"name\":\"%s\",\"nid\":\"0\",\"t\":" U64
+                        ",\"%s\":{\"type\":\"%s\",\"from\":%u,\"to\":%u,\"call\":" U64 "}}\n",
+                        name, cluster->world.now_ns, key, message_kind_word(kind), from, to, call);
     cluster->config.trace(cluster->config.trace_context, line, (size_t)size);
+}
+
+void story_loss(struct cluster *cluster, server_id from, server_id to, enum message_kind kind,
+                u64 call)
+{
+    trace_message(cluster, "MessageLost", "lost", from, to, kind, call);
+}
+
+void story_malformed(struct cluster *cluster, server_id from, server_id to, enum message_kind kind,
+                     u64 call)
+{
+    trace_message(cluster, "MessageMalformed", "copy", from, to, kind, call);
 }
 
 void story_failure(struct cluster *cluster, const struct cluster_failure *failure)

@@ -50,6 +50,10 @@ void story_note(struct cluster *cluster, server_id server, const char *name);
 /* The network has dropped a message: the event "MessageLost", only in the trace. */
 void story_loss(struct cluster *cluster, server_id from, server_id to, enum message_kind kind,
                 u64 call);
+/* The network has added a malformed copy, which no server has sent: the event "MessageMalformed",
+ * only in the trace. */
+void story_malformed(struct cluster *cluster, server_id from, server_id to, enum message_kind kind,
+                     u64 call);
 /* What broke, in the trace: the event "Failed". */
 void story_failure(struct cluster *cluster, const struct cluster_failure *failure);
 void story_message(struct cluster *cluster, server_id server, enum story_kind kind,

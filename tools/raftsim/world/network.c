@@ -372,8 +372,10 @@ bool network_send(struct transport *transport, struct message *message)
         room_take(link, message_payload_size(message));
     bool is_malformed = by_chance(&cluster->net_rng, link->malformed_ppm);
     struct frame *malformed = is_malformed ? malformed_copy(link, message) : NULL;
-    if (malformed != NULL)
+    if (malformed != NULL) {
+        story_malformed(cluster, link->from, link->to, malformed->kind, malformed->call);
         launch(link, malformed);
+    }
     struct frame *frame = frame_encode(link, message);
     link->sent_bytes[message->kind] += frame->size - message_payload_size(message);
     message_release(message);
