@@ -26,6 +26,9 @@ SECONDS = 20  # without COMMANDS: no more stories after that
 DIFFERENCES = [
     (rb"", lambda answer: replaced(answer, rb"\((max-value-bytes|proto-max-bulk-len)\)", b""),
      "the limit of a value is a setting with another name"),
+    (rb"(EVAL|SCRIPT)", lambda answer: replaced(answer, rb"nesting of \[\[\.\.\.\]\] is deprecated near '\['",
+                                                b"unfinished long string near '<eof>'"),
+     "standard Lua 5.1 refuses [[ inside a long string, where Redis reads on to the end of the script"),
     (rb"KEYS", lambda answer: ordered(answer), "Redis says nothing about the order of keys"),
     (rb"SCAN", lambda answer: (answer[0], answer[1] and [answer[1][0], ordered(answer[1][1])])
      if answer[0] == "*" else answer, "the same"),
