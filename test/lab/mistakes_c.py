@@ -52,7 +52,7 @@ MISTAKES = {
     "acknowledges-whole-log": Mistake(
         2, "check_append", "reply.match_index", APPEND, "match_index = append->prev.index + append->count",
         "match_index = u64_max(raft->log.last_index, append->prev.index + append->count)"),
-    "commit-index-falls": Mistake(2, "check_append", "monotonic commit index", APPEND,
+    "commit-index-falls": Mistake(2, "check_append", "commit never falls", APPEND,
                                   "if (committed > raft->commit_index)", "if (1)"),
     "commits-old-term": Mistake(2, "check_commit", "never by counting an older term", "rules/commit.c",
                                 "|| log_term_at(&raft->log, index) != raft->current_term)", ")"),
