@@ -40,7 +40,7 @@ static void *charge(struct header *header, size_t size)
     struct world *world = world_current();
     struct process *process = world != NULL ? world->process : NULL;
     header->process = process;
-    ASSERT(sizeof(*header) + size <= SIZE_MASK);
+    ASSERT((u64)size + sizeof(*header) <= SIZE_MASK);
     header->size = (sizeof(*header) + size) & SIZE_MASK;
     header->held_bytes = 0;
     header->is_metered = process != NULL && world->running != NULL &&
