@@ -163,48 +163,22 @@ class Costs(Case):
     def test_memory_is_given_back_after_a_burst(self):
         if SLOW > 1:
             self.skipTest("sanitizers keep what is freed")
-        # Answers that wait for this slow reader are no matter of how fast servers hand them on.
-        cluster, leader = self.start("forward-timeout 60s\npeer-queue-bytes 512MiB\n", count=3)
-        value = "v" * 1000000
-
-        def write():
-            """One MB under each of twelve keys, several times over, all at once."""
-            def one(number):
-                with server.client() as client:
-                    for _ in range(5):
-                        client.set("k%d" % number, value)
-            writers = [threading.Thread(target=one, args=(i,), daemon=True) for i in range(12)]
-            for writer in writers:
-                writer.start()
-            for writer in writers:
-                writer.join(PATIENCE)
+        cluster, leader = self.start(count=3)
+        # Queued commands are copies. Replies would share the memory of the stored value.
+        command = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$100000\r\n" + b"v" * 100000 + b"\r\n"
 
         for server in (cluster.followers()[0], leader):
-            write()  # as much as is in the log's cache afterwards, too
-            time.sleep(2.5)
-            before = {s: resident(s) for s in cluster.running()}
+            before = resident(server)
             with contextlib.ExitStack() as stack:
-                client = stack.enter_context(server.client())
-                readers = [stack.enter_context(server.raw()) for _ in range(8)]
-                for reader in readers:
-                    reader.sendall(b"GET k1\r\n" * 20 + b"MGET k1 k2\r\n" +
-                                   b"MGET k1 k2 k3 k4 k5 k6 k7\r\nQUIT\r\n")
-                write()
-                wait_until("answers are held",
-                           lambda: client.info("memory")["clients_memory_bytes"] > 100 * MEBIBYTE)
-                # Who comes now stays, behind what is freed before.
-                late = [stack.enter_context(server.client()) for _ in range(100)]
-                for number, comer in enumerate(late):
-                    comer.set("late%d" % number, "v" * 100)
-                for reader in readers:
-                    with reader.makefile("rb") as answers:
-                        self.assertGreater(len(answers.read()), 29 * len(value))
-                with contextlib.suppress(AssertionError):
-                    wait_until("all is given back", lambda: all(
-                        resident(s) < before[s] + 48 * MEBIBYTE for s in before), 20)
-                for s in before:
-                    self.assertLess(resident(s), before[s] + 48 * MEBIBYTE,
-                                    "server %d, the burst at %d" % (s.number, server.number))
+                senders = [stack.enter_context(server.raw()) for _ in range(128)]
+                for sender in senders:
+                    sender.sendall(b"MULTI\r\n" + command * 5)
+                wait_until("the transactions are in memory", lambda: resident(server) > before + 56 * MEBIBYTE)
+                # Some stay, so that the freed memory lies in gaps and the heap cannot simply shrink.
+                for number, sender in enumerate(senders):
+                    if number % 16 != 15:
+                        sender.close()
+                wait_until("the memory is returned", lambda: resident(server) < before + 28 * MEBIBYTE, 20)
 
 
 class Vanished(Case):
