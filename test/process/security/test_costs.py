@@ -13,6 +13,7 @@ import pytest
 
 from cluster import CALM, PATIENCE, SLOW, Case, run, wait_until
 from conftest import can_unshare
+from talkers import command
 
 pytestmark = pytest.mark.extended
 
@@ -165,14 +166,14 @@ class Costs(Case):
             self.skipTest("sanitizers keep what is freed")
         cluster, leader = self.start(count=3)
         # Queued commands are copies. Replies would share the memory of the stored value.
-        command = b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$100000\r\n" + b"v" * 100000 + b"\r\n"
+        write = command("SET", "k", "v" * 100000)
 
         for server in (cluster.followers()[0], leader):
             before = resident(server)
             with contextlib.ExitStack() as stack:
                 senders = [stack.enter_context(server.raw()) for _ in range(128)]
                 for sender in senders:
-                    sender.sendall(b"MULTI\r\n" + command * 5)
+                    sender.sendall(b"MULTI\r\n" + write * 5)
                 wait_until("the transactions are in memory", lambda: resident(server) > before + 56 * MEBIBYTE)
                 # Some stay, so that the freed memory lies in gaps and the heap cannot simply shrink.
                 for number, sender in enumerate(senders):
